@@ -16,7 +16,7 @@ CARGO ?= cargo
 IMGBUILD = target/release/imgbuild
 
 # What the tests judge with, as Debian and Ubuntu name it. Nothing of it is needed to build.
-TEST_PACKAGES = age binutils bmap-tools cpio curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
+TEST_PACKAGES = age binutils bmap-tools cpio cryptsetup-bin curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
 	g++ gdisk git gpgv grub-common grub-pc-bin iproute2 kmod libgfshare-bin libprotobuf-dev libxml2-utils \
 	minisign mtools nftables openssh-client openssl ovmf procps protobuf-compiler qemu-efi-aarch64 qemu-system-arm \
 	qemu-system-x86 qemu-utils socat squashfs-tools strace sudo systemd tar time util-linux wpasupplicant xz-utils zstd
