@@ -43,6 +43,7 @@ mod released;
 mod rights;
 mod secret_encrypted;
 mod secret_file;
+mod secure_boot;
 mod store;
 mod sudo;
 mod terminals;

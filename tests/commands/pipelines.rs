@@ -97,6 +97,8 @@ fn every_command_prints_what_the_schema_says() {
     let fleet = fleet.to_str().unwrap();
     let release = dir.path().join("release");
     let release = release.to_str().unwrap();
+    let encrypted = recipe_copy(&dir.path().join("encrypted"), "secure-3node");
+    let encrypted = encrypted.to_str().unwrap();
     let runs = [
         ("build", offline(&["build"], &recipe, &out)),
         ("build", offline(&["--recipe"], &recipe, &out)),
@@ -116,6 +118,10 @@ fn every_command_prints_what_the_schema_says() {
         (
             "pki-client",
             of_recipe(&["pki"], &["client", "prometheus", "--out", clients]),
+        ),
+        (
+            "secret-key",
+            own(&["secret", "state-key", encrypted, "etcd-0"]),
         ),
         ("secret", of_recipe(&["secret", "show-fingerprint"], &[])),
         (

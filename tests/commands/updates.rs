@@ -6,6 +6,7 @@ use crate::released::kept;
 use crate::support::inputs::{files_below, own_recipe, scratch_beside_store};
 use crate::support::messages::message;
 use crate::support::nodes::{Node, Site};
+use crate::support::publisher::trust_new_key;
 use crate::support::storages::RCLONE;
 use crate::support::{build, conda, etcd_binaries, imgbuild, must, repository};
 use serde_json::Value;
@@ -25,21 +26,8 @@ struct Publisher {
 
 impl Publisher {
     fn new(dir: &Path) -> Self {
-        let key = dir.join("key.sec");
-        must(
-            Command::new("minisign")
-                .args(["-G", "-W", "-p"])
-                .arg(dir.join("key.pub"))
-                .arg("-s")
-                .arg(&key),
-        );
-        let public = fs_err::read_to_string(dir.join("key.pub")).unwrap();
-        let public = public.lines().last().unwrap();
         let recipe = own_recipe(dir, "updates");
-        let text = fs_err::read_to_string(&recipe).unwrap();
-        let (before, rest) = text.split_once("\nkey = \"").unwrap();
-        let (_, after) = rest.split_once('"').unwrap();
-        fs_err::write(&recipe, format!("{before}\nkey = \"{public}\"{after}")).unwrap();
+        let key = trust_new_key(&recipe);
         Self {
             dir: dir.to_owned(),
             recipe,

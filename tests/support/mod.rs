@@ -39,10 +39,13 @@ pub mod plain;
 pub mod platform;
 pub mod pod;
 pub mod power;
+pub mod publisher;
 pub mod pypi;
 pub mod qemu;
+pub mod relock;
 pub mod repository;
 pub mod screen;
+pub mod secured;
 pub mod server;
 pub mod sites;
 pub mod slurm;
@@ -254,6 +257,13 @@ pub fn extract_boot(image: &Path, to: &Path) {
             .args(["-s", "-n", "-Q", "-i", &drive, "::*"])
             .arg(to),
     );
+}
+
+/// One of mtools on the boot partition of a disk.
+#[track_caller]
+pub fn on_boot_partition(program: &str, disk: &Path, words: &[&str]) -> String {
+    let drive = format!("{}@@{}", disk.display(), boot_offset(disk));
+    tool(program, &[&["-i", &drive], words].concat())
 }
 
 /// The layer of an image whose file name begins so.

@@ -18,7 +18,7 @@ const DISCARD: u64 = 4;
 /// A write, or an order to have everything on the medium.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// These bytes, so far behind the start of the boot partition.
+    /// These bytes, so far behind the start of the part that is looked at.
     Write(usize, Vec<u8>),
     /// Nothing later reaches the medium before what is before.
     Barrier,
@@ -48,6 +48,8 @@ for word; do
       word="driver=blklogwrites,file.driver=raw,file.file.driver=file,file.file.filename=$disk"
       word+=",log.driver=raw,log.file.driver=file,log.file.filename={dir}/$log,if=none,id=disk0"
       ;;
+    # With the log's own parts, a merged request has more than a system call takes.
+    virtio-blk-*) word+=,request-merging=off ;;
   esac
   set -- "$@" "$word"
 done
@@ -70,7 +72,8 @@ exec -a {program} {real} "$@"
         command
     }
 
-    fn first(&self) -> PathBuf {
+    /// The disk before the node was started for the first time.
+    pub fn first(&self) -> PathBuf {
         self.0.path().join("first.img")
     }
 
@@ -88,14 +91,18 @@ exec -a {program} {real} "$@"
 
     /// What was written to it since then.
     pub fn events(&self) -> Vec<Event> {
-        let range = boot_range(&self.first());
+        self.events_in(&boot_range(&self.first()))
+    }
+
+    /// The same for any part of the disk.
+    pub fn events_in(&self, range: &Range<u64>) -> Vec<Event> {
         let entries = fs_err::read_dir(self.0.path()).unwrap();
         let mut logs: Vec<PathBuf> = entries
             .map(|entry| entry.unwrap().path())
             .filter(|path| path.to_str().unwrap().contains("/log."))
             .collect();
         logs.sort();
-        logs.iter().flat_map(|log| read(log, &range)).collect()
+        logs.iter().flat_map(|log| read(log, range)).collect()
     }
 }
 
@@ -108,6 +115,10 @@ fn read(log: &PathBuf, range: &Range<u64>) -> Vec<Event> {
         [0, 1, 2, 3].map(number)
     };
     let [magic, version, entries, sector] = numbers(&mut file);
+    if magic == 0 {
+        // A start that has only enrolled keys.
+        return Vec::new();
+    }
     // The last field has 32 bits.
     let size = SECTOR as u64;
     assert_eq!((magic, version, sector & 0xffff_ffff), (MAGIC, 1, size));

@@ -36,6 +36,9 @@ pub struct Manifest {
     /// What nodes fetch by themselves, next to the layers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub updates: Vec<FileRecord>,
+    /// The public keys and signatures of a cluster's own Secure Boot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secure_boot: Vec<FileRecord>,
     pub images: Vec<ImageRecord>,
 }
 
@@ -171,6 +174,7 @@ impl Manifest {
             .chain(self.sboms.values())
             .chain(&self.layers)
             .chain(&self.updates)
+            .chain(&self.secure_boot)
             .chain(images.flat_map(|image| [&image.file, &image.block_map]))
     }
 

@@ -4,7 +4,7 @@ use crate::ComposeError;
 use crate::layer::{Layer, Owner};
 use crate::template::{Template, overlay};
 use imgbuild_base::NodeName;
-use imgbuild_pki::{ClusterSecret, KeyLabel};
+use imgbuild_pki::{ClusterSecret, KeyLabel, state_key};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::DomainName;
@@ -16,6 +16,16 @@ const HOSTS: Template = overlay!("node/hosts");
 /// cluster's name and the node's.
 pub const NODE_IDENTITY: &str = "etc/imgbuild-node.json";
 
+/// The key of the node's encrypted state, with which `overlays/initramfs/encrypted` creates and recovers it.
+const STATE_KEY: &str = "usr/lib/imgbuild/state-key";
+
+/// The content of [`NODE_IDENTITY`]. The UUID of an encrypted state partition is the start of its digest.
+#[must_use]
+pub fn json(cluster: &str, node: &str) -> String {
+    // Names hold nothing that JSON would have to escape.
+    format!("{{\"cluster\":\"{cluster}\",\"node\":\"{node}\"}}\n")
+}
+
 /// Adds the identity's files to a node's layer.
 pub(crate) fn add(
     layer: &mut Layer,
@@ -25,12 +35,14 @@ pub(crate) fn add(
 ) -> Result<(), ComposeError> {
     layer.text("etc/hostname", format!("{}\n", node.hostname))?;
     layer.text("etc/hosts", hosts(recipe, node)?)?;
-    // Names hold nothing that JSON would have to escape.
-    let plate = format!(
-        "{{\"cluster\":\"{}\",\"node\":\"{}\"}}\n",
-        recipe.cluster.name, node.name
-    );
-    layer.text(NODE_IDENTITY, plate)?;
+    layer.text(
+        NODE_IDENTITY,
+        json(recipe.cluster.name.as_str(), node.name.as_str()),
+    )?;
+    if node.image.encrypt.is_on() {
+        let key = state_key(secret, &node.name);
+        layer.file(STATE_KEY, 0o400, Owner::ROOT, key.expose().to_owned())?;
+    }
     layer.file(
         "etc/machine-id",
         0o444,

@@ -19,6 +19,18 @@ pub struct KeyGenerations {
     /// The authority that signs for clients, where the members' certificates are still of the old one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<u32>,
+    /// The signing key of Secure Boot, unless it is the first one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<BootKeyGeneration>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BootKeyGeneration {
+    /// How often the key was replaced.
+    pub replaced: u32,
+    /// Whether some node's firmware may still trust the previous one.
+    pub unfinished: bool,
 }
 
 /// How far members and clients have come from one authority to another. Whoever has the files for clients
@@ -43,6 +55,7 @@ impl Default for KeyGenerations {
             authority: 1,
             other: None,
             clients: None,
+            boot: None,
         }
     }
 }

@@ -57,7 +57,7 @@ pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary
 pub use data_dir::{directories, log_dir};
 pub use error::ComposeError;
 pub use files::Sources;
-pub use issuance::{Exchange, Issuance, KeyGenerations};
+pub use issuance::{BootKeyGeneration, Exchange, Issuance, KeyGenerations};
 pub use layer::{Owner, SystemIds};
 pub use lower_layers::{LowerLayers, users};
 pub use network::{Passphrase, PassphraseError, Passphrases};

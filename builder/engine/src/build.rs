@@ -7,15 +7,16 @@ use crate::images::formats;
 use crate::images::node_disk::{NodeDisk, NodeSystem};
 use crate::images::summary;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
-use crate::output::{OutDir, make_private_dir};
-use crate::project::passphrase;
+use crate::output::{OutDir, make_private_dir, put_file};
 use crate::project::request::Request;
+use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Failure, Kind};
 use imgbuild_cluster::Passphrases;
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Format;
+use imgbuild_system::boot::signed;
 use std::time::Instant;
 
 /// Builds the images of a request.
@@ -60,10 +61,11 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
              that signed yours. Add its certificate to the end of that file",
         );
     }
-    let assembly = Assembly::realise(request, plan)?;
+    let assembly = Assembly::realise(request, plan, request.boot_keys(&secret)?)?;
     let images = formats::write(&assembly, &composer, &secret, &mut out)?;
     let admin = composer.admin()?;
     let admin = out.put_tree(ADMIN, &admin)?;
+    write_enrolment(&assembly, &out)?;
     summary::write(&assembly, secret.fingerprint(), &mut out)?;
     let path = out.path().to_owned();
     out.finish()?;
@@ -79,6 +81,19 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         steps: assembly.steps(),
         took: started.elapsed(),
     })
+}
+
+/// Writes the public keys of Secure Boot, for platforms that enrol them from outside.
+fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError> {
+    let Some(keys) = assembly.boot_keys() else {
+        return Ok(());
+    };
+    let dir = out.path().join(boot_keys::DIRECTORY);
+    make_private_dir(&dir)?;
+    for (name, bytes) in signed::enrolment(keys)? {
+        put_file(&dir, &name, &bytes, 0o644)?;
+    }
+    Ok(())
 }
 
 /// Refuses overlay archives where no node wanted is a member: they are what makes a machine one.
@@ -151,7 +166,7 @@ fn disks<'a>(
 ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
     let plan = request.plan()?;
     let passphrases = passphrase::read(request)?;
-    let assembly = Assembly::realise(request, plan)?;
+    let assembly = Assembly::realise(request, plan, request.boot_keys(secret)?)?;
     let composer = request.composer(secret)?.with_passphrases(passphrases);
     assembly.node_disks(&composer.with_origin(origin.clone()), secret)
 }

@@ -18,6 +18,8 @@ pub enum Keys {
     None,
     /// It has those of Microsoft, as PCs and most hypervisors do.
     Microsoft,
+    /// It is in setup mode: the first image that it starts enrols its own.
+    Own,
 }
 
 /// UEFI firmware for an architecture.
@@ -36,6 +38,8 @@ impl UefiFirmware {
             (Arch::Amd64, Keys::Microsoft) => ("ovmf", AMD64_MICROSOFT),
             (Arch::Arm64, Keys::None) => ("qemu-efi-aarch64", ARM64),
             (Arch::Arm64, Keys::Microsoft) => ("qemu-efi-aarch64", ARM64_MICROSOFT),
+            (Arch::Amd64, Keys::Own) => ("ovmf", AMD64_SETUP),
+            (Arch::Arm64, Keys::Own) => ("qemu-efi-aarch64", ARM64_SETUP),
             (Arch::Armhf, _) => ("qemu-efi-arm", [].as_slice()),
         };
         Self { package, pairs }
@@ -87,6 +91,15 @@ const AMD64_MICROSOFT: &[(&str, &str)] = &[
         "/usr/share/edk2/ovmf/OVMF_VARS.secboot.fd",
     ),
 ];
+
+const AMD64_SETUP: &[(&str, &str)] = &[
+    (AMD64_MICROSOFT[0].0, AMD64[0].1),
+    (AMD64_MICROSOFT[1].0, AMD64[1].1),
+    (AMD64_MICROSOFT[2].0, AMD64[2].1),
+    ("/usr/share/edk2/x64/OVMF_CODE.secboot.4m.fd", AMD64[3].1),
+];
+
+const ARM64_SETUP: &[(&str, &str)] = &[(ARM64_MICROSOFT[0].0, ARM64[0].1)];
 
 const ARM64: &[(&str, &str)] = &[
     (

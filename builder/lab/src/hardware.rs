@@ -90,7 +90,7 @@ impl Hardware {
     pub(crate) const fn machine(&self) -> &'static str {
         match (self.board, self.firmware) {
             (Board::Pc, _) => "pc",
-            (Board::Q35, Firmware::Uefi(Keys::Microsoft)) => "q35,smm=on",
+            (Board::Q35, Firmware::Uefi(Keys::Microsoft | Keys::Own)) => "q35,smm=on",
             (Board::Q35, _) => "q35",
             (Board::Arm, _) => "virt",
         }

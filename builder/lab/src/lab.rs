@@ -7,10 +7,12 @@ use crate::hardware::Screen;
 use crate::health::Probe;
 use crate::journal;
 use crate::machine::{Machine, MachineKind};
+use crate::process::Process;
 use crate::qemu::{Qemu, QemuExit};
 use crate::spec::{CLIENT_PORT, LabNode, LabSpec, SSH_PORT};
 use crate::status::{Console, NodeStatus, Phase, phase, phase_of_other};
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
+use crate::unlock::{TPM_SOCKET, Unlock, start_tpm};
 use crate::watch::Watch;
 use imgbuild_base::{AnyError, ByteSize, Failure, NodeName, Tree};
 use imgbuild_formats::disk::SECTOR;
@@ -27,6 +29,7 @@ struct Running {
     port: PortId,
     ports: Ports,
     qemu: Option<Qemu>,
+    tpm: Option<Process>,
     /// Asks its member, if it is one.
     watch: Option<Watch>,
     /// The length of its console when it was last switched on: what is there is of earlier starts.
@@ -46,6 +49,11 @@ impl Running {
         fresh_socket(self.machine.console_socket.clone())?;
         let console = fs_err::metadata(&self.machine.console);
         self.said_before = console.map_or(0, |console| console.len());
+        if let Some(Unlock::Tpm) = self.machine.unlock {
+            self.tpm = None;
+            fresh_socket(self.machine.scratch.join(TPM_SOCKET))?;
+            self.tpm = Some(start_tpm(&self.machine.scratch)?);
+        }
         let qemu = Qemu::start(program, arguments, &self.machine.scratch).map_err(|error| {
             AnyError::from(error).while_doing(format!(
                 "{program} cannot be started: install the package {package}"
@@ -59,6 +67,7 @@ impl Running {
     fn switch_off(&mut self) {
         self.set_watched(false);
         self.qemu = None;
+        self.tpm = None;
     }
 
     fn set_watched(&self, on: bool) {
@@ -136,6 +145,7 @@ impl Lab {
                 journal: scratch.join("journal"),
                 scratch,
                 clock: spec.clock.clone(),
+                unlock: node.unlock.clone(),
             };
             journal::prepare(&machine.journal)?;
             let size = spec.disk_size.unwrap_or(node.machine.disk_size());
@@ -148,6 +158,7 @@ impl Lab {
                 port,
                 ports,
                 qemu: None,
+                tpm: None,
                 watch: ports.client.map(|port| Watch::start(probe.clone(), port)),
                 said_before: 0,
                 asked: 0,

@@ -24,6 +24,7 @@ mod qemu;
 mod spec;
 mod status;
 pub mod switch;
+mod unlock;
 mod watch;
 
 pub use accel::Accelerator;
@@ -35,3 +36,4 @@ pub use machine::{Emulation, Machine, MachineKind};
 pub use profile::Profile;
 pub use spec::{LabNode, LabSpec};
 pub use status::{NodeStatus, Phase};
+pub use unlock::Unlock;

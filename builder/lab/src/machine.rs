@@ -10,6 +10,7 @@ use crate::accel::Accelerator;
 use crate::firmware::{Firmware, Keys, UefiFirmware};
 use crate::hardware::{Board, Hardware};
 use crate::journal;
+use crate::unlock::{self, TPM_SOCKET, Unlock};
 use imgbuild_base::{AnyError, Arch, Failure, Tree};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -131,6 +132,7 @@ pub struct Machine {
     pub scratch: PathBuf,
     /// What its clock says at power-on (`-rtc base=`), when not the host's time.
     pub clock: Option<String>,
+    pub unlock: Option<Unlock>,
 }
 
 impl Machine {
@@ -168,7 +170,44 @@ impl Machine {
             MachineKind::Raspi2b => self.raspi(&mut args, "bcm2836-rpi-2-b.dtb", boot)?,
             MachineKind::Raspi3b => self.raspi(&mut args, "bcm2837-rpi-3-b.dtb", boot)?,
         }
+        self.unlocking(&mut args)?;
         Ok(args.0)
+    }
+
+    fn unlocking(&self, args: &mut Arguments) -> std::io::Result<()> {
+        match (&self.unlock, self.kind) {
+            (None, _) => {}
+            (Some(Unlock::Tpm), kind) => {
+                let socket = self.scratch.join(TPM_SOCKET);
+                args.pair("-chardev", format!("socket,id=tpm,path={}", Value(&socket)));
+                args.add(["-tpmdev", "emulator,id=tpm0,chardev=tpm"]);
+                let device = match kind.arch() {
+                    Arch::Amd64 => "tpm-crb,tpmdev=tpm0",
+                    Arch::Arm64 | Arch::Armhf => "tpm-tis-device,tpmdev=tpm0",
+                };
+                args.add(["-device", device]);
+            }
+            (Some(Unlock::Key(key)), MachineKind::Virtual(_)) => {
+                let file = unlock::key_file(key, &self.scratch)?;
+                args.pair(
+                    "-fw_cfg",
+                    format!("name=opt/imgbuild/state-key,file={}", Value(&file)),
+                );
+            }
+            (Some(Unlock::Key(key)), kind) => {
+                let file = unlock::key_medium(key, &self.scratch)?;
+                args.pair(
+                    "-drive",
+                    format!("file={},format=raw,if=none,id=key", Value(&file)),
+                );
+                let device = match kind {
+                    MachineKind::PiOnVirt(_) => "virtio-blk-device,drive=key",
+                    _ => "usb-storage,drive=key",
+                };
+                args.add(["-device", device]);
+            }
+        }
+        Ok(())
     }
 
     fn virtual_machine(&self, args: &mut Arguments, hardware: &Hardware) -> Result<(), AnyError> {
@@ -330,12 +369,12 @@ impl Machine {
         let (mut code, vars) = installed(keys)?;
         match (board, keys) {
             // Only system management mode may write to the firmware's variables.
-            (Board::Q35, Keys::Microsoft) => {
+            (Board::Q35, Keys::Microsoft | Keys::Own) => {
                 args.add(["-global", "driver=cfi.pflash01,property=secure,value=on"]);
             }
             // The old chipset does not have it. The code for machines without keys checks
             // signatures too, if the variables have some.
-            (Board::Pc, Keys::Microsoft) => (code, _) = installed(Keys::None)?,
+            (Board::Pc, Keys::Microsoft | Keys::Own) => (code, _) = installed(Keys::None)?,
             _ => {}
         }
         let own = self.scratch.join("uefi-vars.fd");

@@ -174,7 +174,7 @@ impl Profile {
             match hardware.firmware {
                 Firmware::Bios => "BIOS",
                 Firmware::Uefi(Keys::None) => "UEFI",
-                Firmware::Uefi(Keys::Microsoft) => "UEFI with Secure Boot",
+                Firmware::Uefi(Keys::Microsoft | Keys::Own) => "UEFI with Secure Boot",
             }
             .to_owned(),
             match hardware.disk {

@@ -4,6 +4,7 @@ use crate::accel::Accelerator;
 use crate::gateway::{Forward, Host};
 use crate::machine::MachineKind;
 use crate::switch::{Guest, Rules};
+use crate::unlock::Unlock;
 use imgbuild_base::NodeName;
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
@@ -27,6 +28,8 @@ pub struct LabNode {
     /// The machine that it runs in.
     pub machine: MachineKind,
     pub machine_name: &'static str,
+    /// `None` if its state is not encrypted.
+    pub unlock: Option<Unlock>,
 }
 
 /// The port etcd serves clients on.

@@ -13,6 +13,8 @@ pub enum Phase {
     /// Running; nothing from the kernel yet.
     Firmware,
     Kernel,
+    /// Its encrypted state needs a key.
+    Locked,
     System,
     /// etcd ends each time that it is started; what it said last.
     Failing(String),
@@ -73,6 +75,7 @@ pub(crate) fn phase_of_other(console: &Console) -> Phase {
 #[derive(Default)]
 pub(crate) struct Console {
     kernel: bool,
+    locked: bool,
     system: bool,
     pub(crate) report: Option<String>,
     pub(crate) failed: Vec<String>,
@@ -98,6 +101,10 @@ impl Console {
         let failed = since.filter_map(|line| line.split_once(Self::FAILED));
         Self {
             kernel: !text.is_empty() && text.contains("Linux version") || text.contains("] "),
+            locked: text
+                .rsplit("imgbuild: ")
+                .next()
+                .is_some_and(|last| last.starts_with("waiting for the state key")),
             system: report.is_some() || text.contains("systemd["),
             failed: failed.map(|(_, what)| what.trim().to_owned()).collect(),
             report,
@@ -114,6 +121,7 @@ impl Console {
     const fn stage(&self) -> Phase {
         match (self.system, self.kernel) {
             (true, _) => Phase::System,
+            _ if self.locked => Phase::Locked,
             (false, true) => Phase::Kernel,
             (false, false) => Phase::Firmware,
         }

@@ -13,6 +13,7 @@ pub(crate) const ENVIRONMENT: &str = "loader/grubenv";
 pub(crate) struct Generation {
     /// Its number: 0 is what the image came with, and has no list.
     pub(crate) number: u32,
+    pub(crate) kernel: Option<String>,
     /// Path and digest of each layer, lowest first.
     pub(crate) layers: Vec<(TreePath, Digest)>,
 }
@@ -32,6 +33,9 @@ impl Generation {
         });
         Some(Self {
             number,
+            kernel: body
+                .lines()
+                .find_map(|line| Some(line.strip_prefix("kernel ")?.split_once(' ')?.1.to_owned())),
             layers: layers.collect::<Option<_>>()?,
         })
     }

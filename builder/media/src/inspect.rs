@@ -1,7 +1,8 @@
 //! What an image or a card is: told from the bytes alone, without recipe, lock or secret.
 
 use crate::medium::Medium;
-use crate::opened::{FoundLayer, Opened};
+use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
+use crate::signatures::Signatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, Failure, Tree, TreePath, quoted, with_causes,
 };
@@ -83,6 +84,10 @@ pub struct Inspection {
     pub generation: u32,
     /// The layers, lowest first.
     pub layers: Vec<LayerReport>,
+    /// `None` without Secure Boot keys of the cluster's own.
+    pub signatures: Option<Signatures>,
+    /// Whether the node's layer has moved into its encrypted state.
+    pub is_encrypted: bool,
 }
 
 /// The node that a layer belongs to.
@@ -119,10 +124,15 @@ impl Inspection {
     /// Tells what is on a disk of `size` bytes.
     pub fn of<S: Source>(disk: &Opened<S>, size: ByteSize) -> Result<Self, AnyError> {
         let mut found = Self::begin(disk, size);
+        found.signatures = Signatures::of(disk)?;
         for layer in disk.layers() {
             found
                 .layer(disk, layer)
                 .map_err(|error| error.while_doing(format!("reading {}", layer.name)))?;
+        }
+        if let (None, Some(text)) = (&found.node, disk.text(ENCRYPTED_NODE)?) {
+            found.node = serde_json::from_str(&text).ok();
+            found.is_encrypted = true;
         }
         Ok(found)
     }
@@ -141,6 +151,8 @@ impl Inspection {
             certificates: Vec::new(),
             generation: disk.generation(),
             layers: Vec::new(),
+            signatures: None,
+            is_encrypted: false,
         }
     }
 

@@ -4,12 +4,15 @@
 //!   partitions, files and layers on it; [`unsupported`] names what is given in place of an image.
 //! - [`inspect`] tells what an image is from its bytes alone; [`description`] describes it as a
 //!   release's manifest does, and says how two differ.
+//! - [`signatures`] checks what a cluster's own key has signed.
 //! - [`flash`] writes to cards and disks and reads them back.
 
 pub mod description;
 pub mod flash;
 mod generation;
 pub mod inspect;
+mod luks;
 pub mod medium;
 pub mod opened;
+pub mod signatures;
 pub mod unsupported;

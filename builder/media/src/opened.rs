@@ -14,6 +14,11 @@ use std::io::{self, Read};
 /// The directory of the layers on the boot partition.
 pub const LAYERS: &str = "layers/";
 
+/// Names the node, once its own layer has moved into the encrypted state.
+pub(crate) const ENCRYPTED_NODE: &str = "node.json";
+/// What the paths of layers in the encrypted state begin with.
+const PRIVATE: &str = "private";
+
 /// The longest text that is read, in bytes.
 const LONGEST_TEXT: u64 = 64 << 10;
 
@@ -185,7 +190,7 @@ impl<S: Source> Opened<S> {
         let later = list.and_then(|list| Generation::of_list(number, &list));
         let later = later.ok_or(OpenError::NoList(number))?;
         let mut layers = later.layers.iter();
-        match layers.find(|(path, _)| self.file(path).is_none()) {
+        match layers.find(|(path, _)| !path.is_within(PRIVATE) && self.file(path).is_none()) {
             None => Ok(Some(later)),
             Some((layer, _)) => Err(OpenError::NoLayer {
                 number,
@@ -202,8 +207,13 @@ impl<S: Source> Opened<S> {
         }
     }
 
+    /// The path of the kernel that the node starts, unless that is what the image came with.
+    pub(crate) fn later_kernel(&self) -> Option<&str> {
+        self.later.as_ref()?.kernel.as_deref()
+    }
+
     /// A short text on the boot partition, as far as it is one.
-    fn text(&self, path: &str) -> io::Result<Option<String>> {
+    pub(crate) fn text(&self, path: &str) -> io::Result<Option<String>> {
         let path = TreePath::new(path).ok();
         let Some(content) = path.and_then(|path| self.file(&path)) else {
             return Ok(None);

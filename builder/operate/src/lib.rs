@@ -34,6 +34,7 @@ pub mod member;
 mod membership;
 pub mod node;
 mod patience;
+pub mod protection;
 pub mod renew;
 pub mod restore;
 pub mod snapshot;

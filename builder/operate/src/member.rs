@@ -4,6 +4,7 @@ use crate::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::membership::{JoiningNode, Membership};
 use crate::node::{Node, STARTS};
+use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build;
@@ -56,6 +57,9 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
         for mode in [JoinMode::Founds, JoinMode::Joins(others)] {
             systems.extend(build::systems(request, &cluster.secret, &mode)?);
         }
+    }
+    if let (Some(reached), Some(system)) = (&newcomer, systems.first()) {
+        protection::check_kind(system, &reached.health()?.protection)?;
     }
     match change {
         MemberChange::Remove => membership.remove(node, true)?,

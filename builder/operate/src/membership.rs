@@ -7,7 +7,7 @@ use crate::addresses::MemberAddress;
 use crate::api::{Client, Endpoint, Member, MemberId};
 use crate::defrag::disarm;
 use crate::leadership::{SETTLE, move_leader, retry_until_settled};
-use crate::node::{Node, NodeError};
+use crate::node::{Node, NodeError, own_directory};
 use crate::survey::{Role, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Epoch, Events, Failure, Kind, NodeName, Tree, TreePath};
@@ -202,7 +202,11 @@ fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Resul
     let Some(layer) = system.layers.last() else {
         return Ok(());
     };
-    let path = format!("store/{}", &layer.body.digest().to_string()[..20]);
+    let path = format!(
+        "{}/{}",
+        own_directory(system.encrypt),
+        &layer.body.digest().to_string()[..20]
+    );
     let bytes = layer.body.bytes();
     let what = format!("sending to {}", reached.name);
     let task = events.start(what, Some(bytes.len() as u64), Unit::Bytes);

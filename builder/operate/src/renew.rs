@@ -4,11 +4,11 @@ use crate::deploy::run::{Outcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
 use crate::stage::{Report, Stage};
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_cluster::Exchange;
+use imgbuild_cluster::{BootKeyGeneration, Exchange, KeyGenerations};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
-use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::request::{Request, RequestSource};
+use imgbuild_engine::project::{boot_keys, epoch};
 use imgbuild_recipe::resolved::PkiAuthority;
 
 /// What is replaced besides certificates.
@@ -56,10 +56,15 @@ pub fn run(
         keys = keys.with_new_leaves();
     }
     let begun = keys.exchange();
+    let certificates = DeployOptions {
+        goal: DeployGoal::Certificates,
+        may_interrupt: options.may_interrupt,
+        ..DeployOptions::default()
+    };
     let mut last = None;
     if options.ca.is_none() || options.new_keys || begun != Exchange::Settled {
         lock = lock.with_keys(keys);
-        last = Some(deploy(source, options, &lock, report)?);
+        last = Some(deploy(source, certificates, &lock, report)?);
     }
     let goal = options.ca.map_or(begun, |ca| goal(ca, begun));
     while keys.exchange() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete()) {
@@ -73,7 +78,7 @@ pub fn run(
         if let Some((request, done)) = last.take() {
             done.finish(&request, report)?;
         }
-        last = Some(deploy(source, options, &lock, report)?);
+        last = Some(deploy(source, certificates, &lock, report)?);
     }
     let Some((mut request, mut done)) = last else {
         return Ok(());
@@ -87,6 +92,46 @@ pub fn run(
     if is_complete {
         report(Stage::CaReplaced(keys.exchange()));
     }
+    Ok(())
+}
+
+/// Replaces the key that signs what nodes start, in two deploys: see `deploy::boot_chain`. The lock says that
+/// this is under way, so that an interrupted run is continued.
+pub fn boot_key(
+    source: &RequestSource<'_>,
+    may_interrupt: bool,
+    report: Report<'_>,
+) -> Result<(), AnyError> {
+    let project = source.project()?;
+    if project.recipe.image.secure_boot.is_debian() {
+        return Err(boot_keys::unused());
+    }
+    let lock = project.matching_lock()?;
+    let before = lock.keys().boot.unwrap_or_default();
+    let replaced = before.replaced + u32::from(!before.unfinished);
+    let locked = |unfinished| {
+        let boot = Some(BootKeyGeneration {
+            replaced,
+            unfinished,
+        });
+        lock.clone().with_keys(KeyGenerations {
+            boot,
+            ..lock.keys()
+        })
+    };
+    let options = DeployOptions {
+        may_interrupt,
+        ..DeployOptions::default()
+    };
+    for _ in 0..2 {
+        let (request, done) = deploy(source, options, &locked(true), report)?;
+        done.finish(&request, report)?;
+    }
+    put_text(&project.lock_path()?, &locked(false).to_text()?)?;
+    source.events.note(
+        "nodes start only what the new key signs: commit the lock, build again, and give the new key to \
+         whatever makes releases (`imgbuild secret boot-key`)",
+    );
     Ok(())
 }
 
@@ -106,18 +151,13 @@ fn goal(ca: ReplaceCa, begun: Exchange) -> Exchange {
 /// before, it still says what the nodes have.
 fn deploy(
     source: &RequestSource<'_>,
-    options: RenewOptions,
+    options: DeployOptions,
     lock: &Lock,
     report: Report<'_>,
 ) -> Result<(Request, Outcome), AnyError> {
     let project = source.project()?.with_lock(lock)?;
     let (path, text) = (project.lock_path()?, lock.to_text()?);
     let request = source.request_for(project)?;
-    let options = DeployOptions {
-        goal: DeployGoal::Certificates,
-        may_interrupt: options.may_interrupt,
-        ..DeployOptions::default()
-    };
     let done = change_nodes(&request, options, &|| put_text(&path, &text), report)?;
     Ok((request, done))
 }

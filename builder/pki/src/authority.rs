@@ -270,7 +270,7 @@ fn distinguished_name(common_name: &str, organisation: Option<&str>) -> Distingu
 }
 
 /// The first 160 bits of the SHA-256 of the public key (RFC 7093 2, method 1).
-fn key_identifier(public: &[u8]) -> Vec<u8> {
+pub(crate) fn key_identifier(public: &[u8]) -> Vec<u8> {
     imgbuild_base::Digest::of(public).as_bytes()[..20].to_vec()
 }
 

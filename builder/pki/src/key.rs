@@ -190,6 +190,13 @@ const SHA256_INFO: [u8; 19] = [
     0x00, 0x04, 0x20,
 ];
 
+pub(crate) fn rsa_sha256() -> Pkcs1v15Sign {
+    Pkcs1v15Sign {
+        hash_len: Some(32),
+        prefix: SHA256_INFO.into(),
+    }
+}
+
 impl rcgen::SigningKey for KeyPair {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
         match &self.secret {
@@ -199,12 +206,8 @@ impl rcgen::SigningKey for KeyPair {
                 Ok(signature.to_der().as_bytes().to_vec())
             }
             Secret::Rsa(key) => {
-                let scheme = Pkcs1v15Sign {
-                    hash_len: Some(32),
-                    prefix: SHA256_INFO.into(),
-                };
                 let digest = imgbuild_base::Digest::of(message);
-                key.sign(scheme, digest.as_bytes())
+                key.sign(rsa_sha256(), digest.as_bytes())
                     .map_err(|_| rcgen::Error::RemoteKeyError)
             }
             Secret::Ed25519(key) => Ok(key.sign(message).to_bytes().to_vec()),

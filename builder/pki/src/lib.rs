@@ -15,6 +15,7 @@
 //! - [`Certificate`]: a public certificate with the facts others ask for; [`Validity`]: when
 //!   it holds.
 //! - [`HostKey`]: the ed25519 host key of an ssh server. [`SshAgent`]: lets ssh log in with such a key.
+//! - [`BootKeys`]: a cluster's own keys for Secure Boot. [`state_key`]: opens a node's encrypted state.
 //! - [`PrivateText`]: a private key or the secret, as text. It cannot be printed by accident.
 //!
 //! Equal inputs give equal bytes: signatures are deterministic, serial numbers and key identifiers
@@ -49,11 +50,13 @@
 //! ```
 
 mod authority;
+mod boot;
 mod certificate;
 mod fingerprint;
 mod key;
 mod label;
 mod parts;
+mod pkcs7;
 mod private;
 mod sealed;
 mod secret;
@@ -61,9 +64,11 @@ mod serial;
 mod spec;
 mod ssh;
 mod ssh_agent;
+mod state_key;
 mod validity;
 
 pub use authority::{Authority, ExternalCaError, IssueError, Issued, LimitError};
+pub use boot::{BootKeys, is_signed_by, program_signer};
 pub use certificate::{Certificate, CertificateError};
 pub use fingerprint::{Fingerprint, FingerprintError};
 pub use key::{KeyError, KeyKind};
@@ -78,4 +83,5 @@ pub use secret::{ClusterSecret, SecretError};
 pub use spec::{AltName, AuthoritySpec, LeafSpec, Usage};
 pub use ssh::HostKey;
 pub use ssh_agent::SshAgent;
+pub use state_key::state_key;
 pub use validity::{BACKDATED_SECONDS, Validity, ValidityError, day};

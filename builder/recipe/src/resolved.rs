@@ -14,6 +14,7 @@ mod network;
 mod node;
 mod part;
 mod pki;
+mod protection;
 mod repository;
 mod rights;
 mod snapshots;
@@ -40,6 +41,7 @@ pub use pki::{
     ClientPlace, FilePair, KeyKind, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient,
     PkiFiles, PkiLayout, PkiServer,
 };
+pub use protection::{BootKeyFiles, Encryption, SecureBoot};
 pub use repository::Repository;
 pub use rights::{API_SERVER, ClientAccess, EtcdAccess, HEALTHCHECK, Permission, ROOT, Role, User};
 pub use snapshots::{Period, Snapshots, Upload};
@@ -127,6 +129,13 @@ impl Recipe {
     pub fn any_bios(&self) -> bool {
         let hybrid = |node: &Node| node.image.firmware == Firmware::Hybrid;
         self.nodes.iter().any(hybrid)
+    }
+
+    /// The encryption of the node that needs most packages for it.
+    #[must_use]
+    pub fn most_encryption(&self) -> Encryption {
+        let all = self.nodes.iter().map(|node| node.image.encrypt);
+        all.max().unwrap_or_default()
     }
 
     /// Whether the images hold all kernel modules that a server can need.

@@ -55,7 +55,7 @@ fn defaults_stand_once_for_all_nodes() {
         let times = shown.lines().filter(|it| *it == line).count();
         assert_eq!(times, 1, "{line} in\n{shown}");
     }
-    assert!(shown.lines().count() < 100, "more than a page:\n{shown}");
+    assert!(shown.lines().count() < 110, "more than a page:\n{shown}");
     let end = "[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n";
     assert!(shown.ends_with(end), "{shown}");
 }

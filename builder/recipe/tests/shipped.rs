@@ -45,6 +45,7 @@ fn shipped_recipes_are_what_they_say() {
         ("vm-3node", Board::Vm, Arch::Amd64, 3),
         ("backup-4node", Board::Vm, Arch::Amd64, 4),
         ("dns-2node", Board::Vm, Arch::Amd64, 2),
+        ("secure-3node", Board::Vm, Arch::Amd64, 3),
         ("vm-1node", Board::Vm, Arch::Amd64, 1),
         ("vm-1node-arm64", Board::Vm, Arch::Arm64, 1),
     ] {

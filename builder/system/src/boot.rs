@@ -6,6 +6,7 @@ mod error;
 mod options;
 mod partition;
 mod raspberry_pi;
+pub mod signed;
 mod uefi;
 
 pub use bios::{BiosError, CORE_SECTOR, start as bios_start};
@@ -35,7 +36,7 @@ pub struct Boot {
 
 /// What starts the board.
 pub fn make(base: &Base, options: &Options<'_>) -> Result<Boot, BootError> {
-    let initramfs = initramfs::pack(base, options.overlays, options.epoch)?;
+    let initramfs = initramfs::pack(base, options.arch, options.overlays, options.epoch)?;
     match options.board {
         Board::Vm => vm(base, options, initramfs),
         Board::RaspberryPi => Ok(Boot {
@@ -200,6 +201,7 @@ mod tests {
         base.efi = Some(EfiPrograms {
             shim: Some("shim".into()),
             loader: "signed".into(),
+            stub: None,
         });
         assert_eq!(
             made(&base, Arch::Amd64),
@@ -213,6 +215,7 @@ mod tests {
         base.efi = Some(EfiPrograms {
             shim: None,
             loader: "plain".into(),
+            stub: None,
         });
         assert_eq!(made(&base, Arch::Amd64), ["EFI/BOOT/BOOTX64.EFI plain"]);
     }

@@ -47,6 +47,7 @@ pub struct Base {
     pub cut: BTreeMap<TreePath, String>,
     /// Units that start because packages which the recipe names enable them.
     pub services: BTreeSet<String>,
+    pub features: BTreeSet<Feature>,
     pub kernel: Kernel,
     /// The statically linked busybox of the initramfs.
     pub busybox: Bytes,
@@ -82,7 +83,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<Base, ComposeError> {
     let named = RequestedPackages::of(packages, &choices.named);
     let kernel = kernel::take_kernel(&mut tree, request)?;
     let busybox = kernel::take_busybox(&mut tree)?;
-    let efi = kernel::take_efi_programs(&mut tree);
+    let efi = kernel::take_efi_programs(&mut tree, request.features);
     let grub = match request.features.contains(&Feature::Bios) {
         true => take_folder(&mut tree, "usr/lib/grub/i386-pc"),
         false => Tree::new(),
@@ -115,6 +116,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<Base, ComposeError> {
         unasked,
         cut,
         services,
+        features: request.features.clone(),
         kernel,
         busybox,
         efi,

@@ -1,8 +1,12 @@
 //! The initramfs: busybox, `overlays/initramfs/init` and the modules that reach the disk.
 
-use crate::{Base, OverlayError, Overlays, kmod};
-use imgbuild_base::{Epoch, Meta, Tree, TreePath};
+use crate::packages::Feature;
+use crate::resolve::resolve;
+use crate::{Base, OverlayError, Overlays, elf, kmod};
+use bytes::Bytes;
+use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::cpio::{self, CpioError};
+use std::collections::BTreeMap;
 
 /// The commands of busybox that the script uses.
 const COMMANDS: [&str; 30] = [
@@ -38,6 +42,20 @@ const COMMANDS: [&str; 30] = [
     "[",
 ];
 
+/// The parts of the script that only some images have, and the further commands that these use.
+const PARTS: [(Feature, &str, &[&str]); 2] = [
+    (
+        Feature::Verified,
+        "verified",
+        &["base64", "losetup", "tail"],
+    ),
+    (
+        Feature::Encrypted,
+        "encrypted",
+        &["cp", "head", "losetup", "stat", "stty"],
+    ),
+];
+
 /// Good enough: level 19 takes twenty times as long to save a tenth.
 const LEVEL: u8 = 9;
 
@@ -47,18 +65,22 @@ pub enum InitramfsError {
     Overlay(#[from] OverlayError),
     #[error("packing the initramfs: {0}")]
     Pack(#[from] CpioError),
+    #[error("the initramfs needs {0}, which no package contains")]
+    Missing(String),
 }
 
 /// The tree: `/init`, `/bin` and `/modules/*.ko` (decompressed, for busybox). `/modules/order` has the
 /// names of those that every machine loads, in their order. The others are for hardware that a machine
 /// may have; `/modules` is also where modprobe looks for them.
-///
-/// # Errors
-/// [`OverlayError`] when the script is missing.
-pub fn build(base: &Base, overlays: &Overlays, epoch: Epoch) -> Result<Tree, OverlayError> {
+pub fn build(
+    base: &Base,
+    arch: Arch,
+    overlays: &Overlays,
+    epoch: Epoch,
+) -> Result<Tree, InitramfsError> {
     let mut tree = Tree::new();
     let program = Meta::root(0o755, epoch);
-    let mut put = |path: &str, meta: Meta, bytes: bytes::Bytes| {
+    let mut put = |path: &str, meta: Meta, bytes: Bytes| {
         if let Ok(path) = TreePath::new(path) {
             tree.put_file(path, meta, bytes);
         }
@@ -67,6 +89,23 @@ pub fn build(base: &Base, overlays: &Overlays, epoch: Epoch) -> Result<Tree, Ove
     put("bin/busybox", program, base.busybox.clone());
     let modules = &base.kernel.modules;
     let plain = Meta::root(0o644, epoch);
+    let mut commands = COMMANDS.to_vec();
+    for (_, part, more) in PARTS.iter().filter(|part| base.features.contains(&part.0)) {
+        for file in ["protected", part] {
+            put(
+                file,
+                plain,
+                overlays.bytes(&format!("initramfs/{file}"))?.clone(),
+            );
+        }
+        commands.extend(*more);
+    }
+    if base.features.contains(&Feature::Verified) {
+        // No program of a layer may run before that layer is verified.
+        for (path, bytes) in with_libraries(&base.tree, arch, "sbin/dmsetup")? {
+            put(&path, program, bytes);
+        }
+    }
     for name in modules.early.iter().chain(&modules.found) {
         if let Some(module) = modules.get(name) {
             put(&format!("modules/{name}.ko"), plain, module.elf.clone());
@@ -85,7 +124,7 @@ pub fn build(base: &Base, overlays: &Overlays, epoch: Epoch) -> Result<Tree, Ove
             tree.put_dir(path, program);
         }
     }
-    for command in COMMANDS {
+    for command in commands {
         if let Ok(path) = TreePath::new(&format!("bin/{command}")) {
             tree.put_link(path, "busybox", epoch);
         }
@@ -103,9 +142,44 @@ pub fn build(base: &Base, overlays: &Overlays, epoch: Epoch) -> Result<Tree, Ove
     Ok(tree)
 }
 
+/// A program of the system and all that it is started with, by the paths at which they are looked for.
+fn with_libraries(
+    system: &Tree,
+    arch: Arch,
+    program: &str,
+) -> Result<BTreeMap<String, Bytes>, InitramfsError> {
+    let mut files = BTreeMap::new();
+    let mut open = vec![program.to_owned()];
+    while let Some(path) = open.pop() {
+        let bytes = resolve(system, &path).and_then(|real| system.file(real.as_str()));
+        let bytes = bytes.ok_or_else(|| InitramfsError::Missing(format!("/{path}")))?;
+        if files.insert(path, bytes.clone()).is_some() {
+            continue;
+        }
+        let dynamic = elf::dynamic(bytes).unwrap_or_default();
+        open.extend(
+            dynamic
+                .interpreter
+                .map(|path| path.trim_start_matches('/').to_owned()),
+        );
+        // The C library names the interpreter once more.
+        let libraries = dynamic
+            .needed
+            .iter()
+            .filter(|name| !name.starts_with("ld-"));
+        open.extend(libraries.map(|name| format!("lib/{}/{name}", arch.triplet())));
+    }
+    Ok(files)
+}
+
 /// Builds it and packs it as the kernel reads it: a cpio archive compressed with zstd.
-pub fn pack(base: &Base, overlays: &Overlays, epoch: Epoch) -> Result<Vec<u8>, InitramfsError> {
-    let tree = build(base, overlays, epoch)?;
+pub fn pack(
+    base: &Base,
+    arch: Arch,
+    overlays: &Overlays,
+    epoch: Epoch,
+) -> Result<Vec<u8>, InitramfsError> {
+    let tree = build(base, arch, overlays, epoch)?;
     let mut archive = Vec::new();
     cpio::write_newc(&tree, &mut archive)?;
     Ok(cpio::compress_zstd(&archive, LEVEL)?)
@@ -118,7 +192,13 @@ mod tests {
 
     #[test]
     fn modules_stand_in_load_order() {
-        let tree = build(&testing::base(), &Overlays::builtin(), Epoch::ZERO).unwrap();
+        let tree = build(
+            &testing::base(),
+            Arch::Amd64,
+            &Overlays::builtin(),
+            Epoch::ZERO,
+        )
+        .unwrap();
         let order = String::from_utf8(tree.file("modules/order").unwrap().to_vec()).unwrap();
         let at = |name: &str| order.lines().position(|line| line == name).unwrap();
         assert!(at("fat.ko") < at("vfat.ko"));
@@ -158,7 +238,13 @@ mod tests {
 
     #[test]
     fn packs_as_one_zstd_frame() {
-        let packed = pack(&testing::base(), &Overlays::builtin(), Epoch::ZERO).unwrap();
+        let packed = pack(
+            &testing::base(),
+            Arch::Amd64,
+            &Overlays::builtin(),
+            Epoch::ZERO,
+        )
+        .unwrap();
         let archive = zstd::decode_all(packed.as_slice()).unwrap();
         let tree = cpio::read_newc(&archive).unwrap();
         assert!(tree.file("init").unwrap().starts_with(b"#!/bin/busybox sh"));

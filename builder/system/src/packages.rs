@@ -24,10 +24,23 @@ pub enum Feature {
     Updates,
     /// Copies in object storage.
     Upload,
+    /// A start that the cluster's own key has signed, with verified layers.
+    Verified,
+    /// An encrypted state partition.
+    Encrypted,
+    /// Its key in a TPM.
+    Tpm,
 }
 
 impl Feature {
-    pub const ALL: [Self; 4] = [Self::Ssh, Self::Wifi, Self::Firewall, Self::StaticPod];
+    pub const ALL: [Self; 6] = [
+        Self::Ssh,
+        Self::Wifi,
+        Self::Firewall,
+        Self::StaticPod,
+        Self::Verified,
+        Self::Encrypted,
+    ];
 
     /// The name in the overlays' files.
     #[must_use]
@@ -41,6 +54,9 @@ impl Feature {
             Self::Bios => "bios",
             Self::Updates => "updates",
             Self::Upload => "upload",
+            Self::Verified => "verified",
+            Self::Encrypted => "encrypted",
+            Self::Tpm => "tpm",
         }
     }
 }
@@ -136,7 +152,9 @@ pub fn select(overlays: &Overlays, machine: &Machine<'_>) -> Result<Selection, P
         replaceable: file.replaceable,
         recommended: file.recommended.packages.into_iter().collect(),
     };
-    for list in [&file.all, own].into_iter().chain(wished) {
+    // Debian's signed loaders are of no use where the firmware trusts the cluster's key alone.
+    let own = (!machine.features.contains(&Feature::Verified)).then_some(own);
+    for list in [&file.all].into_iter().chain(own).chain(wished) {
         selection.roots.extend(list.packages.iter().cloned());
         selection.exclude.extend(list.exclude.iter().cloned());
     }

@@ -4,12 +4,16 @@ use crate::outcome;
 use crate::sparse::{SECTOR, SparseDisk};
 use imgbuild_base::{ByteSize, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::disk::{DiskImage, Extent};
+use imgbuild_formats::efi_variable::SignatureList;
 use imgbuild_formats::fat::{self, Label, ListedKind};
 use imgbuild_formats::partitions::Partitions;
+use imgbuild_formats::pe::EfiProgram;
 use imgbuild_formats::source::Source;
+use imgbuild_formats::verity::Trailer;
 use imgbuild_formats::{bmap as map, grub as loader};
 use imgbuild_media::inspect::Inspection;
 use imgbuild_media::opened::Opened;
+use imgbuild_pki::program_signer;
 use std::collections::BTreeMap;
 use std::io::Read as _;
 
@@ -139,4 +143,29 @@ pub fn bmap(data: &[u8]) {
 /// The core of GRUB for a PC's BIOS.
 pub fn grub(data: &[u8]) {
     outcome::note(&loader::inspect(data));
+}
+
+/// What Secure Boot signs: an EFI program, a layer with its hash tree, the lists of a variable.
+pub fn signed(data: &[u8]) {
+    let program = EfiProgram::parse(data);
+    outcome::note(&program);
+    if let Ok(program) = program {
+        let signer = program
+            .signature()
+            .and_then(|signature| program_signer(program.digest(), signature));
+        outcome::note(&signer.ok_or("unsigned"));
+        outcome::note(&program.section(".cmdline").ok_or("no command line"));
+        outcome::note(&program.with_sections(&[(".linux", b"kernel")]));
+        outcome::note(&program.with_signature(b"signature"));
+    }
+    let trailer = Trailer::read(data).filter(|trailer| trailer.root.matches(data));
+    outcome::note(&trailer.ok_or("unverified"));
+    for list in SignatureList::split(data).unwrap_or_default() {
+        outcome::note(
+            &list
+                .certificate()
+                .filter(|_| list.is_of_imgbuild())
+                .ok_or("foreign"),
+        );
+    }
 }

@@ -47,6 +47,7 @@ pub static TARGETS: &[Target] = &[
     target("disk", 32 << 10, disks::disk),
     target("bmap", 16 << 10, disks::bmap),
     target("grub", 8 << 10, disks::grub),
+    target("signed", 16 << 10, disks::signed),
     target("squashfs", 8 << 10, archives::squashfs),
     target("cpio", 8 << 10, archives::cpio),
     target("compressed", 8 << 10, archives::compressed),

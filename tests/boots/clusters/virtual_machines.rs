@@ -8,7 +8,7 @@ use crate::support::inputs::recipe_copy;
 use crate::support::messages::message;
 use crate::support::qemu::{ChangedQemu, DiskFile, built};
 use crate::support::year::Year;
-use crate::support::{boot_offset, imgbuild, must, run, scratch, tool, turn};
+use crate::support::{imgbuild, must, on_boot_partition, run, scratch, tool, turn};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -158,10 +158,4 @@ fn node_layer(mut program: Command, recipe: &Path, node: &str, to: &Path) -> Pat
     files
         .find(|path| path.to_str().unwrap().contains(&format!("/20-{node}-")))
         .unwrap()
-}
-
-/// One of mtools on the boot partition of a disk.
-fn on_boot_partition(program: &str, disk: &Path, words: &[&str]) {
-    let drive = format!("{}@@{}", disk.display(), boot_offset(disk));
-    tool(program, &[&["-i", &drive], words].concat());
 }

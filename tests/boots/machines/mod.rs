@@ -8,6 +8,7 @@ mod overlays;
 mod pod;
 mod run;
 mod screen;
+mod secured;
 mod ssh;
 mod system;
 mod walkthroughs;

@@ -1,10 +1,9 @@
 //! A running node gets another etcd, and goes back.
 
-use crate::support::archive::Archive;
 use crate::support::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::machines::Machines;
 use crate::support::messages::message;
-use crate::support::upstream::{add_release, release_site};
+use crate::support::relock::{Inputs, OLDER};
 use crate::support::{imgbuild, must, must_fail, scratch, shared_store};
 use imgbuild_base::Events;
 use imgbuild_engine::project::request::{BuildOptions, RequestSource};
@@ -13,11 +12,8 @@ use imgbuild_operate::deploy::{self, DeployGoal, DeployOptions};
 use imgbuild_operate::stage::Stage;
 use serde_json::Value;
 use std::cell::RefCell;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
-
-/// A release before the one that recipes have.
-const OLDER: &str = "3.6.15";
 
 fn version(nodes: &Machines) -> String {
     must(&mut nodes.curl(0, &nodes.admin(), "/version"))
@@ -27,38 +23,6 @@ fn version(nodes: &Machines) -> String {
 #[track_caller]
 fn done(command: &mut Command) -> Value {
     message(&must(command.arg("--json")))["data"]["nodes"][0].clone()
-}
-
-/// What `imgbuild lock` works with, of the tests' own: an archive with the packages of a lock, and two
-/// releases of etcd.
-struct Inputs {
-    archive: Archive,
-    releases: PathBuf,
-}
-
-impl Inputs {
-    fn new(dir: &Path, recipe: &Path) -> Self {
-        // The shared store has all of it from then on.
-        let mut build = imgbuild();
-        build
-            .arg("build")
-            .arg(recipe)
-            .args(["--quiet", "--format", "layers"]);
-        must(build.arg("--out").arg(dir.join("built")));
-        let releases = release_site(dir);
-        add_release(dir, OLDER);
-        let lock = recipe.with_extension("lock");
-        Self {
-            archive: Archive::of_lock(&dir.join("archive"), &lock, "amd64"),
-            releases,
-        }
-    }
-
-    fn add_to<'a>(&self, command: &'a mut Command) -> &'a mut Command {
-        command.arg("--keyring").arg(self.archive.keyring());
-        command.args(["--mirror", &self.archive.mirror()]);
-        command.arg("--etcd-mirror").arg(&self.releases)
-    }
 }
 
 /// `imgbuild deploy --rollback --yes` as a library: no terminal takes part.

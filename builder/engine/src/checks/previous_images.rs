@@ -17,8 +17,9 @@ use std::path::PathBuf;
 /// # Errors
 /// When the plan, the secret or the store cannot be read.
 pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
-    // A passphrase is in no plan and in no certificate.
-    if request.project.recipe.has_wifi() {
+    // A passphrase is in no plan and in no certificate; nor is a signing key, which may have been revoked.
+    let recipe = &request.project.recipe;
+    if recipe.has_wifi() || recipe.image.secure_boot.is_own() {
         return Ok(None);
     }
     let plan = request.plan()?;

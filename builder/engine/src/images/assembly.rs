@@ -14,7 +14,7 @@ use crate::realise::{Realisation, SharedLayer, StepCount, StepError};
 use crate::steps::node;
 use imgbuild_base::{AnyError, NodeName};
 use imgbuild_cluster::Composer;
-use imgbuild_pki::ClusterSecret;
+use imgbuild_pki::{BootKeys, ClusterSecret};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,15 +29,21 @@ pub struct Assembly<'a> {
     shared: Vec<Arc<SharedDisk>>,
     /// The layer with etcd's programs that a node has.
     etcd: BTreeMap<NodeName, SharedLayer>,
+    boot_keys: Option<Arc<BootKeys>>,
     steps: StepCount,
 }
 
 impl<'a> Assembly<'a> {
-    /// Makes what the plan asks for and the store does not have, and has the store keep it.
+    /// Makes what the plan asks for and the store does not have, and has the store keep it. `boot_keys`
+    /// sign the disks; nothing in the store depends on them.
     ///
     /// # Errors
     /// The first step that fails.
-    pub fn realise(request: &'a Request, plan: Plan) -> Result<Self, StepError> {
+    pub fn realise(
+        request: &'a Request,
+        plan: Plan,
+        boot_keys: Option<Arc<BootKeys>>,
+    ) -> Result<Self, StepError> {
         let run = Arc::new(Realisation::new(&request.resources, &request.events));
         let steps = run.realise(&plan.graph, &plan.goals())?;
         run.protect(&plan.graph, &plan.root)?;
@@ -47,7 +53,8 @@ impl<'a> Assembly<'a> {
         }
         let recipe = &request.project.recipe;
         let platforms = plan.platforms.iter().enumerate();
-        let shared = platforms.map(|platform| SharedDisk::new(recipe, &plan, platform, &run));
+        let shared = platforms
+            .map(|platform| SharedDisk::new(recipe, &plan, platform, &run, boot_keys.clone()));
         let shared = shared.map(|disk| disk.map(Arc::new));
         Ok(Self {
             shared: shared.collect::<Result<_, _>>()?,
@@ -55,12 +62,17 @@ impl<'a> Assembly<'a> {
             plan,
             run,
             etcd,
+            boot_keys,
             steps,
         })
     }
 
     pub const fn request(&self) -> &'a Request {
         self.request
+    }
+
+    pub fn boot_keys(&self) -> Option<&BootKeys> {
+        self.boot_keys.as_deref()
     }
 
     /// The steps that led here.

@@ -10,8 +10,8 @@ use crate::realise::StepError;
 use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Hasher, NodeName, Tree};
 use imgbuild_cluster::{Composer, config};
 use imgbuild_formats::disk::DiskImage;
-use imgbuild_pki::{ClusterSecret, KeyLabel};
-use imgbuild_recipe::resolved::{DiskSize, Format, Node};
+use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
+use imgbuild_recipe::resolved::{DiskSize, Encryption, Format, Node};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -35,6 +35,9 @@ pub struct NodeDisk<'a> {
 pub struct NodeSystem {
     pub node: NodeName,
     pub boot: Tree,
+    /// The keys that have signed it; `None` if Debian's have.
+    pub boot_keys: Option<Arc<BootKeys>>,
+    pub encrypt: Encryption,
     /// The layers, lowest first; the node's own is the last one.
     pub layers: Vec<Layer>,
     /// The content of the node's own layer.
@@ -64,7 +67,7 @@ impl<'a> NodeDisk<'a> {
             .field(seal.as_bytes());
         Ok(Self {
             node,
-            layer: node_layer::squash(name, &tree, epoch)?,
+            layer: node_layer::squash(name, &tree, epoch, shared.boot_keys.as_deref())?,
             tree,
             key: secret.keyed_digest(&KeyLabel::new(["disk"]), key.finish().as_bytes()),
             shared: Arc::clone(shared),
@@ -113,6 +116,8 @@ impl<'a> NodeDisk<'a> {
         Ok(NodeSystem {
             node: self.node.name.clone(),
             boot: content.boot.clone(),
+            boot_keys: self.shared.boot_keys.clone(),
+            encrypt: self.node.image.encrypt,
             layers: layers.cloned().collect(),
             own: self.tree.clone(),
             settings: match self.node.member() {

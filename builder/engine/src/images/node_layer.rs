@@ -3,12 +3,14 @@
 use crate::images::layout::Layer;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{Class, Classified, Epoch, Failure, Tree, TreePath};
+use imgbuild_base::{Body, Class, Classified, Epoch, Failure, Tree, TreePath};
 use imgbuild_cluster::{ClockError, ComposeError, Composer, LowerLayers};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
+use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::{NodeMistake, RecipeErrors};
+use imgbuild_system::boot::signed;
 use imgbuild_system::check::{self, CheckError};
 use imgbuild_system::with_accounts;
 use std::io::Cursor;
@@ -108,8 +110,18 @@ pub(crate) fn compose(
 }
 
 /// The layer with this content, as a file called `name`.
-pub(super) fn squash(name: String, tree: &Tree, epoch: Epoch) -> Result<Layer, NodeLayerError> {
+pub(super) fn squash(
+    name: String,
+    tree: &Tree,
+    epoch: Epoch,
+    keys: Option<&BootKeys>,
+) -> Result<Layer, NodeLayerError> {
     let mut bytes = Cursor::new(Vec::new());
     squashfs::write(tree, &squashfs::Options::new(epoch), &mut bytes)?;
-    Ok(Layer::own(name, bytes.into_inner()))
+    let mut layer = Layer::own(name, bytes.into_inner());
+    if let Some(keys) = keys {
+        let signed = signed::layer(layer.body.bytes().to_vec(), keys);
+        layer.body = Body::new(signed.map_err(StepError::Signing)?);
+    }
+    Ok(layer)
 }

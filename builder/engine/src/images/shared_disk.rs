@@ -9,8 +9,10 @@ use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AnyError, Digest, Hasher, NodeName, Tree};
 use imgbuild_cluster::LowerLayers;
 use imgbuild_formats::Library;
+use imgbuild_pki::BootKeys;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{DiskSize, Firmware};
+use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
@@ -25,6 +27,7 @@ pub struct SharedDisk {
     pub(super) outline: Tree,
     /// The same in the form that node layers are made with.
     pub(super) below: LowerLayers,
+    pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::Options,
     boot: StepHandle<MakeBootFiles>,
     boot_digests: BootDigests,
@@ -40,6 +43,7 @@ impl SharedDisk {
         plan: &Plan,
         (number, steps): (usize, &PlatformSteps),
         run: &Arc<Realisation>,
+        boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
         let outline = run.outline(&steps.base_layer)?;
         let boot_digests = BootDigests::of(&run.result(&steps.boot)?);
@@ -61,7 +65,8 @@ impl SharedDisk {
         let nodes = nodes.filter(|(_, platform)| **platform == number);
         Ok(Self {
             nodes: nodes.map(|(name, _)| name.clone()).collect(),
-            key: key(&options, &layers, boot_digests),
+            key: key(&options, &layers, boot_digests, boot_keys.as_deref()),
+            boot_keys,
             layers,
             below: LowerLayers::new(outline.clone())?,
             outline,
@@ -123,12 +128,21 @@ impl SharedDisk {
                 Ok(layer) => layer,
                 Err(panic) => std::panic::resume_unwind(panic),
             });
+            let layers: Vec<Layer> = layers.collect::<Result<_, _>>()?;
             Ok(SharedContent {
-                layers: layers.collect::<Result<_, _>>()?,
-                boot,
+                boot: self.signed(boot, &layers)?,
+                layers,
                 loader,
             })
         })
+    }
+
+    fn signed(&self, boot: Tree, layers: &[Layer]) -> Result<Tree, StepError> {
+        let Some(keys) = &self.boot_keys else {
+            return Ok(boot);
+        };
+        let layers: Vec<&[u8]> = layers.iter().map(|layer| &layer.body.bytes()[..]).collect();
+        signed::files(&boot, &layers, keys).map_err(StepError::Signing)
     }
 }
 
@@ -143,7 +157,12 @@ fn loader(options: &layout::Options, boot: BootDigests) -> Option<Digest> {
 /// A digest of all that a disk is made from, for telling whether an image is still what it would
 /// become. The compressor of nodes' layers belongs to it: their content is known by other digests, their
 /// bytes by none.
-fn key(options: &layout::Options, layers: &[SharedLayer], boot: BootDigests) -> Digest {
+fn key(
+    options: &layout::Options,
+    layers: &[SharedLayer],
+    boot: BootDigests,
+    keys: Option<&BootKeys>,
+) -> Digest {
     let image = options.image;
     let size = match image.size {
         DiskSize::Fit => "fit".to_owned(),
@@ -169,6 +188,12 @@ fn key(options: &layout::Options, layers: &[SharedLayer], boot: BootDigests) -> 
     }
     if let Some(loader) = loader(options, boot) {
         hasher.field("loader").field(loader.as_bytes());
+    }
+    if let Some(keys) = keys {
+        hasher
+            .field("signed 1")
+            .field(keys.certificate().der())
+            .field(keys.platform_certificate().der());
     }
     hasher.finish()
 }

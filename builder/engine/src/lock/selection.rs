@@ -1,7 +1,7 @@
 //! Selects the packages for a recipe's board and features.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Base;
+use imgbuild_recipe::resolved::{Base, Encryption};
 use imgbuild_system::Overlays;
 use imgbuild_system::packages::{self, Feature, Machine, PackagesError, Selection};
 use std::collections::BTreeSet;
@@ -17,6 +17,9 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
         (Feature::Bios, recipe.any_bios()),
         (Feature::Updates, recipe.updates.is_some()),
         (Feature::Upload, recipe.has_upload()),
+        (Feature::Verified, recipe.image.secure_boot.is_own()),
+        (Feature::Encrypted, recipe.most_encryption().is_on()),
+        (Feature::Tpm, recipe.most_encryption() == Encryption::Tpm2),
     ];
     let asked = all.into_iter().filter(|(_, is_asked)| *is_asked);
     asked.map(|(feature, _)| feature).collect()

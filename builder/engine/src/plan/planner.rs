@@ -24,7 +24,7 @@ use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
 use imgbuild_formats::squashfs::Level;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{EtcdSource, Format, Node, NodeImage};
+use imgbuild_recipe::resolved::{Encryption, EtcdSource, Format, Node, NodeImage};
 use imgbuild_recipe::values::ModuleName;
 use imgbuild_store::RootOwner;
 use imgbuild_system::kmod::{self, ModulesOfPackages};
@@ -120,6 +120,7 @@ impl<'a> Planner<'a> {
             squash: Squash {
                 level: Level::new(recipe.image.zstd_level).map_err(PlanError::Level)?,
                 epoch: input.shared,
+                verity: recipe.image.secure_boot.is_own(),
             },
             has_disks: input.formats.iter().any(|format| format.has_system()),
             overlays: Arc::new(overlays),
@@ -234,9 +235,14 @@ impl<'a> Planner<'a> {
 
     fn boot(&mut self, node: &Node, base: &StepHandle<ComposeBase>) -> StepHandle<MakeBootFiles> {
         let args = node.system.kernel.args.iter();
+        let encrypt = Some(node.image.encrypt).filter(Encryption::is_on);
+        let encrypt = encrypt.map(|how| format!("imgbuild.encrypt={}", how.as_str()));
         let boot = MakeBootFiles {
             base: base.clone(),
-            args: args.map(|arg| arg.as_str().to_owned()).collect(),
+            args: args
+                .map(|arg| arg.as_str().to_owned())
+                .chain(encrypt)
+                .collect(),
             config: node.system.config_txt.clone(),
             device_trees: self.device_trees(node),
         };
@@ -244,6 +250,7 @@ impl<'a> Planner<'a> {
         let subject = self.subject(board.as_str(), |other| {
             other.system.base == node.system.base
                 && other.system.kernel.args == node.system.kernel.args
+                && other.image.encrypt == node.image.encrypt
                 && other.system.config_txt == node.system.config_txt
         });
         self.graph.add(subject, BASE_COST, boot)

@@ -113,7 +113,7 @@ type Extraction = ((&'static str, &'static str), &'static str);
 
 /// Reads a file that must be PEM; `part` is what is wanted of a file that has it inside. Its text is wiped when it is dropped: the key of an own CA is the
 /// one that is not derived.
-fn read_pem(
+pub(super) fn read_pem(
     file: &Path,
     part: impl FnOnce(PemInside) -> Extraction,
 ) -> Result<Zeroizing<String>, AnyError> {

@@ -2,6 +2,7 @@
 
 pub mod authority;
 pub mod base_url;
+pub mod boot_keys;
 pub mod client;
 pub mod epoch;
 pub mod formats;

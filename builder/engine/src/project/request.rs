@@ -6,6 +6,7 @@ use crate::output::names::{NameTemplate, Names};
 use crate::plan::{Plan, PlanError, PlanInput};
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::base_url::BaseUrl;
+use crate::project::boot_keys;
 use crate::project::epoch::{self, Times};
 use crate::project::formats;
 use crate::project::secret::{SecretFile, SecretOptions};
@@ -14,11 +15,12 @@ use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, Sources};
-use imgbuild_pki::ClusterSecret;
+use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Format, Node, UnitAction};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// What a build is asked for.
 #[derive(Clone, Debug, Default)]
@@ -176,6 +178,13 @@ impl Request {
         })
     }
 
+    /// The same with a secret that is found and opened so, should it be needed.
+    #[must_use]
+    pub fn with_secret(mut self, options: &SecretOptions) -> Self {
+        self.secret = SecretFile::new(options, self.project.secret_path());
+        self
+    }
+
     /// The same with an empty store and another output directory, both below `scratch`; inputs
     /// come from this request's store. Nothing is reported.
     pub fn for_second_build(&self, scratch: &Path) -> Result<Self, AnyError> {
@@ -257,6 +266,11 @@ impl Request {
             self.times.issuance(&self.lock),
             &self.sources,
         )
+    }
+
+    /// The keys that sign what nodes start; `None` if Debian's do.
+    pub fn boot_keys(&self, secret: &ClusterSecret) -> Result<Option<Arc<BootKeys>>, AnyError> {
+        boot_keys::of_secret(&self.project, &self.lock, secret)
     }
 
     /// What has to be made.

@@ -90,6 +90,8 @@ pub enum StepError {
     /// A compiler or modules cannot be had, or do not compile.
     #[error(transparent)]
     Go(AnyError),
+    #[error(transparent)]
+    Signing(AnyError),
     /// Something of a node's is asked for that the build does not make.
     #[error("the build has no output for the node {node}")]
     NotPlanned { node: NodeName },
@@ -166,7 +168,7 @@ impl Classified for StepError {
                 "fill the cache first: `imgbuild fleet warm DIR --cache URL --cache-push --cache-sign-key KEY`. If \
                  it is filled, pass the signing key with --cache-key",
             ),
-            Self::Go(error) => error.class(),
+            Self::Go(error) | Self::Signing(error) => error.class(),
             Self::Mirror(_) => Failure::Fetch.into(),
             Self::Package(_) | Self::Release(_) | Self::Binaries(_) => Failure::Verify.into(),
             Self::NoPauseProgram => Failure::Verify.hint(

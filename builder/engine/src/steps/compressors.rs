@@ -58,6 +58,7 @@ mod tests {
             squash: Squash {
                 level: Level::new(9).unwrap(),
                 epoch: None,
+                verity: false,
             },
         });
         assert!(layer.contains(&Library::Zstd.version()), "{layer}");

@@ -6,7 +6,9 @@ use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::{Epoch, Tree};
 use imgbuild_formats::squashfs::{self, Level};
+use imgbuild_formats::verity::{self, Trailer};
 use imgbuild_store::VerifiedObject;
+use std::io::Cursor;
 
 /// The name of a layer among a step's objects.
 pub(crate) const LAYER: &str = "layer";
@@ -18,6 +20,8 @@ pub struct Squash {
     /// The time of the file system, where the environment sets one; otherwise it follows from the
     /// content.
     pub epoch: Option<Epoch>,
+    /// Whether a hash tree follows the file system.
+    pub verity: bool,
 }
 
 impl Squash {
@@ -26,6 +30,9 @@ impl Squash {
         facts.text("zstd-level", self.level.get());
         describe_time(self.epoch, facts);
         facts.text("squashfs", compressors::squashfs());
+        if self.verity {
+            facts.text("verity", "sha256");
+        }
     }
 }
 
@@ -45,6 +52,12 @@ impl Realisation {
             level: how.level,
             ..squashfs::Options::new(epoch)
         };
+        if how.verity {
+            let mut layer = Vec::new();
+            squashfs::write(tree, &options, &mut Cursor::new(&mut layer))?;
+            let root = verity::append_tree(&mut layer);
+            return self.put(&[&layer, &Trailer { root, signed: None }.to_block()?]);
+        }
         self.put_with(|writer| {
             squashfs::write(tree, &options, writer)?;
             Ok(())

@@ -14,6 +14,7 @@ use imgbuild_engine::project::secret::identities;
 use imgbuild_operate::addresses::check_members;
 use imgbuild_operate::restore::{self, RestoreSource};
 use imgbuild_operate::snapshot::OpenSnapshot;
+use imgbuild_operate::stage::Report;
 use imgbuild_operate::{deploy, member, renew, upgrade};
 use std::path::Path;
 
@@ -27,7 +28,11 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
 
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {
     with_source(terminal, global, &args.nodes, |source| {
-        renew::run(source, args.options(), &|done| stage::print(terminal, done))
+        let report: Report<'_> = &|done| stage::print(terminal, done);
+        match args.boot_key {
+            true => renew::boot_key(source, args.yes, report),
+            false => renew::run(source, args.options(), report),
+        }
     })
 }
 

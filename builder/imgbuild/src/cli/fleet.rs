@@ -55,7 +55,7 @@ fn warm(terminal: &Terminal, global: &GlobalArgs, recipes: &Path) -> Result<()> 
     let resources = cache::resources(terminal, global)?;
     for request in request::shared(terminal, &resources, &fleet) {
         let request = request?;
-        Assembly::realise(&request, request.plan()?)?;
+        Assembly::realise(&request, request.plan()?, None)?;
     }
     let clusters = counted(fleet.projects().len(), "cluster");
     terminal.summary(&format!("the shared parts of {clusters} are built"));
@@ -132,6 +132,7 @@ fn publish(
 ) -> Result<usize> {
     let build = Request::without_secrets(project.clone(), resources, terminal.events())?;
     let released = release::release(&ReleaseRequest {
+        boot_keys: None,
         build,
         out,
         secrets: false,

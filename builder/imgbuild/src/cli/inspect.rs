@@ -16,7 +16,11 @@ pub(crate) fn inspect(terminal: &Terminal, path: &Path, report: bool) -> Result<
         false => text(&found),
     });
     match found.layers.iter().find(|layer| !layer.sound) {
-        None => Ok(()),
+        None => match found.signatures.iter().flat_map(|all| &all.unverified).next() {
+            None => Ok(()),
+            Some(file) => Err(Failure::Verify.error(format!("{} does not match its signature", shown(file)))
+                .hint("the node will refuse it: write its system again with `imgbuild flash NAME NODE --keep-state`")),
+        },
         Some(layer) => {
             let error = Failure::Verify.error(format!(
                 "{} is damaged: the SHA-256 of its content is {}",
@@ -58,6 +62,15 @@ fn message(found: &Inspection) -> card::Inspection {
         certificates: certificates.collect(),
         generation: found.generation,
         layers: layers.collect(),
+        signatures: found.signatures.as_ref().map(|all| card::BootSignatures {
+            signer: all
+                .signer
+                .as_ref()
+                .map(|signer| signer.subject().to_owned()),
+            sha256: all.signer_digest().map(|digest| digest.to_string()),
+            unverified: all.unverified.clone(),
+        }),
+        encrypted: found.is_encrypted,
     }
 }
 
@@ -91,6 +104,21 @@ fn text(found: &Inspection) -> String {
     if found.generation > 0 {
         let text = format!("{}, from `imgbuild deploy`", found.generation);
         lines.push(("generation", text));
+    }
+    if let Some(all) = &found.signatures {
+        if let Some((signer, digest)) = all.signer.as_ref().zip(all.signer_digest()) {
+            lines.push((
+                "signed by",
+                format!("{} (SHA-256 {digest})", signer.subject()),
+            ));
+        }
+        lines.push(match all.unverified.is_empty() {
+            true => ("verified", "boot loader, kernel and all layers".to_owned()),
+            false => ("NOT VERIFIED", all.unverified.join(", ")),
+        });
+    }
+    if found.is_encrypted {
+        lines.push(("state", "encrypted, with the node's layer in it".to_owned()));
     }
     if let Some(until) = found.until() {
         lines.push((
@@ -206,6 +234,8 @@ mod tests {
                 sound: true,
             }],
             generation: 0,
+            signatures: None,
+            is_encrypted: false,
         };
         for text in [text(&found), report_of(&found)] {
             let allowed = |c: char| c == '\n' || c.is_ascii_graphic() || c == ' ';

@@ -142,7 +142,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             request.formats.insert(Format::Img);
             run::check(&args, &request)?;
             let built = imgbuild_engine::build::build(&request)?;
-            run::run(terminal, &args, &built)
+            run::run(terminal, &args, &request, &built)
         }
         Command::Secret(command) => secret::secret(terminal, &command),
         Command::Status(args) => status::status(terminal, &args),

@@ -8,8 +8,8 @@ use crate::invocation::Invocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
-use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::{self, BuildOptions};
+use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_publish::release::{self, Released};
 use imgbuild_publish::verify::{self, Verified};
 use imgbuild_recipe::resolved::Format;
@@ -29,6 +29,11 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     let out = args.out.clone();
     let out = out.unwrap_or_else(|| project.release_path());
     let resources = cache::resources(terminal, global)?;
+    let boot_keys = args
+        .boot_key
+        .as_ref()
+        .map(|file| boot_keys::import(&project, file, &events))
+        .transpose()?;
     let build = match args.with_secrets {
         true => {
             let own = BuildOptions {
@@ -40,12 +45,14 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
             build.formats = [Format::Img].into();
             build
         }
-        false => request::Request::without_secrets(project, &resources, events)?,
+        false => request::Request::without_secrets(project, &resources, events)?
+            .with_secret(&args.opening.options(None)),
     };
     let released = release::release(&release::ReleaseRequest {
         build,
         out,
         secrets: args.with_secrets,
+        boot_keys,
         packing: args.compression.into(),
         names: args.name_template.clone(),
         key,

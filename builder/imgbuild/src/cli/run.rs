@@ -20,6 +20,7 @@ use control::PendingCommand;
 use imgbuild_base::{AnyError, Failure, counted, quoted};
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::Project;
+use imgbuild_engine::project::request::Request;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::addresses::LocalCluster;
 use page::Page;
@@ -33,14 +34,19 @@ const PERIOD: Duration = Duration::from_millis(1000);
 
 /// Boots what was built, shows how it comes up, does what it is asked to, and ends on Ctrl-C,
 /// `quit`, or when what `--until` names holds.
-pub(super) fn run(terminal: &Terminal, args: &RunArgs, built: &Built) -> Result<()> {
+pub(super) fn run(
+    terminal: &Terminal,
+    args: &RunArgs,
+    request: &Request,
+    built: &Built,
+) -> Result<()> {
     interrupt::defer_interrupts();
     let scratch = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
     let work = args
         .work_dir
         .clone()
         .unwrap_or_else(|| scratch.path().to_owned());
-    let spec = machines::spec(args, built, work)?;
+    let spec = machines::spec(args, request, built, work)?;
     let mut lab = Lab::prepare(spec).map_err(failed)?;
     let names: Vec<String> = lab.names().map(ToString::to_string).collect();
     for name in names.iter().filter(|name| !args.powered_off.contains(name)) {

@@ -1,16 +1,18 @@
 //! `imgbuild secret`: a cluster's secret recognised, encrypted, split and put together again.
 
-use super::args::{IdentityArgs, SecretCommand};
+use super::args::{IdentityArgs, SecretArgs, SecretCommand};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{PASSPHRASE, Terminal, ask_passphrase};
-use imgbuild_base::{AnyError, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, Events, Failure, NodeName, with_causes};
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use imgbuild_engine::output::{make_private_dir, put_new_file, put_text, replace_file};
-use imgbuild_engine::project::Project;
 use imgbuild_engine::project::secret::SecretFile;
-use imgbuild_pki::{ClusterSecret, PartError, RecipientError, Recipients, SecretPart};
+use imgbuild_engine::project::{Project, boot_keys};
+use imgbuild_pki::{
+    ClusterSecret, PartError, PrivateText, RecipientError, Recipients, SecretPart, state_key,
+};
 use std::io;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -85,6 +87,22 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             report(terminal, path, &secret, false);
             Ok(())
         }
+        SecretCommand::StateKey {
+            name,
+            node,
+            out,
+            secret,
+        } => {
+            let project = Project::find(name)?;
+            let node = encrypted_node(&project, node)?;
+            let key = state_key(&secret_of(terminal, &project, secret)?, node);
+            hand_out(terminal, &key, out.as_deref())
+        }
+        SecretCommand::BootKey { name, out, secret } => {
+            let project = Project::find(name)?;
+            let key = boot_keys::export(&project, &secret_of(terminal, &project, secret)?)?;
+            hand_out(terminal, &key, Some(out))
+        }
         SecretCommand::Split {
             name,
             parts,
@@ -127,6 +145,51 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             Ok(())
         }
     }
+}
+
+fn encrypted_node<'p>(project: &'p Project, name: &str) -> Result<&'p NodeName> {
+    let nodes = project
+        .recipe
+        .nodes
+        .iter()
+        .filter(|node| node.image.encrypt.is_on());
+    let nodes = nodes.map(|node| &node.name);
+    nodes
+        .clone()
+        .find(|node| node.as_str() == name)
+        .ok_or_else(|| {
+            let known: Vec<&str> = nodes.map(NodeName::as_str).collect();
+            let error = Failure::Recipe.error(format!("the recipe has no encrypted node {name:?}"));
+            error.hint(match known.is_empty() {
+                true => "set `encrypt` in the recipe's [image]".to_owned(),
+                false => format!("pass one of {}", known.join(", ")),
+            })
+        })
+}
+
+fn secret_of(terminal: &Terminal, project: &Project, args: &SecretArgs) -> Result<ClusterSecret> {
+    let file = SecretFile::new(
+        &args.opening.options(args.secret.as_ref()),
+        project.secret_path(),
+    );
+    Ok(file.read(None, &terminal.events())?)
+}
+
+/// Writes a derived key to a new file, or prints it.
+fn hand_out(terminal: &Terminal, key: &PrivateText, out: Option<&Path>) -> Result<()> {
+    match out {
+        Some(out) => {
+            write_new(out, key.expose().as_bytes())?;
+            keep_out_of_git(PrivateFile::File(out), &terminal.events());
+            terminal.result(&format!("wrote {}", out.display()));
+        }
+        None => terminal.result(key.expose()),
+    }
+    terminal.message(&Message::SecretKey(messages::secret::DerivedKey {
+        path: out.map(Path::to_owned),
+        key: out.is_none().then(|| key.expose().to_owned()),
+    }));
+    Ok(())
 }
 
 /// The secret of a recipe, or the one in a file.

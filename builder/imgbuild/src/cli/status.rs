@@ -14,6 +14,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_operate::advice::{Expected, Urgency, advice};
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
 use imgbuild_operate::node::NodeState;
+use imgbuild_operate::protection;
 use imgbuild_operate::survey::{Role, Survey, SurveyedMember};
 use imgbuild_recipe::Recipe;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -54,6 +55,7 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
             };
             now.to_do.insert(0, advice);
         }
+        unprotected(&project.recipe, &nodes, &args.cluster.name, &mut now);
         elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
         now
     };
@@ -107,6 +109,21 @@ fn now() -> Epoch {
     Epoch::try_from(seconds).unwrap_or(Epoch::ZERO)
 }
 
+/// Adds the nodes that have less protection than the recipe asks for.
+fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messages::Status) {
+    for node in &recipe.nodes {
+        let Some(Ok(state)) = nodes.get(node.name.as_str()) else {
+            continue;
+        };
+        let all = protection::advice(recipe, node, &state.protection).into_iter();
+        status.to_do.extend(all.map(|advice| messages::ToDo {
+            urgent: advice.urgency == Urgency::Now,
+            finding: advice.finding,
+            remedy: advice.remedy.replace("NAME", name),
+        }));
+    }
+}
+
 /// Adds what machines elsewhere have of the cluster, and need again.
 fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut messages::Status) {
     /// Days before their end at which copies are worth a word.
@@ -130,6 +147,13 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
                 remedy: "copy the files below to machines that have no newer ones".to_owned(),
             });
         }
+    }
+    if lock.keys().boot.is_some_and(|key| key.unfinished) {
+        status.to_do.push(messages::ToDo {
+            urgent: false,
+            finding: "the Secure Boot signing key is being replaced".to_owned(),
+            remedy: format!("finish that: `imgbuild renew {name} --boot-key`"),
+        });
     }
     if let Some(next) = stage::next_for_ca(lock.keys().exchange()) {
         status.to_do.push(messages::ToDo {
@@ -229,6 +253,8 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         on_trial: state.on_trial,
         given_up: state.given_up().collect(),
         kernel: state.kernel.clone(),
+        secure_boot: state.protection.verified_by(),
+        encrypt: state.protection.encryption.as_str(),
         uptime: state.uptime,
         memory: state.memory.0,
         memory_available: state.memory.1,
@@ -333,6 +359,8 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
                 size(node.memory_available),
                 size(node.disk_free),
                 size(node.written),
+                node.secure_boot.unwrap_or("-").to_owned(),
+                node.encrypt.to_owned(),
             ]
         })
         .collect();
@@ -344,6 +372,8 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
         "free memory",
         "free in /var",
         "written",
+        "Secure Boot",
+        "encrypted",
     ];
     table(&head, &rows)
 }

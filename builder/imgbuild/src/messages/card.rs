@@ -76,6 +76,21 @@ pub(crate) struct Inspection {
     pub(crate) generation: u32,
     /// The layers, lowest first.
     pub(crate) layers: Vec<LayerReport>,
+    /// The check of its signatures; null without Secure Boot keys of the cluster's own.
+    pub(crate) signatures: Option<BootSignatures>,
+    /// Whether the node's layer has moved into its encrypted state, which happens at its first start.
+    pub(crate) encrypted: bool,
+}
+
+/// The signatures of the boot loader, the kernel and the layers.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct BootSignatures {
+    /// The subject of the certificate that has signed the kernel; null if that signature is not valid.
+    pub(crate) signer: Option<String>,
+    /// The SHA-256 of that certificate: compare it with that of `secure-boot/db.der`.
+    pub(crate) sha256: Option<String>,
+    /// The files that its signatures do not cover. If there are any, an `error` follows.
+    pub(crate) unverified: Vec<String>,
 }
 
 /// The node and the cluster that a node's layer belongs to.

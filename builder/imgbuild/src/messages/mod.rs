@@ -85,10 +85,12 @@ pub(crate) enum Message {
     Pki(Vec<pki::Certificate>),
     /// `imgbuild pki NAME client`: a client certificate was issued.
     PkiClient(pki::Client),
-    /// `imgbuild secret`, except `split`: a secret that was read or written.
+    /// `imgbuild secret`, except `split`, `state-key` and `boot-key`: a secret that was read or written.
     Secret(secret::Secret),
     /// `imgbuild secret split`: the parts of a secret.
     SecretParts(secret::Parts),
+    /// `imgbuild secret state-key` and `imgbuild secret boot-key`: the key, or its file.
+    SecretKey(secret::DerivedKey),
     /// `imgbuild flash` without a device: the disks of this machine.
     Devices(Vec<card::Candidate>),
     /// `imgbuild flash`: a card was written and read back.

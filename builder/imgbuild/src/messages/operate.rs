@@ -92,6 +92,10 @@ pub(crate) struct NodeState {
     pub(crate) given_up: Vec<u32>,
     /// The kernel's version.
     pub(crate) kernel: String,
+    /// Whose keys have verified its start: `own`, `debian` or `off`; null if the node is too old to report it.
+    pub(crate) secure_boot: Option<&'static str>,
+    /// What opens /var at the next start: `tpm2` or `key`; `no` if it is not encrypted.
+    pub(crate) encrypt: &'static str,
     /// Uptime in seconds.
     pub(crate) uptime: u64,
     /// Memory in bytes.

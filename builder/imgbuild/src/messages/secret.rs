@@ -25,3 +25,12 @@ pub(crate) struct Parts {
     /// The parts' files.
     pub(crate) parts: Vec<PathBuf>,
 }
+
+/// A key that is derived from the secret.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct DerivedKey {
+    /// The file that it was written to; null without `--out`.
+    pub(crate) path: Option<PathBuf>,
+    /// The key itself; null with `--out`.
+    pub(crate) key: Option<String>,
+}

@@ -4,6 +4,8 @@
 use super::content::{Content, Head, PIECE, piece};
 use super::preparation::{LastPiece, Preparation};
 use crate::inspect::{LIMITS, NodeIdentity};
+use crate::luks;
+use crate::opened::ENCRYPTED_NODE;
 use imgbuild_base::{AnyError, ByteSize, Failure, TreePath, with_causes};
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_formats::fat::{self, ListedKind};
@@ -69,7 +71,11 @@ impl<'a> SystemImage<'a> {
             ));
         }
         let wanted = name(node);
-        let found = owner(card, place)?;
+        let found = match luks::uuid(card, state) {
+            // That is still there when the boot partition is lost.
+            Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
+            _ => owner(card, place)?,
+        };
         if found != wanted {
             let text = format!("it is the disk of {found}, not of {wanted}");
             let hint = "use the right disk, or pass the other node's name";
@@ -165,6 +171,15 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
         return Ok(String::from_utf8_lossy(line).into_owned());
     }
     let files = fat::list(&boot).map_err(|_| nobodys())?;
+    let encrypted = files.iter().find_map(|(path, entry)| match &entry.kind {
+        ListedKind::File(content) if path.as_str() == ENCRYPTED_NODE => {
+            serde_json::from_reader(content.reader(&boot)).ok()
+        }
+        _ => None,
+    });
+    if let Some(node) = encrypted {
+        return Ok(name(&node));
+    }
     let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
         ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
         _ => None,

@@ -5,6 +5,7 @@
 //! healthy in time rolls back. So whoever deploys may be interrupted at any moment, and go on from
 //! another machine.
 
+mod boot_chain;
 mod changes;
 mod clocks;
 mod cluster_health;
@@ -23,6 +24,7 @@ pub use versions::VersionError;
 use crate::node::{Node, NodeState};
 use crate::stage::NodeReport;
 use crate::survey::{Survey, SurveyedMember};
+use boot_chain::BootChainUpdate;
 use changes::Changes;
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -85,6 +87,7 @@ pub struct NodePlan<'a> {
     node: Node<'a>,
     state: NodeState,
     source: DeploySource<'a>,
+    boot_chain: BootChainUpdate,
     size: ByteSize,
     pub changes: Changes,
 }

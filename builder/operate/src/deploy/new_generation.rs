@@ -1,10 +1,13 @@
 //! What a node is to run, as a generation on its boot partition.
 
 use super::renewal::Renewal;
-use crate::node::{BACK, CERTIFICATES, FileRole, Generation, Loader, NodeState, own_layers};
+use crate::node::{
+    BACK, CERTIFICATES, FileRole, Generation, Loader, NodeState, own_directory, own_layers,
+};
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_system::boot::signed::UNIFIED_KERNEL;
 use imgbuild_system::boot::{
     FIRST_START, INITRAMFS, KERNEL, KernelFiles, PI_COMMAND_LINE, VM_COMMAND_LINE, bios_start,
     loader_entry, raspberry_pi_start,
@@ -53,7 +56,7 @@ impl NewGeneration {
         let mut parts = Vec::new();
         let mut words = String::new();
         let mut add = |role, bytes: Bytes, ending| -> String {
-            let part = part(role, &Body::new(bytes), ending, state);
+            let part = part(role, &Body::new(bytes), (SHARED, ending), state);
             parts.push(part.clone());
             part.path
         };
@@ -67,6 +70,12 @@ impl NewGeneration {
                 return Err(error
                     .hint("write its card again, and keep its data: imgbuild flash --keep-state"));
             }
+        } else if system.boot_keys.is_some() {
+            add(FileRole::Kernel, file(UNIFIED_KERNEL), "efi");
+            words = String::from_utf8_lossy(&file(VM_COMMAND_LINE))
+                .trim_end()
+                .to_owned();
+            add(FileRole::CommandLine, file(VM_COMMAND_LINE), "txt");
         } else {
             let kernel = add(FileRole::Kernel, file(KERNEL), "img");
             let initramfs = add(FileRole::Initramfs, file(INITRAMFS), "img");
@@ -92,8 +101,13 @@ impl NewGeneration {
                 add(FileRole::Start, start.into(), "cfg");
             }
         }
-        let layers = system.layers.iter();
-        parts.extend(layers.map(|layer| part(FileRole::Layer, &layer.body, "squashfs", state)));
+        if let Some((own, shared)) = system.layers.split_last() {
+            let shared = shared.iter();
+            parts.extend(
+                shared.map(|layer| part(FileRole::Layer, &layer.body, (SHARED, "squashfs"), state)),
+            );
+            parts.push(own_part(&own.body, "squashfs", state));
+        }
         Ok(Self {
             parts,
             words,
@@ -137,9 +151,7 @@ impl NewGeneration {
         target
             .parts
             .retain(|part| state.loader != Loader::None || part.role == FileRole::Layer);
-        target
-            .parts
-            .push(part(FileRole::Layer, &renewal.layer, ending, state));
+        target.parts.push(own_part(&renewal.layer, ending, state));
         target.is_back = running.is_back;
         target.is_renewal = true;
         target
@@ -238,8 +250,21 @@ fn is_own(word: &str) -> bool {
     word.starts_with("imgbuild.generation=") || word.starts_with("imgbuild.trial=")
 }
 
-/// A file where the node has it, or below `store/` by its digest.
-fn part(role: FileRole, body: &Body, ending: &str, state: &NodeState) -> GenerationFile {
+/// The directory of files that hold no keys.
+const SHARED: &str = "store";
+
+fn own_part(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
+    let directory = own_directory(state.protection.encryption);
+    part(FileRole::Layer, layer, (directory, ending), state)
+}
+
+/// A file where the node has it, or in `directory` by its digest.
+fn part(
+    role: FileRole,
+    body: &Body,
+    (directory, ending): (&str, &str),
+    state: &NodeState,
+) -> GenerationFile {
     let digest = body.digest();
     let mut files = state.files.iter();
     let there = files.find(|(_, file)| file.digest == digest);
@@ -249,7 +274,7 @@ fn part(role: FileRole, body: &Body, ending: &str, state: &NodeState) -> Generat
         digest,
         path: match there {
             Some((path, _)) => path.clone(),
-            None => format!("store/{}.{ending}", &name[..20]),
+            None => format!("{directory}/{}.{ending}", &name[..20]),
         },
         missing: there.is_none().then(|| body.clone()),
     }

@@ -3,6 +3,7 @@
 //! Whoever deployed before may have been interrupted anywhere. A node is done only when what runs and what
 //! it starts next are right, and nothing of another generation is left in between.
 
+use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
 use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_other, versions};
@@ -31,6 +32,7 @@ pub(super) struct Planner<'a> {
     pub(super) looks_only: bool,
     /// How long to wait for a node that does not answer: it may be starting.
     pub(super) patience: Duration,
+    pub(super) signer_change: SignerChange,
     pub(super) events: &'a Events,
 }
 
@@ -40,7 +42,19 @@ impl<'a> Planner<'a> {
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.look_at(system.node.as_str())?;
         self.check_membership(&node, &state, system)?;
-        planned(node, state, DeploySource::Built(system), system)
+        boot_chain::check(system, &state.protection, self.signer_change)?;
+        let mut plan = planned(node, state, DeploySource::Built(system), system)?;
+        // A generation on trial is settled first.
+        if plan.changes.effect != Effect::Judge {
+            plan.boot_chain =
+                BootChainUpdate::plan(system, &plan.state.protection, self.signer_change)?;
+        }
+        for change in plan.boot_chain.changes() {
+            // Only a restart shows that the machine still starts.
+            plan.changes.effect = Effect::Restart;
+            plan.changes.what.push(change);
+        }
+        Ok(plan)
     }
 
     /// Refuses systems that would end a node's part in the cluster, or begin one: the others have to know.
@@ -97,6 +111,7 @@ impl<'a> Planner<'a> {
         system: &'a NodeSystem,
     ) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.look_at(system.node.as_str())?;
+        boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         match planned(node, state.clone(), DeploySource::Built(system), system) {
             Ok(planned) if planned.changes.effect != Effect::Restart => return Ok(planned),
             Err(error) if error.downcast_ref::<NodeError>().is_some() => return Err(error),
@@ -130,6 +145,7 @@ impl<'a> Planner<'a> {
             node,
             state,
             source: DeploySource::Before(number),
+            boot_chain: BootChainUpdate::default(),
             size: ByteSize::bytes(0),
             changes,
         })
@@ -207,6 +223,7 @@ fn planned<'a>(
         node,
         state,
         source,
+        boot_chain: BootChainUpdate::default(),
         size,
         changes,
     })

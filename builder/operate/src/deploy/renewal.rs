@@ -10,6 +10,7 @@ use imgbuild_base::{AnyError, Body, Epoch, Failure, Tree, TreePath, with_causes}
 use imgbuild_cluster::{CLOCK_FLOOR, UPDATE_PROGRAM};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_formats::squashfs;
+use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
 use std::io::Cursor;
 
@@ -93,8 +94,12 @@ impl Renewal {
                 "{name} uses certificates in other files than the recipe now has, such as /{path}"
             )));
         }
+        let layer = certificates(own).map_err(|error| Failure::Other.error(with_causes(&error)))?;
         Ok(Self {
-            layer: certificates(own).map_err(|error| Failure::Other.error(with_causes(&error)))?,
+            layer: match &system.boot_keys {
+                Some(keys) => Body::new(signed::layer(layer.bytes().to_vec(), keys)?),
+                None => layer,
+            },
             is_whole: false,
         })
     }

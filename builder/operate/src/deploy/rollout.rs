@@ -226,6 +226,8 @@ impl Rollout<'_> {
         let stored = self.store(planned)?;
         let node = &planned.node;
         self.record()?;
+        let kept = [planned.state.running, stored.number];
+        planned.boot_chain.apply(node, kept)?;
         self.say_on_trial(planned.name());
         node.set_next_generation(stored.number, BootAttempts::Some(1), &stored.entry)?;
         self.take_out_of_service(planned)?;

@@ -1,5 +1,6 @@
 //! A deploy from its request to its report.
 
+use super::boot_chain::SignerChange;
 use super::plan::Planner;
 use super::rollout::{DeployedNode, Record, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
@@ -118,6 +119,10 @@ pub(crate) fn change_nodes(
         patience: match options.goal {
             DeployGoal::Certificates => MOMENT,
             DeployGoal::Built | DeployGoal::Before => STARTS,
+        },
+        signer_change: match request.lock.keys().boot {
+            Some(key) if key.unfinished => SignerChange::Allow,
+            _ => SignerChange::Refuse,
         },
         events,
     };

@@ -32,7 +32,7 @@ impl Loader {
 /// What a file is in a generation. They are listed in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileRole {
-    /// The kernel; of images before there was Secure Boot, with its initramfs in one file.
+    /// The kernel; in a unified kernel image, with its initramfs.
     Kernel,
     /// Its initramfs, where that is its own file.
     Initramfs,
@@ -81,6 +81,7 @@ impl FileRole {
             FIRST_START => Some(Self::Start),
             _ => match path.split_once('/')? {
                 ("layers", _) => Some(Self::Layer),
+                ("private", name) if name.starts_with("20-") => Some(Self::Layer),
                 ("EFI", _) => Some(Self::Kernel),
                 _ => None,
             },

@@ -4,12 +4,15 @@
 mod generation;
 mod held;
 mod keys;
+mod protection;
 mod signer;
 mod state;
 
 pub use generation::{BootAttempts, FileRole, Generation, Loader};
 pub(crate) use generation::{CERTIFICATES, own_layers};
 pub use keys::Keys;
+pub(crate) use protection::own_directory;
+pub use protection::{DbUpdate, Protection};
 pub(crate) use state::BACK;
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
@@ -299,6 +302,21 @@ impl<'a> Node<'a> {
     pub fn upload(&self, path: &str, bytes: &[u8], progress: &Task) -> Result<(), NodeError> {
         let words = format!("put {path} {}", Digest::of(bytes));
         self.send(&words, &mut &bytes[..], Some(progress)).map(drop)
+    }
+
+    /// Replaces its boot loader, or the db that this enrols.
+    pub fn replace(&self, path: &str, bytes: &[u8]) -> Result<(), NodeError> {
+        let words = format!("replace {path} {}", Digest::of(bytes));
+        self.send(&words, &mut &bytes[..], None).map(drop)
+    }
+
+    /// Writes a signed update to its firmware's db.
+    pub fn enrol(&self, kind: DbUpdate, update: &[u8]) -> Result<(), NodeError> {
+        let words = match kind {
+            DbUpdate::TrustNew => "enrol more",
+            DbUpdate::RevokeOld => "enrol last",
+        };
+        self.send(words, &mut &update[..], None).map(drop)
     }
 
     /// Puts the list of a generation there.

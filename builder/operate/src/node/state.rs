@@ -1,6 +1,7 @@
 //! What a node's agent prints, read.
 
 use super::generation::{BootAttempts, CERTIFICATES, FileRole, Generation, Loader};
+use super::protection::Protection;
 use imgbuild_base::{Digest, Epoch};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +34,7 @@ pub struct NodeState {
     /// Free bytes on the boot partition.
     pub free: u64,
     pub loader: Loader,
+    pub protection: Protection,
     /// All generations that are there.
     pub generations: BTreeMap<u32, Generation>,
     /// Files of the boot partition by path.
@@ -148,8 +150,7 @@ impl NodeState {
                     state.failed.insert(unit.to_owned());
                 }
                 ["written", _] => state.written = number(1).unwrap_or(0),
-                // A newer agent may say more.
-                _ => {}
+                _ => state.protection.read(&words).ok_or_else(wrong)?,
             }
         }
         parts.insert(0, state.first());

@@ -121,6 +121,16 @@ impl About<'_> {
             && let Some(node) = self.recipe.nodes.first()
         {
             ways.push(self.disk_of(node, image));
+            // The platforms' commands make machines with stock keys, which refuse these images.
+            if self.recipe.image.secure_boot.is_own() {
+                let steps = [
+                    "# UEFI with Secure Boot: in setup mode, or with the certificates secure-boot/*.der",
+                    "# a TPM 2.0, for nodes with encrypt = \"tpm2\"",
+                    "# each platform's settings: \"Secure Boot and encryption\" in imgbuild's documentation",
+                ];
+                ways.push(Instructions::new("The machine", steps.map(str::to_owned)));
+                return ways;
+            }
             let arch = self.recipe.image.arch;
             ways.extend(import::platforms(arch).map(|platform| Instructions {
                 to: platform.name.to_owned(),

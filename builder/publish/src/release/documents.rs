@@ -32,6 +32,7 @@ impl Documents<'_> {
         images: Vec<ImageRecord>,
         layers: Vec<FileRecord>,
         updates: Vec<FileRecord>,
+        secure_boot: Vec<FileRecord>,
     ) -> Result<(Manifest, Vec<FileRecord>), ReleaseError> {
         let project = &self.request.build.project;
         let image = &project.recipe.image;
@@ -65,6 +66,7 @@ impl Documents<'_> {
             secret_fingerprint: self.secret.map(|secret| secret.to_string()),
             layers,
             updates,
+            secure_boot,
             images,
         };
         let text = json(&manifest)?;

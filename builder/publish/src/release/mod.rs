@@ -1,7 +1,7 @@
 //! From a recipe to a directory that can be published: the list of verbs.
 //!
-//! Without [`ReleaseRequest::secrets`] no secret is read, made or needed, and nothing in the release
-//! tells of one. What the files say of each other is in [`imgbuild_attest`]; [`crate::verify`]
+//! Without [`ReleaseRequest::secrets`] nothing in the release tells of a secret, and none is read, unless it has
+//! to sign for Secure Boot. What the files say of each other is in [`imgbuild_attest`]; [`crate::verify`]
 //! holds a release against it.
 
 mod about;
@@ -14,12 +14,14 @@ mod names;
 mod notes;
 mod page;
 mod request;
+mod secure_boot;
 mod staging;
 mod updates;
 
 pub use error::ReleaseError;
 pub(crate) use names::{MANIFEST, PROVENANCE, SIGNATURE, SUMS};
 pub use request::ReleaseRequest;
+pub(crate) use secure_boot::BOOT_SIGNATURES;
 
 use documents::Documents;
 use images::PlannedImage;
@@ -59,11 +61,13 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
         true => Some(build.secret().read(build.secret_record(), &build.events)?),
         false => None,
     };
+    let boot_keys = secure_boot::keys(request)?;
     let staging = Staging::open(&request.out, access, &build.events)?;
     if request.secrets {
         keep_out_of_git(PrivateFile::Directory(&request.out), &build.events);
     }
-    let assembly = Assembly::realise(build, build.plan()?)?;
+    let assembly = Assembly::realise(build, build.plan()?, boot_keys)?;
+    let secure_boot = secure_boot::write(&assembly, &staging)?;
     let images = write_images(request, &assembly, secret.as_ref(), &staging)?;
     let layers = write_layers(&assembly, &staging)?;
     let updates = updates::write(&assembly, &layers, &staging)?;
@@ -73,7 +77,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
         staging: &staging,
         secret: secret.as_ref().map(ClusterSecret::fingerprint),
     };
-    let (manifest, files) = documents.write(images, layers, updates)?;
+    let (manifest, files) = documents.write(images, layers, updates, secure_boot)?;
     let key = request.key.as_ref();
     Ok(Released {
         path: staging.publish()?,

@@ -4,6 +4,7 @@
 //! A list has one fact on each line:
 //!
 //! - `cluster NAME`, `time SECONDS` (the lock's), `etcd VERSION`
+//! - `signer SHA256` with Secure Boot keys of the cluster's own; `encrypt HOW` for an encrypted node
 //! - `words …`, the kernel's command line
 //! - `boot SHA256 PATH` for what a board starts from, with its path on the boot partition
 //! - `kernel SHA256 SIZE PATH`, `initramfs …`, `command-line …` and `layer …`, lowest first, with their paths in
@@ -21,6 +22,7 @@ use imgbuild_attest::FileRecord;
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::images::shared_disk::SharedDisk;
+use imgbuild_system::boot::signed::UNIFIED_KERNEL;
 use imgbuild_system::boot::{INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -73,6 +75,12 @@ pub(super) fn write(
                 // Writing to a string does not fail.
                 let _ = writeln!(list, "etcd {version}");
             }
+            if let Some(keys) = assembly.boot_keys() {
+                let _ = writeln!(list, "signer {}", keys.signer());
+            }
+            if node.image.encrypt.is_on() {
+                let _ = writeln!(list, "encrypt {}", node.image.encrypt.as_str());
+            }
             list.push_str(&common);
             let name = list_name(&node.name);
             let record = staging.put(path(&name)?, list.as_bytes())?;
@@ -107,6 +115,7 @@ fn common(
         let _ = write!(lines, "words {}", String::from_utf8_lossy(words));
         for (role, file, ending) in [
             ("kernel", KERNEL, "img"),
+            ("kernel", UNIFIED_KERNEL, "efi"),
             ("initramfs", INITRAMFS, "img"),
             ("command-line", VM_COMMAND_LINE, "txt"),
         ] {

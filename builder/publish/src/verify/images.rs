@@ -2,6 +2,7 @@
 
 use super::files::ReleaseFiles;
 use super::problems::Problems;
+use super::secure_boot;
 use imgbuild_attest::Manifest;
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_base::event::Unit;
@@ -34,7 +35,7 @@ pub(super) fn check(
         let path = &image.file.path;
         // A file that is missing or was changed has been named already.
         if let Some(file) = files.file(path) {
-            match look(file, image, files) {
+            match look(file, image, files, manifest) {
                 Ok(lines) => lines.iter().for_each(|line| problems.add(line.clone())),
                 Err(error) => problems.add(format!("{path}: {}", with_causes(&*error))),
             }
@@ -52,13 +53,19 @@ pub(super) fn check(
 }
 
 /// What is wrong with the disk in an image file, and with its block map.
-fn look(file: &Path, image: &ImageRecord, files: &ReleaseFiles) -> Result<Vec<String>, AnyError> {
+fn look(
+    file: &Path,
+    image: &ImageRecord,
+    files: &ReleaseFiles,
+    manifest: &Manifest,
+) -> Result<Vec<String>, AnyError> {
     let medium = open(file, image)?;
     let digest = digest(&medium)?;
     let found = description::describe(&medium, digest)?;
     let path = &image.file.path;
     let mut lines: Vec<String> = description::differences(&image.disk, &found)
         .iter()
+        .chain(&secure_boot::check(&medium, manifest)?)
         .map(|line| format!("{path}: {line}"))
         .collect();
     // A map that is missing or was changed has been named already.

@@ -15,6 +15,7 @@ mod location;
 mod problems;
 mod rebuild;
 mod request;
+mod secure_boot;
 
 pub use error::VerifyError;
 pub use request::VerifyRequest;

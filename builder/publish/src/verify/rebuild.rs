@@ -4,6 +4,7 @@ use super::error::VerifyError;
 use super::files::ReleaseFiles;
 use super::problems::Problems;
 use super::request::VerifyRequest;
+use super::secure_boot;
 use crate::release;
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{Manifest, ReleasePath};
@@ -36,10 +37,13 @@ pub(super) fn check(
         problems.add("the release has no image that can be rebuilt");
         return Ok(());
     };
+    let is_signed = build.project.recipe.image.secure_boot.is_own();
+    let boot_keys = is_signed.then(|| secure_boot::recorded_keys(files, manifest));
     let again = release::release(&release::ReleaseRequest {
         build,
         out: scratch.path().join("release"),
         secrets: false,
+        boot_keys: boot_keys.transpose()?,
         packing,
         names: None,
         key: None,
@@ -84,6 +88,7 @@ pub(super) fn check(
     for kind in [
         (&manifest.layers, &again.manifest.layers),
         (&manifest.updates, &again.manifest.updates),
+        (&manifest.secure_boot, &again.manifest.secure_boot),
         (
             &manifest.sboms.values().cloned().collect(),
             &again.manifest.sboms.values().cloned().collect(),

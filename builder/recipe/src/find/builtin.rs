@@ -38,7 +38,7 @@ macro_rules! builtin {
 }
 
 /// All of them, in the order of their names.
-pub static ALL: [Builtin; 12] = [
+pub static ALL: [Builtin; 13] = [
     builtin!("backup-4node"),
     builtin!("debian-3node"),
     builtin!("dns-2node"),
@@ -47,6 +47,7 @@ pub static ALL: [Builtin; 12] = [
     builtin!("pi-2node"),
     builtin!("pi-3node"),
     builtin!("pi5-3node"),
+    builtin!("secure-3node"),
     builtin!("static-pod"),
     builtin!("vm-1node"),
     builtin!("vm-1node-arm64"),

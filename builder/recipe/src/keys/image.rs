@@ -1,15 +1,17 @@
 //! `[image]` and `[node.image]`.
 
 use super::forms::{
-    CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR, PACKAGE,
+    BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR, PACKAGE,
     SIZE as SIZE_FORM, TIME_ZONE,
 };
 use crate::checker::{Between, Flag, Found, Key, ListOf, OneOf, Optional, Pair, Required};
 use crate::keys::texts::DiskSizeText;
+use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, Map, Section};
-use crate::resolved::{Board, Component, Firmware, Format, ModuleSet, Suite};
+use crate::resolved::{Board, Component, Encryption, Firmware, Format, ModuleSet, Suite};
 use crate::values::{
-    ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageName, TimeZone,
+    BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageName,
+    TimeZone,
 };
 use imgbuild_base::{Arch, ByteSize};
 
@@ -22,6 +24,10 @@ pub(crate) static IMAGE: Section = Section {
         &BOARD.spec,
         &ARCH.spec,
         &FIRMWARE.spec,
+        &SECURE_BOOT.spec,
+        &BOOT_CERT.spec,
+        &BOOT_KEY.spec,
+        &ENCRYPT.spec,
         &SUITE.spec,
         &COMPONENTS.spec,
         &PACKAGES.spec,
@@ -73,9 +79,46 @@ pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
         Arch::Arm64 | Arch::Armhf => "\"uefi\"",
     }),
     "The firmware that starts the images: `uefi`, with Secure Boot on or off, or `hybrid`, that or a \
-     PC's BIOS. `uefi` leaves out GRUB, about 130 KiB. A Raspberry Pi always starts by its own.",
+     PC's BIOS. `uefi` leaves out GRUB, about 130 KiB. A Raspberry Pi always starts by its own. \
+     With `secure_boot = \"own\"` it is `uefi`.",
 )
 .aka(&["bios", "boot", "bootloader"]);
+
+const ONE_SIGNER: &str = "nodes share their kernel and layers, which one key signs";
+
+pub(crate) static SECURE_BOOT: Key<SecureBootKind, Required> = Key::default(
+    "secure_boot",
+    &OneOf::NEW,
+    "\"debian\"",
+    "Whose keys sign what the machine starts.",
+)
+.never_of_nodes(ONE_SIGNER)
+.aka(&["secureboot", "verified_boot", "verity"]);
+
+pub(crate) static BOOT_CERT: Key<BesidePath, Optional> = Key::optional(
+    "boot_cert",
+    &BESIDE,
+    "a key derived from the cluster's secret",
+    "With `secure_boot = \"own\"`: a PEM file with the certificate of your own signing key, RSA with 2048 \
+     bits. Never use one key for two clusters: the systems of one would start on the nodes of the other.",
+)
+.never_of_nodes(ONE_SIGNER);
+
+pub(crate) static BOOT_KEY: Key<BesidePath, Optional> = Key::optional(
+    "boot_key",
+    &BESIDE,
+    "required with `boot_cert`",
+    "The PEM file with its private key, without a passphrase.",
+)
+.never_of_nodes(ONE_SIGNER);
+
+pub(crate) static ENCRYPT: Key<Encryption, Required> = Key::default(
+    "encrypt",
+    &OneOf::NEW,
+    "\"no\"",
+    "Whether /var and the node's own keys are encrypted, from its first start on.",
+)
+.aka(&["encryption", "encrypted", "luks", "tpm"]);
 
 pub(crate) static SUITE: Key<Suite, Required> =
     Key::default("suite", &OneOf::NEW, "\"trixie\"", "Debian's suite.")

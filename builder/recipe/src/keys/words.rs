@@ -3,8 +3,8 @@
 use super::etcd::WITHOUT;
 use crate::language::{OFF, Word};
 use crate::resolved::{
-    Board, BondMode, Component, ConfigStyle, EtcdSourceKind, Firmware, Format, KeyKind, KeyMode,
-    LogLevel, ModuleSet, Period, Run, Suite, WifiSecurity,
+    Board, BondMode, Component, ConfigStyle, Encryption, EtcdSourceKind, Firmware, Format, KeyKind,
+    KeyMode, LogLevel, ModuleSet, Period, Run, Suite, WifiSecurity,
 };
 use imgbuild_base::Arch;
 
@@ -63,6 +63,25 @@ words!(
         others, but neither sound nor graphics",
     }
 );
+
+words!(
+    Encryption,
+    as_str {
+        No: "not encrypted",
+        Key: "opened at every start by a key from the hypervisor, a medium or the keyboard",
+        Tpm2: "opened by the machine's TPM, for signed systems only; needs `secure_boot = \"own\"`",
+    }
+);
+
+words_only! {
+    /// Whose keys sign what a machine starts.
+    SecureBootKind {
+        Debian = "debian": "Debian's signed loader and kernel, which start with stock firmware keys; \
+            initramfs and layers are not verified",
+        Own = "own": "the cluster's key signs all that runs, and the firmware trusts no other; for a `vm` \
+            with UEFI",
+    }
+}
 
 words_only! {
     /// What the console offers.

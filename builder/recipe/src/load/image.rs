@@ -1,6 +1,7 @@
 //! `[image]` and `[node.image]`.
 
 mod own;
+mod secure_boot;
 
 use super::base::check_packages;
 use crate::checker::{Found, Reported, Table, mistake};
@@ -25,6 +26,7 @@ pub(super) struct ClusterImage {
 pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let board = table.get(&keys::BOARD);
     let arch = table.given(&keys::ARCH);
+    let secure_boot = secure_boot::read(table, board.as_ref().ok());
     let suite = table.get(&keys::SUITE);
     let components = table.given(&keys::COMPONENTS);
     let packages = table
@@ -49,7 +51,13 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         None => Ok(table.default_by(&keys::ARCH, board.value)?.value),
     });
     let formats = formats.and_then(|found| check_formats(table, &board, arch?, found));
-    let machine = arch.map(|arch| Machine { board, arch });
+    let machine = arch.and_then(|arch| {
+        Ok(Machine {
+            board,
+            arch,
+            secure_boot: secure_boot?,
+        })
+    });
     // Every node's is settled again with its own; errors that concern all are reported here.
     let shared = match &machine {
         Ok(machine) => own.settle(table, machine),
@@ -68,6 +76,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let image = Image {
         board: machine.board.value,
         arch: machine.arch,
+        secure_boot: machine.secure_boot.clone(),
         suite: suite?.value,
         components: components?.into_iter().collect(),
         mirrors: mirrors?.into_iter().map(|found| found.value).collect(),

@@ -125,6 +125,13 @@ impl LockInputs {
             let key = format!("repository.{}", repository.name);
             inputs.insert(key, repository.to_string());
         }
+        if image.secure_boot.is_own() {
+            inputs.insert("image.secure_boot".to_owned(), "own".to_owned());
+        }
+        let encrypt = recipe.most_encryption();
+        if encrypt.is_on() {
+            inputs.insert("image.encrypt".to_owned(), encrypt.as_str().to_owned());
+        }
         if recipe.any_bios() {
             let firmware = Firmware::Hybrid.as_str().to_owned();
             inputs.insert("image.firmware".to_owned(), firmware);

@@ -1,5 +1,6 @@
 //! The content of the images.
 
+use super::protection::{Encryption, SecureBoot};
 use crate::values::{MirrorUrl, PackageName, ValueError, wrong};
 use imgbuild_base::{Arch, ByteSize};
 use serde::Serialize;
@@ -12,6 +13,8 @@ pub struct Image {
     pub board: Board,
     /// Its architecture; the board exists for it.
     pub arch: Arch,
+    #[serde(skip_serializing_if = "SecureBoot::is_debian")]
+    pub secure_boot: SecureBoot,
     pub suite: Suite,
     /// The archive's components, sorted, without repetition; `main` is among them.
     pub components: Vec<Component>,
@@ -59,6 +62,8 @@ pub struct NodeImage {
     /// The firmware that starts it; one that the board and architecture have.
     #[serde(skip_serializing_if = "Firmware::is_usual")]
     pub firmware: Firmware,
+    #[serde(skip_serializing_if = "Encryption::is_off")]
+    pub encrypt: Encryption,
     /// How large the image file is.
     pub size: DiskSize,
     /// Room left free on the boot partition for what comes later; where the recipe says nothing, as

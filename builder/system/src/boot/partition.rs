@@ -18,6 +18,9 @@ pub const PI_COMMAND_LINE: &str = "cmdline.txt";
 /// The same of a VM, by which it is compared with others: each boot loader has it in its own file.
 pub const VM_COMMAND_LINE: &str = "loader/cmdline.txt";
 
+/// Not on any disk: signing replaces it, the kernel and the initramfs by one file.
+pub(super) const STUB: &str = "linux.efi.stub";
+
 pub(super) struct Files {
     pub(super) tree: Tree,
     pub(super) epoch: Epoch,

@@ -6,7 +6,7 @@
 //! vouches for the initramfs and the layers.
 
 use super::error::BootError;
-use super::partition::{Files, INITRAMFS, KERNEL};
+use super::partition::{Files, INITRAMFS, KERNEL, STUB};
 use crate::Base;
 use imgbuild_base::Arch;
 
@@ -20,7 +20,7 @@ pub enum KernelFiles<'a> {
         kernel: &'a str,
         initramfs: &'a str,
     },
-    /// In one, as images had them before there was Secure Boot. Nodes can roll back to them.
+    /// In one: with the cluster's own keys, and in images from before there was Secure Boot.
     Unified(&'a str),
 }
 
@@ -61,6 +61,9 @@ pub(super) fn put_programs(files: &mut Files, base: &Base, arch: Arch) -> Result
         what: "a boot loader for UEFI",
         package: "systemd-boot-efi",
     })?;
+    if let Some(stub) = &programs.stub {
+        files.put(STUB, stub.clone());
+    }
     match &programs.shim {
         Some(shim) => {
             files.put(first, shim.clone());

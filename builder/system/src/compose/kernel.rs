@@ -3,6 +3,7 @@
 use super::error::ComposeError;
 use super::request::BaseRequest;
 use crate::kmod::{self, Modules, ModulesOfPackages, Wanted};
+use crate::packages::Feature;
 use crate::resolve::resolve;
 use bytes::Bytes;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
@@ -31,6 +32,8 @@ pub struct EfiPrograms {
     pub shim: Option<Bytes>,
     /// systemd-boot, which counts the starts of what is on trial; signed by Debian where there is a shim.
     pub loader: Bytes,
+    /// systemd-stub, where the cluster's own key signs a unified kernel image.
+    pub stub: Option<Bytes>,
 }
 
 /// Takes the kernels themselves out of the tree, by version: `boot/vmlinuz-VERSION`, or, since
@@ -129,7 +132,10 @@ pub(super) fn take_busybox(tree: &mut Tree) -> Result<Bytes, ComposeError> {
 
 /// systemd-boot (systemd-boot(7)) and, where Debian has signed it, `shimx64.efi.signed`, or those for another
 /// architecture.
-pub(super) fn take_efi_programs(tree: &mut Tree) -> Option<EfiPrograms> {
+pub(super) fn take_efi_programs(
+    tree: &mut Tree,
+    features: &BTreeSet<Feature>,
+) -> Option<EfiPrograms> {
     let loaders = take_folder(tree, "usr/lib/systemd/boot");
     let shims = take_folder(tree, "usr/lib/shim");
     let find = |folder: &Tree, start: &str, end: &str| {
@@ -140,17 +146,29 @@ pub(super) fn take_efi_programs(tree: &mut Tree) -> Option<EfiPrograms> {
             _ => None,
         })
     };
+    if features.contains(&Feature::Verified) {
+        return Some(EfiPrograms {
+            shim: None,
+            loader: find(&loaders, "systemd-boot", ".efi")?,
+            stub: Some(find(&loaders, "linux", ".efi.stub")?),
+        });
+    }
     let shim = find(&shims, "shim", ".efi.signed");
     let signed = find(&loaders, "systemd-boot", ".efi.signed");
     // Shim starts nothing else.
     if shim.is_some()
         && let Some(loader) = signed
     {
-        return Some(EfiPrograms { shim, loader });
+        return Some(EfiPrograms {
+            shim,
+            loader,
+            stub: None,
+        });
     }
     Some(EfiPrograms {
         shim: None,
         loader: find(&loaders, "systemd-boot", ".efi").or(signed)?,
+        stub: None,
     })
 }
 

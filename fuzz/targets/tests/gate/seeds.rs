@@ -11,11 +11,14 @@ use imgbuild_attest::{Envelope, FileRecord, Manifest, Material, SigningKey, json
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_debian::deb;
 use imgbuild_formats::cpio;
+use imgbuild_formats::pe::EfiProgram;
 use imgbuild_fuzz_targets::archives::ar_member;
 use imgbuild_fuzz_targets::keys::{PUBLIC_KEY, SECRET_KEY};
 use imgbuild_pki::{
-    AltName, Authority, AuthoritySpec, ClusterSecret, KeyKind, KeyLabel, LeafSpec, Usage, Validity,
+    AltName, Authority, AuthoritySpec, BootKeys, ClusterSecret, KeyKind, KeyLabel, LeafSpec, Usage,
+    Validity,
 };
+use imgbuild_system::boot::signed;
 use imgbuild_system::kmod::index;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -35,6 +38,7 @@ fn all() -> Vec<(&'static str, Vec<u8>)> {
     let mut seeds = disks_and_archives();
     seeds.extend(programs());
     seeds.extend(keys());
+    seeds.extend(signed());
     seeds.extend(documents());
     seeds
 }
@@ -63,6 +67,47 @@ fn disks_and_archives() -> Vec<(&'static str, Vec<u8>)> {
         ("package/small", stored),
         ("etcd_archive/small", etcd_tar()),
         ("go_zip/small", zip_of("m@v1/go.mod", b"module m\n")),
+    ]
+}
+
+fn signed() -> Vec<(&'static str, Vec<u8>)> {
+    let secret = ClusterSecret::from_bytes([7; 32]);
+    let keys = BootKeys::derive(&secret, &"home".parse().unwrap(), 0).unwrap();
+    // Headers alone: their magic numbers, sizes and alignments, and sixteen data directories.
+    let mut stub = vec![0; 512];
+    let fields = [
+        (0, 0x5a4d),
+        (60, 64),
+        (64, 0x4550),
+        (84, 240),
+        (88, 0x20b),
+        (120, 64),
+        (124, 64),
+        (144, 512),
+        (148, 512),
+        (196, 16),
+    ];
+    for (at, value) in fields {
+        stub[at..at + 4].copy_from_slice(&u32::to_le_bytes(value));
+    }
+    let program = EfiProgram::parse(&stub)
+        .unwrap()
+        .with_sections(&[(".cmdline", b"quiet")])
+        .unwrap();
+    let program = EfiProgram::parse(&program).unwrap();
+    let signature = keys.sign_program(program.digest()).unwrap();
+    let (_, auth) = signed::enrolment(&keys).unwrap().remove(0);
+    let list = auth.len() - keys.platform_certificate().der().len() - 44;
+    vec![
+        (
+            "signed/program",
+            program.with_signature(&signature).unwrap(),
+        ),
+        (
+            "signed/layer",
+            signed::layer(b"hsqs".to_vec(), &keys).unwrap(),
+        ),
+        ("signed/list", auth[list..].to_vec()),
     ]
 }
 
@@ -268,6 +313,7 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         secret_fingerprint: None,
         layers: vec![file("layers/00-base-0123456789.squashfs")],
         updates: Vec::new(),
+        secure_boot: Vec::new(),
         images: vec![ImageRecord {
             file: file("etcd-0.img.zst"),
             packing: Packing::Zstd,

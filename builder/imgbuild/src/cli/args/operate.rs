@@ -248,7 +248,7 @@ pub(crate) struct RenewArgs {
 
     /// Also replace the CA. This first step makes all members trust both CAs and writes client files of the
     /// new one to admin/. Continue with --switch or --finish.
-    #[arg(long)]
+    #[arg(long, group = "restarts")]
     pub(crate) ca: bool,
 
     /// Switch the members to certificates of the new CA, once all clients trust both. Certificates of the old
@@ -260,8 +260,12 @@ pub(crate) struct RenewArgs {
     #[arg(long, requires = "ca", conflicts_with = "switch")]
     pub(crate) finish: bool,
 
-    /// Replace the CA even if the cluster cannot accept writes while etcd restarts (one or two members).
-    #[arg(long, requires = "ca")]
+    /// Replace the Secure Boot signing key instead. This deploys the recipe, and restarts each node twice.
+    #[arg(long, group = "restarts", conflicts_with_all = ["exchange_keys", "switch", "finish"])]
+    pub(crate) boot_key: bool,
+
+    /// Go on even if the cluster cannot accept writes while a member restarts (one or two members).
+    #[arg(long, requires = "restarts")]
     pub(crate) yes: bool,
 }
 

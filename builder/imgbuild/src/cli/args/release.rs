@@ -41,6 +41,10 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, value_name = "FILE", requires = "sign_key")]
     pub(crate) sign_passphrase: Option<PathBuf>,
 
+    /// Sign for Secure Boot with this file from `imgbuild secret boot-key` [default: with the secret].
+    #[arg(long, value_name = "FILE", conflicts_with = "with_secrets")]
+    pub(crate) boot_key: Option<PathBuf>,
+
     /// Also include each node's own image, with its private keys, as NODE.SECRET.img….
     #[arg(long)]
     pub(crate) with_secrets: bool,

@@ -107,7 +107,7 @@ pub(crate) enum AcceleratorArg {
 pub(crate) enum FirmwareArg {
     /// UEFI.
     Uefi,
-    /// UEFI with Secure Boot and Microsoft's keys.
+    /// UEFI with Secure Boot: Microsoft's keys, or the recipe's own.
     SecureBoot,
     /// A BIOS.
     Bios,

@@ -2,7 +2,7 @@
 
 use super::common::IdentityArgs;
 use super::complete;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
 /// What can be done with a cluster's secret.
@@ -60,6 +60,35 @@ pub(crate) enum SecretCommand {
         #[command(flatten)]
         opening: IdentityArgs,
     },
+    /// Print the key that opens a node's encrypted state.
+    ///
+    /// Type it on the node's console, or put it on a FAT medium named KEY as NODE.key.
+    StateKey {
+        /// The recipe.
+        #[arg(add = complete::recipes())]
+        name: String,
+        /// The node.
+        #[arg(add = complete::nodes())]
+        node: String,
+        /// Write it to this new file instead.
+        #[arg(long, short, value_name = "FILE")]
+        out: Option<PathBuf>,
+        #[command(flatten)]
+        secret: SecretArgs,
+    },
+    /// Export the Secure Boot signing key, for `imgbuild release --boot-key`.
+    ///
+    /// The file lets a CI sign releases without the secret. Nodes start whatever is signed with it.
+    BootKey {
+        /// The recipe.
+        #[arg(add = complete::recipes())]
+        name: String,
+        /// The file to write the key to.
+        #[arg(long, short, value_name = "FILE")]
+        out: PathBuf,
+        #[command(flatten)]
+        secret: SecretArgs,
+    },
     /// Split a secret into parts, any given number of which restore it.
     Split {
         /// The recipe, or the secret file.
@@ -86,4 +115,15 @@ pub(crate) enum SecretCommand {
         #[arg(long, short, value_name = "FILE")]
         out: PathBuf,
     },
+}
+
+/// Where the secret is from which a key is derived.
+#[derive(Args, Debug)]
+pub(crate) struct SecretArgs {
+    /// The cluster's secret [default: NAME.secret next to the recipe].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) secret: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) opening: IdentityArgs,
 }

@@ -127,6 +127,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "imgbuild secret encrypt home --recipient ~/.ssh/id_ed25519.pub",
     ),
     (
+        "secret state-key",
+        "Print the key that an encrypted node asks for on its console",
+        "imgbuild secret state-key home etcd-0",
+    ),
+    (
         "secret split",
         "Split a secret among three people, any two of whom can restore it",
         "imgbuild secret split home --parts 3 --threshold 2",

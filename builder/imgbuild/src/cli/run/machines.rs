@@ -7,15 +7,21 @@ use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
 use imgbuild_lab::switch::{Reach, Rules};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, Hardware, Keys};
-use imgbuild_lab::{LabNode, LabSpec, MachineKind};
+use imgbuild_lab::{LabNode, LabSpec, MachineKind, Unlock};
+use imgbuild_pki::state_key;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Addressing, Board, Firmware, Format, Node};
+use imgbuild_recipe::resolved::{Addressing, Board, Encryption, Firmware, Format, Node};
 use imgbuild_recipe::values::{MacAddress, VlanId};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 /// The lab that the options ask for.
-pub(super) fn spec(args: &RunArgs, built: &Built, work: PathBuf) -> Result<LabSpec> {
+pub(super) fn spec(
+    args: &RunArgs,
+    request: &Request,
+    built: &Built,
+    work: PathBuf,
+) -> Result<LabSpec> {
     let recipe = &built.recipe;
     let accelerator = match args.accelerator {
         AcceleratorArg::Auto => None,
@@ -36,7 +42,7 @@ pub(super) fn spec(args: &RunArgs, built: &Built, work: PathBuf) -> Result<LabSp
     Ok(LabSpec {
         nodes: nodes
             .into_iter()
-            .map(|(node, image)| lab_node(args, recipe, node, image, rules.reach))
+            .map(|(node, image)| lab_node(args, request, node, image, rules.reach))
             .collect::<Result<_, _>>()?,
         rules,
         subnet: recipe.subnet,
@@ -63,16 +69,22 @@ fn choice(args: &RunArgs, node: &NodeName) -> Machine {
 fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKind> {
     let (board, arch) = (recipe.image.board, recipe.image.arch);
     let machine = choice(args, node);
+    let firmware_or = |usual| match args.firmware {
+        None | Some(FirmwareArg::SecureBoot) if recipe.image.secure_boot.is_own() => {
+            lab::Firmware::Uefi(Keys::Own)
+        }
+        asked => asked.map_or(usual, firmware),
+    };
     let found = match (machine, board) {
         (Machine::Platform(profile), Board::Vm) if profile.hardware.board.arch() == arch => {
             Some(MachineKind::Virtual(Hardware {
-                firmware: args.firmware.map_or(profile.hardware.firmware, firmware),
+                firmware: firmware_or(profile.hardware.firmware),
                 ..profile.hardware
             }))
         }
         (Machine::Platform(_), _) => None,
         (Machine::Fast | Machine::Board, Board::Vm) => {
-            MachineKind::for_vm(arch, firmware(args.firmware.unwrap_or(FirmwareArg::Uefi)))
+            MachineKind::for_vm(arch, firmware_or(lab::Firmware::Uefi(Keys::None)))
         }
         (Machine::Fast, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Fast),
         (Machine::Board, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Board),
@@ -164,12 +176,12 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
 /// A node as the lab's network sees it.
 fn lab_node(
     args: &RunArgs,
-    recipe: &Recipe,
+    request: &Request,
     node: &Node,
     image: PathBuf,
     reach: Reach,
 ) -> Result<LabNode> {
-    let network = &node.network;
+    let (recipe, network) = (&request.project.recipe, &node.network);
     let name = &node.name;
     if let Some(wifi) = &network.wifi
         && wifi.interface == network.interface
@@ -211,6 +223,18 @@ fn lab_node(
         image,
         machine: machine(args, recipe, &node.name)?,
         machine_name: choice(args, &node.name).name(),
+        unlock: unlock(request, node)?,
+    })
+}
+
+fn unlock(request: &Request, node: &Node) -> Result<Option<Unlock>> {
+    Ok(match node.image.encrypt {
+        Encryption::No => None,
+        Encryption::Tpm2 => Some(Unlock::Tpm),
+        Encryption::Key => {
+            let secret = request.secret().read(None, &request.events)?;
+            Some(Unlock::Key(state_key(&secret, &node.name).into()))
+        }
     })
 }
 

@@ -103,6 +103,7 @@ fn describe(phase: &Phase) -> String {
         Phase::Off => "off".to_owned(),
         Phase::Firmware => "starting".to_owned(),
         Phase::Kernel => "booting".to_owned(),
+        Phase::Locked => "waiting for its state key".to_owned(),
         Phase::System => "starting services".to_owned(),
         Phase::Failing(said) => format!("etcd does not start: {said}"),
         Phase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),

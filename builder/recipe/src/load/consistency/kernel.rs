@@ -41,6 +41,12 @@ pub(super) fn check(at: &OneNode<'_>) {
             refuse(&kernel::ARGS, word, "that unit is not started");
         } else if is_ipv6 && word == "ipv6.disable=1" {
             refuse(&kernel::ARGS, word, "the node has no IPv6 address");
+        } else if at.node.image.encrypt.is_on() && word == "imgbuild.state=memory" {
+            refuse(
+                &kernel::ARGS,
+                word,
+                "there is no state partition to encrypt",
+            );
         } else if by_grub && word.contains('\\') {
             // The kernel would get two, whatever is written in GRUB's script.
             let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, &kernel::ARGS);

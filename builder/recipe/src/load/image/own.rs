@@ -3,7 +3,7 @@
 use crate::checker::{Declared, Found, Given, Reported, Table, mistake, own_or};
 use crate::keys::image as keys;
 use crate::keys::texts::DiskSizeText;
-use crate::resolved::{Board, DiskSize, Firmware, NodeImage};
+use crate::resolved::{Board, DiskSize, Encryption, Firmware, NodeImage, SecureBoot};
 use imgbuild_base::{Arch, ByteSize};
 
 /// What the boot partition and a first state partition need beside the reserve, at least.
@@ -16,12 +16,14 @@ const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 pub(super) struct Machine {
     pub(super) board: Found<Board>,
     pub(super) arch: Arch,
+    pub(super) secure_boot: SecureBoot,
 }
 
 /// The keys as written; those of a node over the cluster's, those of the cluster over defaults.
 #[derive(Clone)]
 pub(super) struct Written {
     firmware: Given<Firmware>,
+    encrypt: Given<Encryption>,
     size: Given<DiskSizeText>,
     reserve: Given<ByteSize>,
 }
@@ -32,6 +34,7 @@ impl Written {
         let reserve = table.given(&keys::BOOT_RESERVE);
         Self {
             firmware: table.given(&keys::FIRMWARE),
+            encrypt: table.given(&keys::ENCRYPT),
             size: table.given(&keys::SIZE),
             reserve: reserve.and_then(|reserve| whole_reserve(table, reserve)),
         }
@@ -41,6 +44,7 @@ impl Written {
     pub(super) fn over(self, cluster: &Self) -> Self {
         Self {
             firmware: own_or(self.firmware, &cluster.firmware),
+            encrypt: own_or(self.encrypt, &cluster.encrypt),
             size: own_or(self.size, &cluster.size),
             reserve: own_or(self.reserve, &cluster.reserve),
         }
@@ -55,7 +59,12 @@ impl Written {
         self.check_size(table);
         let firmware = self.firmware.clone().and_then(|firmware| match firmware {
             Some(firmware) => check_firmware(table, machine, &firmware),
+            None if machine.secure_boot.is_own() => Ok(Firmware::Uefi),
             None => Ok(table.default_by(&keys::FIRMWARE, machine.arch)?.value),
+        });
+        let encrypt = self.encrypt.clone().and_then(|encrypt| match encrypt {
+            Some(encrypt) => check_encryption(table, machine, encrypt),
+            None => Ok(Encryption::No),
         });
         let (size, reserve) = (self.size.clone()?, self.reserve.clone()?);
         let size = match size {
@@ -64,6 +73,7 @@ impl Written {
         };
         Ok(NodeImage {
             firmware: firmware?,
+            encrypt: encrypt?,
             size: size.value.0,
             boot_reserve: reserve.map(|found| found.value),
         })
@@ -112,13 +122,49 @@ impl Written {
     }
 }
 
+fn check_encryption(
+    table: &Table<'_>,
+    machine: &Machine,
+    encrypt: Found<Encryption>,
+) -> Result<Encryption, Reported> {
+    if encrypt.value != Encryption::Tpm2 || machine.secure_boot.is_own() {
+        return Ok(encrypt.value);
+    }
+    let message = format!(
+        "`{}`: \"tpm2\" needs `secure_boot = \"own\"`",
+        table.path(&keys::ENCRYPT)
+    );
+    Err(table.checker().report(
+        mistake(encrypt.span, message)
+            .label("a TPM would give the key to a changed system, too")
+            .help(match machine.board.value {
+                Board::Vm => "add `secure_boot = \"own\"` to [image], or use \"key\"",
+                Board::RaspberryPi => {
+                    "use \"key\": a Raspberry Pi has neither a TPM nor Secure Boot"
+                }
+            }),
+    ))
+}
+
 /// Only PCs have a BIOS.
 fn check_firmware(
     table: &Table<'_>,
     machine: &Machine,
     firmware: &Found<Firmware>,
 ) -> Result<Firmware, Reported> {
-    let Machine { board, arch } = machine;
+    let Machine {
+        board,
+        arch,
+        secure_boot,
+    } = machine;
+    if firmware.value == Firmware::Hybrid && secure_boot.is_own() {
+        let message = format!("`{}`: a BIOS verifies nothing", table.path(&keys::FIRMWARE));
+        return Err(table.checker().report(
+            mistake(firmware.span.clone(), message)
+                .label("not with `secure_boot = \"own\"`")
+                .help("remove it: the image is for UEFI only"),
+        ));
+    }
     if firmware.value == Firmware::Uefi || (board.value, *arch) == (Board::Vm, Arch::Amd64) {
         return Ok(firmware.value);
     }

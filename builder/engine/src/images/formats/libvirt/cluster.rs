@@ -2,7 +2,7 @@
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Node;
+use imgbuild_recipe::resolved::{Encryption, Node};
 
 /// The storage pool that libvirt's own tools use.
 pub(super) const POOL: &str = "default";
@@ -26,8 +26,8 @@ pub(super) struct Cluster<'a> {
     pub(super) name: &'a str,
     /// What libvirt calls the images' format.
     pub(super) driver: &'static str,
-    /// Whether firmware with Secure Boot starts the images.
-    pub(super) secure_boot: bool,
+    /// The features by which libvirt selects the firmware, each with `yes` or `no`.
+    pub(super) firmware: &'static [(&'static str, &'static str)],
     /// Files that the images build upon.
     pub(super) bases: Vec<&'a str>,
     pub(super) guests: Vec<Guest<'a>>,
@@ -51,6 +51,10 @@ pub(in crate::images::formats) const fn machine(arch: Arch) -> (&'static str, &'
 }
 
 impl Guest<'_> {
+    pub(super) fn has_tpm(&self) -> bool {
+        self.node.image.encrypt == Encryption::Tpm2
+    }
+
     /// The name of its disk in the pool.
     pub(super) fn volume(&self, cluster: &Cluster<'_>) -> String {
         format!("{}.{}", self.name, cluster.driver)

@@ -2,12 +2,23 @@
 
 use super::cluster::{Cluster, Guest, MEMORY, POOL, machine};
 
-const NO_SECURE_BOOT: &str = r#"    <firmware>
-      <feature enabled="no" name="secure-boot"/>
-    </firmware>
+const TPM: &str = r#"    <tpm>
+      <backend type="emulator" version="2.0"/>
+    </tpm>
 "#;
 
-/// The domain: UEFI firmware of libvirt's choice, without Secure Boot if the images do not support it; disk
+fn firmware(cluster: &Cluster<'_>) -> String {
+    if cluster.firmware.is_empty() {
+        return String::new();
+    }
+    let features = cluster.firmware.iter();
+    let features: String = features
+        .map(|(name, enabled)| format!("      <feature enabled=\"{enabled}\" name=\"{name}\"/>\n"))
+        .collect();
+    format!("    <firmware>\n{features}    </firmware>\n")
+}
+
+/// The domain: UEFI firmware of libvirt's choice, among those that start the images; disk
 /// and network by virtio; a serial console and no screen.
 pub(super) fn xml(cluster: &Cluster<'_>, guest: &Guest<'_>) -> String {
     let (arch, machine) = machine(cluster.recipe.image.arch);
@@ -40,15 +51,12 @@ pub(super) fn xml(cluster: &Cluster<'_>, guest: &Guest<'_>) -> String {
     <rng model="virtio">
       <backend model="random">/dev/urandom</backend>
     </rng>
-  </devices>
+{tpm}  </devices>
 </domain>
 "#,
         name = guest.name,
-        features = if cluster.secure_boot {
-            ""
-        } else {
-            NO_SECURE_BOOT
-        },
+        features = firmware(cluster),
+        tpm = if guest.has_tpm() { TPM } else { "" },
         driver = cluster.driver,
         volume = guest.volume(cluster),
         mac = guest.mac,

@@ -103,7 +103,15 @@ fn cluster<'a>(
             .filter(|image| image.owner.is_none())
             .map(|image| image.name.as_str())
             .collect(),
-        secure_boot: request.lock.has_secure_boot(),
+        firmware: match (
+            recipe.image.secure_boot.is_own(),
+            request.lock.has_secure_boot(),
+        ) {
+            // Setup mode, in which the image enrols its own keys.
+            (true, _) => &[("secure-boot", "yes"), ("enrolled-keys", "no")],
+            (false, true) => &[],
+            (false, false) => &[("secure-boot", "no")],
+        },
         guests: request
             .nodes()
             .iter()

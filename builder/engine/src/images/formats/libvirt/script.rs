@@ -39,10 +39,13 @@ volume() {{
     // What was uploaded is recognised by looking at it again.
     text.push_str("virsh pool-refresh \"$pool\"\n");
     let (arch, machine) = machine(cluster.recipe.image.arch);
-    let features = match cluster.secure_boot {
-        true => "",
-        false => ",firmware.feature0.enabled=no,firmware.feature0.name=secure-boot",
-    };
+    let mut features = String::new();
+    for (at, (name, enabled)) in cluster.firmware.iter().enumerate() {
+        let _ = write!(
+            features,
+            ",firmware.feature{at}.enabled={enabled},firmware.feature{at}.name={name}"
+        );
+    }
     for guest in &cluster.guests {
         let _ = write!(
             text,
@@ -52,12 +55,17 @@ virt-install --name {guest} --import --noautoconsole \
     --boot firmware=efi{features} \
     --disk "vol=$pool/{volume},bus=virtio,driver.type={driver}" \
     --network network={name},model=virtio,mac={mac} \
-    --rng /dev/urandom --graphics none --console pty
+    --rng /dev/urandom --graphics none --console pty{tpm}
 "#,
             guest = guest.name,
             volume = guest.volume(cluster),
             driver = cluster.driver,
             mac = guest.mac,
+            tpm = if guest.has_tpm() {
+                " --tpm emulator,backend.version=2.0"
+            } else {
+                ""
+            },
         );
     }
     text

@@ -19,7 +19,11 @@ fn with_cluster<T>(recipe: &str, secure_boot: bool, use_it: impl Fn(&Cluster<'_>
         recipe: &recipe,
         name: "home",
         driver: "qcow2",
-        secure_boot,
+        firmware: if secure_boot {
+            &[]
+        } else {
+            &[("secure-boot", "no")]
+        },
         bases: Vec::new(),
         guests: guests.collect(),
     })

@@ -1,0 +1,88 @@
+//! Where the keys for `secure_boot = "own"` come from.
+
+use crate::lock::Lock;
+use crate::output::permissions::warn_if_shared;
+use crate::project::Project;
+use crate::project::authority::read_pem;
+use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_pki::{BootKeys, ClusterSecret, PrivateText};
+use imgbuild_recipe::resolved::SecureBoot;
+use imgbuild_system::boot::signed;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The directory of the public keys, in an output directory and in a release.
+pub const DIRECTORY: &str = "secure-boot";
+
+/// The cluster's keys; `None` if Debian's sign.
+pub fn of_secret(
+    project: &Project,
+    lock: &Lock,
+    secret: &ClusterSecret,
+) -> Result<Option<Arc<BootKeys>>, AnyError> {
+    let cluster = &project.recipe.cluster.name;
+    let keys = match &project.recipe.image.secure_boot {
+        SecureBoot::Debian => return Ok(None),
+        SecureBoot::Own { files: None } => BootKeys::derive(
+            secret,
+            cluster,
+            lock.keys().boot.unwrap_or_default().replaced,
+        )?,
+        SecureBoot::Own { files: Some(files) } => {
+            let [cert, key] = [&files.cert, &files.key].map(|path| project.beside(path.as_str()));
+            let doing = format!(
+                "reading your own signing key, {} and {}",
+                cert.display(),
+                key.display()
+            );
+            let cert = read_pem(&cert, |inside| (inside.certificate, "crt"))?;
+            let key = read_pem(&key, |inside| (inside.key, "key"))?;
+            BootKeys::bring(secret, cluster, &cert, &key)
+                .map_err(|error| error.while_doing(doing))?
+        }
+    };
+    Ok(Some(Arc::new(keys)))
+}
+
+/// A file with which releases can be signed without the cluster's secret.
+pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, AnyError> {
+    let keys = of_secret(project, &project.matching_lock()?, secret)?.ok_or_else(unused)?;
+    // The platform key stays behind, so the file needs its signatures.
+    signed::enrolment(&keys)?;
+    keys.signing_pem()
+}
+
+/// Reads the file of [`export`].
+pub fn import(project: &Project, file: &Path, events: &Events) -> Result<Arc<BootKeys>, AnyError> {
+    let SecureBoot::Own { files } = &project.recipe.image.secure_boot else {
+        return Err(unused());
+    };
+    let text = read_pem(file, |inside| (inside.key, "key"))?;
+    warn_if_shared(file, events);
+    let keys = BootKeys::parse(&text)
+        .map_err(|error| error.while_doing(format!("reading {}", file.display())))?;
+    let replaced = project
+        .matching_lock()?
+        .keys()
+        .boot
+        .unwrap_or_default()
+        .replaced;
+    if !keys.are_named_for(
+        &project.recipe.cluster.name,
+        files.is_none().then_some(replaced),
+    ) {
+        let (file, subject) = (file.display(), keys.certificate().subject());
+        let error = Failure::Recipe.error(format!(
+            "{file} has {subject:?}, which is not this cluster's current signing key"
+        ));
+        return Err(error.hint("export it again: `imgbuild secret boot-key NAME --out FILE`"));
+    }
+    Ok(Arc::new(keys))
+}
+
+/// A command needs keys that the recipe does not have.
+pub fn unused() -> AnyError {
+    Failure::Recipe
+        .error("the cluster has no Secure Boot keys of its own")
+        .hint("set `secure_boot = \"own\"` in the recipe's [image]")
+}

@@ -1,0 +1,139 @@
+//! What a machine is given to open its encrypted state: a TPM, or the key.
+
+use crate::process::Process;
+use fs_err::os::unix::fs::OpenOptionsExt as _;
+use imgbuild_base::{AnyError, Epoch, Failure, Meta, Tree, TreePath};
+use imgbuild_formats::disk::DiskImage;
+use imgbuild_formats::fat;
+use imgbuild_pki::PrivateText;
+use std::error::Error;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The socket of a machine's TPM, in its directory.
+pub(crate) const TPM_SOCKET: &str = "swtpm";
+/// How long swtpm may take to listen.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+#[derive(Clone)]
+pub enum Unlock {
+    Tpm,
+    /// A virtual machine gets it from its hypervisor, a Raspberry Pi on a medium.
+    Key(Arc<PrivateText>),
+}
+
+impl std::fmt::Debug for Unlock {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Tpm => "Tpm",
+            Self::Key(_) => "Key",
+        })
+    }
+}
+
+/// Starts the TPM of the machine with this directory. Its state stays there, in `tpm`.
+pub(crate) fn start_tpm(scratch: &Path) -> Result<Process, AnyError> {
+    if !scratch.join("tpm").exists() {
+        create_tpm(scratch)?;
+    }
+    let log = scratch.join("swtpm.log");
+    let mut command = Command::new("swtpm");
+    command
+        .current_dir(scratch)
+        .args(["socket", "--tpm2", "--tpmstate", "dir=tpm", "--ctrl"])
+        .arg(format!("type=unixio,path={TPM_SOCKET}"))
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(fs_err::File::create(&log)?.into_parts().0);
+    let mut tpm = Process::start(&mut command).map_err(no_swtpm)?;
+    let deadline = Instant::now() + PATIENCE;
+    while !scratch.join(TPM_SOCKET).exists() {
+        if !tpm.is_running() || Instant::now() > deadline {
+            let output = fs_err::read_to_string(&log)?;
+            return Err(Failure::Cluster.error(format!("swtpm did not start: {}", output.trim())));
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    Ok(tpm)
+}
+
+/// With SHA-256 alone, as libvirt does: the firmware hashes the kernel again for each bank.
+fn create_tpm(scratch: &Path) -> Result<(), AnyError> {
+    fs_err::create_dir_all(scratch.join("tpm.new"))?;
+    let output = Command::new("swtpm_setup")
+        .current_dir(scratch)
+        .args([
+            "--tpm2",
+            "--overwrite",
+            "--tpmstate",
+            "tpm.new",
+            "--pcr-banks",
+            "sha256",
+        ])
+        .output()
+        .map_err(no_swtpm)?;
+    if !output.status.success() {
+        let said = String::from_utf8_lossy(&output.stderr);
+        return Err(Failure::Cluster.error(format!("swtpm_setup failed: {}", said.trim())));
+    }
+    Ok(fs_err::rename(
+        scratch.join("tpm.new"),
+        scratch.join("tpm"),
+    )?)
+}
+
+fn no_swtpm(error: io::Error) -> AnyError {
+    let error = AnyError::from(error).while_doing("cannot emulate a TPM");
+    error.hint("install the packages swtpm and swtpm-tools")
+}
+
+fn private_file(path: &Path) -> io::Result<fs_err::File> {
+    fs_err::OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(path)
+}
+
+/// Writes the key as a file.
+pub(crate) fn key_file(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
+    let path = scratch.join("state.key");
+    private_file(&path)?.write_all(key.expose().as_bytes())?;
+    Ok(path)
+}
+
+/// Writes a FAT medium named KEY.
+pub(crate) fn key_medium(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
+    let path = scratch.join("key.img");
+    medium(key)
+        .map_err(io::Error::other)?
+        .write_sparse(&private_file(&path)?)?;
+    Ok(path)
+}
+
+fn medium(key: &PrivateText) -> Result<DiskImage, Box<dyn Error + Send + Sync>> {
+    // FAT has no earlier time than 1980.
+    let epoch = Epoch::from_u32(315_532_800);
+    let mut files = Tree::new();
+    files.put_file(
+        TreePath::new("state.key")?,
+        Meta::root(0o600, epoch),
+        key.expose().to_owned(),
+    );
+    let options = fat::Options {
+        volume_id: 1,
+        label: "KEY".parse()?,
+        size: fat::SMALLEST,
+        epoch,
+        hidden_sectors: 0,
+        last: Vec::new(),
+    };
+    Ok(DiskImage::new(
+        options.size,
+        fat::layout(&files, &options)?.extents,
+    )?)
+}

@@ -1,0 +1,199 @@
+//! What runs before any generation on a node with the cluster's own keys: the firmware's db and the boot loader.
+//!
+//! A signing key is replaced by two deploys. In the first, the firmware learns the new key and the node starts
+//! a system signed with it. In the second, the old key and the generations that it has signed are removed.
+
+use crate::node::{DbUpdate, Node, NodeError, Protection};
+use crate::protection::check_kind;
+use bytes::Bytes;
+use imgbuild_base::{AnyError, Digest, Epoch, Failure};
+use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_formats::efi_variable::{KeyVariable, SignatureList, VariableUpdate};
+use imgbuild_pki::BootKeys;
+use imgbuild_system::boot::signed::{self, ENROLLED_DB, LOADERS};
+use std::time::UNIX_EPOCH;
+
+/// What a deploy may do to the signing key of nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SignerChange {
+    /// An outdated lock must not bring back a key that was revoked.
+    Refuse,
+    Allow,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct BootChainUpdate {
+    db: Option<(DbUpdate, Vec<u8>)>,
+    files: Vec<(&'static str, Bytes)>,
+}
+
+/// Refuses a system that the node could not start.
+pub(super) fn check(
+    system: &NodeSystem,
+    has: &Protection,
+    change: SignerChange,
+) -> Result<(), AnyError> {
+    check_kind(system, has)?;
+    if change == SignerChange::Allow
+        || system.boot_keys.as_ref().map(|keys| keys.signer()) == has.signer
+    {
+        return Ok(());
+    }
+    let error = Failure::Recipe.error(format!(
+        "{} has a different Secure Boot signing key than recipe and lock give",
+        system.node
+    ));
+    Err(error.hint("make sure that the lock is the newest one; to replace the key, run `imgbuild renew NAME --boot-key`"))
+}
+
+impl BootChainUpdate {
+    pub(super) fn plan(
+        system: &NodeSystem,
+        has: &Protection,
+        change: SignerChange,
+    ) -> Result<Self, AnyError> {
+        let Some(keys) = &system.boot_keys else {
+            return Ok(Self::default());
+        };
+        let files = LOADERS.into_iter().chain([ENROLLED_DB]);
+        let files = files.filter_map(|path| Some((path, system.boot.file(path)?.clone())));
+        let files = files.filter(|(path, bytes)| has.chain.get(*path) != Some(&Digest::of(bytes)));
+        let db = match change {
+            SignerChange::Allow => next_db(keys, has)?,
+            SignerChange::Refuse => None,
+        };
+        Ok(Self {
+            db: db
+                .map(|(kind, lists)| sign(&lists, keys).map(|update| (kind, update)))
+                .transpose()?,
+            files: files.collect(),
+        })
+    }
+
+    /// What changes, in words.
+    pub(super) fn changes(&self) -> Vec<String> {
+        let db = self.db.iter().map(|(kind, _)| match kind {
+            DbUpdate::TrustNew => "new signing key",
+            DbUpdate::RevokeOld => "old signing key revoked",
+        });
+        let loader = (!self.files.is_empty()).then_some("boot loader");
+        db.chain(loader).map(str::to_owned).collect()
+    }
+
+    /// In this order, the firmware trusts all that it may start at every moment. `kept` are the generation that
+    /// runs and the new one.
+    pub(super) fn apply(&self, node: &Node<'_>, kept: [u32; 2]) -> Result<(), NodeError> {
+        if let Some((DbUpdate::TrustNew, update)) = &self.db {
+            node.enrol(DbUpdate::TrustNew, update)?;
+        }
+        for (path, bytes) in &self.files {
+            node.replace(path, bytes)?;
+        }
+        if let Some((DbUpdate::RevokeOld, update)) = &self.db {
+            node.prune_generations(&kept)?;
+            node.enrol(DbUpdate::RevokeOld, update)?;
+        }
+        Ok(())
+    }
+}
+
+/// The db after the next step, if one is left. What the owner has added, for a card's firmware for example, stays.
+fn next_db(
+    keys: &BootKeys,
+    has: &Protection,
+) -> Result<Option<(DbUpdate, Vec<SignatureList>)>, AnyError> {
+    let der = keys.certificate().der();
+    let is_current = |list: &SignatureList| list.certificate() == Some(der);
+    let is_running = |list: &SignatureList| list.certificate().map(Digest::of) == has.signer;
+    let own = |der| SignatureList::of_certificate(der).map_err(|error| Failure::Other.error(error));
+    if has.db.is_empty() {
+        return Ok(None);
+    }
+    if has.signer == Some(keys.signer()) {
+        let lists: Vec<_> = has
+            .db
+            .iter()
+            .filter(|list| is_current(list) || !list.is_of_imgbuild())
+            .cloned()
+            .collect();
+        return Ok((lists != has.db || has.is_resealing).then_some((DbUpdate::RevokeOld, lists)));
+    }
+    let mut lists = vec![own(der)?];
+    for list in has.db.iter().filter(|list| !is_current(list)) {
+        lists.push(match list.certificate() {
+            // Marked as ours, so that the second step finds it, whoever has enrolled it.
+            Some(old) if is_running(list) => own(old)?,
+            _ => list.clone(),
+        });
+    }
+    Ok(Some((DbUpdate::TrustNew, lists)))
+}
+
+/// The real time, whatever `SOURCE_DATE_EPOCH` is: each update must be later than the last one.
+fn sign(lists: &[SignatureList], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+    let seconds = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
+    let time = Epoch::try_from(seconds).map_err(|error| Failure::Other.error(error))?;
+    signed::update(
+        VariableUpdate {
+            variable: KeyVariable::Db,
+            time,
+            lists,
+        },
+        keys,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use imgbuild_pki::ClusterSecret;
+
+    /// As a cloud or the firmware's menu enrols it.
+    fn foreign(der: &[u8]) -> SignatureList {
+        let lists = &[SignatureList::of_certificate(der).unwrap()];
+        let message = VariableUpdate {
+            variable: KeyVariable::Db,
+            time: Epoch::ZERO,
+            lists,
+        }
+        .message();
+        let mut list = message[message.len() - der.len() - 44..].to_vec();
+        list[28..44].fill(0x77);
+        SignatureList::split(&list).unwrap().remove(0)
+    }
+
+    #[test]
+    fn the_old_key_goes_and_what_the_owner_has_added_stays() {
+        let keys = BootKeys::derive(
+            &ClusterSecret::from_bytes([1; 32]),
+            &"a".parse().unwrap(),
+            1,
+        )
+        .unwrap();
+        let (old, card, new) = (&b"old"[..], &b"card"[..], keys.certificate().der());
+        let mut has = Protection {
+            signer: Some(Digest::of(old)),
+            db: vec![foreign(old), foreign(card)],
+            ..Protection::default()
+        };
+        for (step, trusted) in [
+            (DbUpdate::TrustNew, vec![new, old, card]),
+            (DbUpdate::RevokeOld, vec![new, card]),
+        ] {
+            let (kind, lists) = next_db(&keys, &has).unwrap().unwrap();
+            let found: Vec<_> = lists
+                .iter()
+                .filter_map(SignatureList::certificate)
+                .collect();
+            assert_eq!((kind, found), (step, trusted));
+            (has.signer, has.db) = (Some(keys.signer()), lists);
+        }
+        assert_eq!(next_db(&keys, &has).unwrap(), None);
+        // The last step was interrupted before its restart.
+        has.is_resealing = true;
+        assert_eq!(
+            next_db(&keys, &has).unwrap(),
+            Some((DbUpdate::RevokeOld, has.db))
+        );
+    }
+}

@@ -1,0 +1,69 @@
+//! What has verified a node's start, and what opens its state.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use imgbuild_base::Digest;
+use imgbuild_formats::efi_variable::SignatureList;
+use imgbuild_recipe::resolved::Encryption;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// Whether the firmware enforces Secure Boot; an older agent does not report it.
+    pub secure_boot: Option<bool>,
+    /// The digest of the certificate that has signed the running system, if it is the cluster's own.
+    pub signer: Option<Digest>,
+    /// What will open the state at the next start.
+    pub encryption: Encryption,
+    /// Whether the TPM's key is not bound to the firmware's keys, because those are being replaced.
+    pub is_resealing: bool,
+    /// The digests of the boot loader and of the db that it enrols, by path.
+    pub(crate) chain: BTreeMap<String, Digest>,
+    /// What the firmware trusts.
+    pub(crate) db: Vec<SignatureList>,
+}
+
+/// Whether an update of the firmware's db ends the replacement of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DbUpdate {
+    TrustNew,
+    RevokeOld,
+}
+
+impl Protection {
+    /// Takes a line of the agent; `None` if it is one of these and cannot be read.
+    pub(super) fn read(&mut self, words: &[&str]) -> Option<()> {
+        match *words {
+            ["secure-boot", state] => self.secure_boot = Some(state == "on"),
+            ["signer", digest] => self.signer = Some(digest.parse().ok()?),
+            ["encrypted", "tpm2"] => self.encryption = Encryption::Tpm2,
+            ["encrypted", _] => self.encryption = Encryption::Key,
+            ["resealing"] => self.is_resealing = true,
+            ["chain", digest, path] => {
+                self.chain.insert(path.to_owned(), digest.parse().ok()?);
+            }
+            ["db", lists] => self.db = SignatureList::split(&STANDARD.decode(lists).ok()?)?,
+            // A newer agent may say more.
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Whose keys have verified the start: `own`, `debian` or `off`.
+    #[must_use]
+    pub fn verified_by(&self) -> Option<&'static str> {
+        Some(match (self.secure_boot?, self.signer) {
+            (true, Some(_)) => "own",
+            (true, None) => "debian",
+            (false, _) => "off",
+        })
+    }
+}
+
+/// The directory into which a layer with a node's keys is put.
+pub(crate) const fn own_directory(encryption: Encryption) -> &'static str {
+    match encryption {
+        Encryption::No => "store",
+        Encryption::Key | Encryption::Tpm2 => "private",
+    }
+}

@@ -1,0 +1,75 @@
+//! Compares the Secure Boot and encryption of running nodes with their recipe.
+
+use crate::advice::{Advice, Urgency};
+use crate::node::Protection;
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Encryption, Node};
+
+fn rewrite_disk(node: &str) -> String {
+    format!(
+        "write its disk again; a member then rejoins with `imgbuild member NAME replace {node}`. Change one node at a time"
+    )
+}
+
+fn rewrite_boot(node: &str) -> String {
+    format!(
+        "write its system again with `imgbuild flash NAME {node} --keep-state`, and reset its firmware's keys"
+    )
+}
+
+/// Refuses changes that a running node cannot make.
+pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), AnyError> {
+    let node = system.node.as_str();
+    let (key, remedy) = if system.encrypt.is_on() != has.encryption.is_on() {
+        ("encrypt", rewrite_disk(node))
+    } else if system.boot_keys.is_some() != has.signer.is_some() {
+        ("secure_boot", rewrite_boot(node))
+    } else {
+        return Ok(());
+    };
+    let text =
+        format!("`image.{key}` has changed for {node}, and a running node cannot follow that");
+    Err(Failure::Recipe.error(text).hint(remedy))
+}
+
+/// Where a node has less protection than its recipe asks for. `NAME` stands for the recipe.
+#[must_use]
+pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
+    let name = node.name.as_str();
+    let mut all = Vec::new();
+    let mut add = |finding: &str, remedy: String| {
+        all.push(Advice {
+            urgency: Urgency::Soon,
+            finding: format!("{name} {finding}"),
+            remedy,
+        });
+    };
+    if recipe.image.secure_boot.is_own() {
+        if has.signer.is_none() {
+            add(
+                "runs a system that the cluster's key has not signed",
+                rewrite_boot(name),
+            );
+        } else if has.secure_boot == Some(false) {
+            add(
+                "has started without Secure Boot",
+                "switch it on in the firmware, in setup mode or with the cluster's keys".to_owned(),
+            );
+        }
+    }
+    match (node.image.encrypt, has.encryption) {
+        (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", rewrite_disk(name)),
+        (Encryption::Tpm2, Encryption::Key) => add(
+            "has no key in its TPM, and will ask for one at its next start",
+            "give it a TPM 2.0 and Secure Boot, then restart it; or `imgbuild deploy NAME`, if the recipe has changed".to_owned(),
+        ),
+        _ if has.is_resealing => add(
+            "opens its state whatever keys the firmware has, while the signing key is replaced",
+            "finish that: `imgbuild renew NAME --boot-key`".to_owned(),
+        ),
+        _ => {}
+    }
+    all
+}

@@ -1,0 +1,305 @@
+//! A cluster's own keys for Secure Boot: the platform key (PK and KEK), which decides what the firmware trusts,
+//! and the signing key (db), which signs all that runs.
+//!
+//! Signatures are deterministic, so a recorded one can stand in for its private key. That is how a release is
+//! made without the platform key, and rebuilt bit for bit without any key.
+
+use crate::authority::key_identifier;
+use crate::certificate::read;
+use crate::key::{KeyPair, rsa_sha256};
+use crate::pkcs7::{self, Authenticode};
+use crate::validity::date;
+use crate::{Certificate, ClusterSecret, KeyKind, KeyLabel, PrivateText};
+use imgbuild_base::{AnyError, ClusterName, Digest, Epoch, Failure};
+use rcgen::{CertificateParams, DistinguishedName, DnType, IsCa, KeyIdMethod, SigningKey as _};
+use rsa::RsaPublicKey;
+use rsa::pkcs8::DecodePublicKey as _;
+use rsa::traits::PublicKeyParts as _;
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::fmt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use zeroize::Zeroizing;
+
+/// 1 January 2100. Firmware ignores expiry.
+const VALID_UNTIL: Epoch = Epoch::from_u32(4_102_444_800);
+const SIGNATURE_TAG: &str = "IMGBUILD SIGNATURE";
+
+struct BootKey {
+    certificate: Certificate,
+    private: Option<KeyPair>,
+}
+
+pub struct BootKeys {
+    platform: BootKey,
+    signing: BootKey,
+    /// The signatures that were read, and those that were made.
+    recorded: Mutex<BTreeSet<Vec<u8>>>,
+}
+
+impl fmt::Debug for BootKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "BootKeys({})", self.certificate().subject())
+    }
+}
+
+fn unusable(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+    Failure::Recipe.error(error)
+}
+
+fn signing_name(replaced: u32) -> String {
+    format!("imgbuild signing key {}", u64::from(replaced) + 1)
+}
+
+impl BootKey {
+    /// Firmware and nodes recognise the certificate by its bytes: nothing in it may ever change.
+    fn derive(secret: &ClusterSecret, cluster: &ClusterName, name: &str) -> Result<Self, AnyError> {
+        let label = KeyLabel::new(["secure-boot", name]);
+        let key = KeyPair::derive(secret, &label, KeyKind::Rsa2048).map_err(unusable)?;
+        let id = key_identifier(key.public());
+        let mut params = CertificateParams::default();
+        params.distinguished_name = DistinguishedName::new();
+        params
+            .distinguished_name
+            .push(DnType::OrganizationName, cluster.as_str());
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.not_before = date(BootKeys::VALID_FROM);
+        params.not_after = date(VALID_UNTIL);
+        params.serial_number = Some([&[1], &id[..15]].concat().into());
+        params.key_identifier_method = KeyIdMethod::PreSpecified(id);
+        let der = params.self_signed(&key).map_err(unusable)?.der().to_vec();
+        Ok(Self {
+            certificate: Certificate::from_der(der).map_err(unusable)?,
+            private: Some(key),
+        })
+    }
+
+    fn new(certificate: Certificate, private: Option<&str>) -> Result<Self, AnyError> {
+        if public_key(&certificate).is_none_or(|key| key.n().bits() != 2048) {
+            return Err(unusable("the certificate is not for RSA with 2048 bits, the only kind that all firmware supports")
+                .hint("create a pair with `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=boot -keyout boot.key -out boot.crt`"));
+        }
+        let private = private.map(KeyPair::parse).transpose().map_err(unusable)?;
+        if let Some(key) = &private
+            && !is_signed_by(&certificate, b"", &key.sign(b"").map_err(unusable)?)
+        {
+            return Err(unusable(
+                "the private key does not belong to the certificate",
+            ));
+        }
+        Ok(Self {
+            certificate,
+            private,
+        })
+    }
+}
+
+impl BootKeys {
+    /// 1 January 2020.
+    pub const VALID_FROM: Epoch = Epoch::from_u32(1_577_836_800);
+
+    /// The keys of a cluster whose signing key was `replaced` so many times.
+    pub fn derive(
+        secret: &ClusterSecret,
+        cluster: &ClusterName,
+        replaced: u32,
+    ) -> Result<Self, AnyError> {
+        let name = signing_name(replaced);
+        Self::with(secret, cluster, BootKey::derive(secret, cluster, &name)?)
+    }
+
+    /// The same with the user's own signing key; both texts are PEM.
+    pub fn bring(
+        secret: &ClusterSecret,
+        cluster: &ClusterName,
+        certificate: &str,
+        key: &str,
+    ) -> Result<Self, AnyError> {
+        let certificate = Certificate::parse(certificate).map_err(unusable)?;
+        Self::with(secret, cluster, BootKey::new(certificate, Some(key))?)
+    }
+
+    fn with(
+        secret: &ClusterSecret,
+        cluster: &ClusterName,
+        signing: BootKey,
+    ) -> Result<Self, AnyError> {
+        Ok(Self {
+            platform: BootKey::derive(secret, cluster, "imgbuild platform key")?,
+            signing,
+            recorded: Mutex::default(),
+        })
+    }
+
+    /// Reads what [`Self::public_pem`] or [`Self::signing_pem`] has written.
+    pub fn parse(text: &str) -> Result<Self, AnyError> {
+        let certificates = Certificate::parse_all(text).unwrap_or_default();
+        let Ok([signing, platform]) = <[Certificate; 2]>::try_from(certificates) else {
+            return Err(unusable(
+                "expected the certificates of the signing key and of the platform key",
+            )
+            .hint("`imgbuild secret boot-key NAME --out FILE` writes such a file"));
+        };
+        let blocks = pem::parse_many(text).map_err(unusable)?.into_iter();
+        let signatures = blocks.filter(|block| block.tag() == SIGNATURE_TAG);
+        Ok(Self {
+            platform: BootKey::new(platform, None)?,
+            signing: BootKey::new(signing, text.contains("PRIVATE KEY").then_some(text))?,
+            recorded: Mutex::new(signatures.map(pem::Pem::into_contents).collect()),
+        })
+    }
+
+    /// Both certificates, and all signatures so far.
+    pub fn public_pem(&self) -> String {
+        let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+        let mut text = [self.certificate().pem(), self.platform_certificate().pem()].concat();
+        for signature in self.recorded().iter() {
+            text += &pem::encode_config(&pem::Pem::new(SIGNATURE_TAG, signature.clone()), config);
+        }
+        text
+    }
+
+    /// The same with the private signing key.
+    pub fn signing_pem(&self) -> Result<PrivateText, AnyError> {
+        let key = self
+            .signing
+            .private
+            .as_ref()
+            .ok_or_else(|| unusable("the private signing key is missing"))?;
+        let text = [key.to_pem().map_err(unusable)?.expose(), &self.public_pem()].concat();
+        Ok(PrivateText::new(Zeroizing::new(text)))
+    }
+
+    /// The certificate of the signing key.
+    pub const fn certificate(&self) -> &Certificate {
+        &self.signing.certificate
+    }
+
+    pub const fn platform_certificate(&self) -> &Certificate {
+        &self.platform.certificate
+    }
+
+    /// The SHA-256 of the signing key's certificate, by which nodes recognise it.
+    pub fn signer(&self) -> Digest {
+        Digest::of(self.certificate().der())
+    }
+
+    /// Whether they are named as those of this cluster; `replaced` as in [`Self::derive`], unless the signing key
+    /// is the user's own. That finds a mistake, not a forgery.
+    pub fn are_named_for(&self, cluster: &ClusterName, replaced: Option<u32>) -> bool {
+        let is_current = |replaced| {
+            self.certificate()
+                .subject()
+                .ends_with(&signing_name(replaced))
+        };
+        self.platform_certificate()
+            .subject()
+            .starts_with(&format!("O={cluster},"))
+            && replaced.is_none_or(is_current)
+    }
+
+    /// A bare signature by the signing key.
+    pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, AnyError> {
+        self.sign_with(&self.signing, message)
+    }
+
+    /// The Authenticode signature of the EFI program with this digest.
+    pub fn sign_program(&self, digest: Digest) -> Result<Vec<u8>, AnyError> {
+        let program = Authenticode(digest);
+        let signature = self.sign(&program.message())?;
+        program
+            .encode(self.certificate(), &signature)
+            .map_err(unusable)
+    }
+
+    /// The platform key's signature of an update of PK, KEK or db.
+    pub fn sign_variable(&self, message: &[u8]) -> Result<Vec<u8>, AnyError> {
+        let signature = self.sign_with(&self.platform, message)?;
+        pkcs7::detached(self.platform_certificate(), &signature).map_err(unusable)
+    }
+
+    fn sign_with(&self, key: &BootKey, message: &[u8]) -> Result<Vec<u8>, AnyError> {
+        if let Some(private) = &key.private {
+            let signature = private.sign(message).map_err(unusable)?;
+            self.recorded().insert(signature.clone());
+            return Ok(signature);
+        }
+        let fits = |signature: &&Vec<u8>| is_signed_by(&key.certificate, message, signature);
+        self.recorded().iter().find(fits).cloned().ok_or_else(|| {
+            Failure::Verify.error(format!(
+                "what was built here differs from what {:?} has signed, and its private key is not here",
+                key.certificate.subject()
+            ))
+        })
+    }
+
+    fn recorded(&self) -> MutexGuard<'_, BTreeSet<Vec<u8>>> {
+        self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn public_key(certificate: &Certificate) -> Option<RsaPublicKey> {
+    RsaPublicKey::from_public_key_der(read(certificate.der()).ok()?.public_key().raw).ok()
+}
+
+/// Checks a signature of [`BootKeys::sign`].
+pub fn is_signed_by(certificate: &Certificate, message: &[u8], signature: &[u8]) -> bool {
+    let digest = Digest::of(message);
+    public_key(certificate).is_some_and(|key| {
+        key.verify(rsa_sha256(), digest.as_bytes(), signature)
+            .is_ok()
+    })
+}
+
+/// Checks a signature of [`BootKeys::sign_program`]; the signer, if it is valid.
+pub fn program_signer(digest: Digest, signature: &[u8]) -> Option<Certificate> {
+    let program = Authenticode(digest);
+    let (signer, signature) = program.decode(signature)?;
+    is_signed_by(&signer, &program.message(), signature).then_some(signer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(replaced: u32) -> BootKeys {
+        let secret = ClusterSecret::from_bytes([7; 32]);
+        BootKeys::derive(&secret, &"home".parse().unwrap(), replaced).unwrap()
+    }
+
+    /// Enrolled firmware would refuse what a different certificate signs.
+    #[test]
+    fn the_certificates_are_pinned() {
+        let (first, second) = (keys(0), keys(1));
+        assert_eq!(
+            Digest::of(first.public_pem().as_bytes()).short(),
+            "f1406418"
+        );
+        assert_eq!(
+            first.platform_certificate().der(),
+            second.platform_certificate().der()
+        );
+        assert_ne!(first.certificate().key(), second.certificate().key());
+    }
+
+    #[test]
+    fn without_a_key_only_what_it_has_signed_is_signed_again() {
+        let keys = keys(0);
+        let (signed, other) = (Digest::of(b"signed"), Digest::of(b"other"));
+        let signature = keys.sign_program(signed).unwrap();
+        assert!(program_signer(signed, &signature).is_some());
+        assert!(program_signer(other, &signature).is_none());
+
+        let public = BootKeys::parse(&keys.public_pem()).unwrap();
+        assert_eq!(public.sign_program(signed).unwrap(), signature);
+        assert!(public.sign_program(other).is_err());
+
+        let exported = BootKeys::parse(keys.signing_pem().unwrap().expose()).unwrap();
+        assert_eq!(
+            exported.sign_program(other).unwrap(),
+            keys.sign_program(other).unwrap()
+        );
+        assert!(exported.sign_variable(b"another db").is_err());
+    }
+}

@@ -1,0 +1,39 @@
+//! The key of a node's encrypted state partition.
+
+use crate::{ClusterSecret, KeyLabel, PrivateText};
+use imgbuild_base::NodeName;
+use zeroize::Zeroizing;
+
+/// Letters that are in the same place on most keyboards ("modhex"): a console knows only the US layout.
+const LETTERS: &[u8; 16] = b"cbdefghijklnrtuv";
+
+/// 160 bits, as eight groups of five letters. This text, with its dashes, is the LUKS passphrase.
+#[must_use]
+pub fn state_key(secret: &ClusterSecret, node: &NodeName) -> PrivateText {
+    let bytes = secret.expand::<40>("state", &KeyLabel::new([node.as_str()]));
+    let mut text = Zeroizing::new(String::with_capacity(47));
+    for (at, byte) in bytes.iter().enumerate() {
+        if at > 0 && at % 5 == 0 {
+            text.push('-');
+        }
+        text.push(LETTERS[usize::from(byte & 15)].into());
+    }
+    PrivateText::new(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A different key would lock owners out of their nodes.
+    #[test]
+    fn the_key_is_pinned_and_differs_between_nodes() {
+        let secret = ClusterSecret::from_bytes([7; 32]);
+        let key = |node: &str| state_key(&secret, &node.parse().unwrap());
+        assert_eq!(
+            key("a").expose(),
+            "dcbni-urlbb-rirkg-frfvd-tchfj-nlfre-krgrb-jhldf"
+        );
+        assert_ne!(key("a").expose(), key("b").expose());
+    }
+}

@@ -1,0 +1,50 @@
+//! A release of images that the cluster's own key signs.
+
+use super::error::ReleaseError;
+use super::names::path;
+use super::request::ReleaseRequest;
+use super::staging::Staging;
+use imgbuild_attest::FileRecord;
+use imgbuild_base::AnyError;
+use imgbuild_engine::images::assembly::Assembly;
+use imgbuild_engine::project::boot_keys::DIRECTORY;
+use imgbuild_pki::BootKeys;
+use imgbuild_system::boot::signed;
+use std::sync::Arc;
+
+/// The certificates and signatures with which `verify --rebuild` makes the same images without a key.
+pub(crate) const BOOT_SIGNATURES: &str = "secure-boot/signatures.pem";
+
+/// The keys that sign; `None` if Debian's do.
+pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, AnyError> {
+    let build = &request.build;
+    if request.boot_keys.is_some() || build.project.recipe.image.secure_boot.is_debian() {
+        return Ok(request.boot_keys.clone());
+    }
+    let secret = build.secret().read(build.secret_record(), &build.events);
+    build.boot_keys(&secret.map_err(|error| {
+        AnyError::from(error).while_doing("the images must be signed for Secure Boot").hint(
+            "pass --boot-key FILE; `imgbuild secret boot-key NAME --out FILE` writes that file where the secret is",
+        )
+    })?)
+}
+
+/// Writes the public keys. To be called before any node's layer is signed, so that those signatures stay out.
+pub(super) fn write(
+    assembly: &Assembly<'_>,
+    staging: &Staging,
+) -> Result<Vec<FileRecord>, ReleaseError> {
+    let Some(keys) = assembly.boot_keys() else {
+        return Ok(Vec::new());
+    };
+    for disk in assembly.shared_disks() {
+        // Signs it.
+        disk.content()?;
+    }
+    let mut files = Vec::new();
+    for (name, bytes) in signed::enrolment(keys)? {
+        files.push(staging.put(path(&format!("{DIRECTORY}/{name}"))?, &bytes)?);
+    }
+    files.push(staging.put(path(BOOT_SIGNATURES)?, keys.public_pem().as_bytes())?);
+    Ok(files)
+}

@@ -1,0 +1,46 @@
+//! The signatures inside images, against the certificate that their release publishes.
+
+use super::files::ReleaseFiles;
+use crate::release::BOOT_SIGNATURES;
+use imgbuild_attest::Manifest;
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_formats::source::Source;
+use imgbuild_media::opened::Opened;
+use imgbuild_media::signatures::Signatures;
+use imgbuild_pki::BootKeys;
+use std::sync::Arc;
+
+const DB: &str = "secure-boot/db.der";
+
+/// What is wrong with a disk's signatures.
+pub(super) fn check(disk: &impl Source, manifest: &Manifest) -> Result<Vec<String>, AnyError> {
+    let published = manifest
+        .secure_boot
+        .iter()
+        .find(|file| file.path.as_str() == DB);
+    let found = Signatures::of(&Opened::new(disk)?)?;
+    if found.as_ref().and_then(Signatures::signer_digest) != published.map(|file| file.sha256) {
+        return Ok(vec![format!("its kernel is not signed by {DB}")]);
+    }
+    let unverified = found.into_iter().flat_map(|found| found.unverified);
+    Ok(unverified
+        .map(|file| format!("{file} is not covered by a signature of {DB}"))
+        .collect())
+}
+
+/// The release's signatures, which stand in for its keys in a rebuild.
+pub(super) fn recorded_keys(
+    files: &ReleaseFiles,
+    manifest: &Manifest,
+) -> Result<Arc<BootKeys>, AnyError> {
+    let file = manifest
+        .secure_boot
+        .iter()
+        .find(|file| file.path.as_str() == BOOT_SIGNATURES);
+    let text = file
+        .and_then(|file| files.read(&file.path))
+        .unwrap_or_default();
+    let keys = BootKeys::parse(&String::from_utf8_lossy(&text));
+    keys.map(Arc::new)
+        .map_err(|_| Failure::Verify.error(format!("{BOOT_SIGNATURES} is missing or damaged")))
+}

@@ -1,0 +1,60 @@
+//! `image.secure_boot`, and the files of an own signing key.
+
+use crate::checker::{Found, Reported, Table, mistake};
+use crate::keys::image as keys;
+use crate::keys::words::SecureBootKind;
+use crate::resolved::{Board, BootKeyFiles, SecureBoot};
+
+pub(super) fn read(
+    table: &Table<'_>,
+    board: Option<&Found<Board>>,
+) -> Result<SecureBoot, Reported> {
+    let kind = table.get(&keys::SECURE_BOOT);
+    let (cert, key) = (table.given(&keys::BOOT_CERT), table.given(&keys::BOOT_KEY));
+    let (kind, cert, key) = (kind?, cert?, key?);
+    let refuse = |mistake| Err(table.checker().report(mistake));
+    if let Some(board) = board
+        && (kind.value, board.value) == (SecureBootKind::Own, Board::RaspberryPi)
+    {
+        return refuse(
+            mistake(
+                kind.span,
+                "`image.secure_boot`: a Raspberry Pi has no UEFI Secure Boot",
+            )
+            .label("only for a `vm`")
+            .also(board.span.clone(), "for this board")
+            .help("remove it; `encrypt = \"key\"` protects a lost card"),
+        );
+    }
+    match (kind.value, cert, key) {
+        (SecureBootKind::Debian, None, None) => Ok(SecureBoot::Debian),
+        (SecureBootKind::Own, None, None) => Ok(SecureBoot::Own { files: None }),
+        (SecureBootKind::Own, Some(cert), Some(key)) => {
+            let files = Some(BootKeyFiles {
+                cert: cert.value,
+                key: key.value,
+            });
+            Ok(SecureBoot::Own { files })
+        }
+        (SecureBootKind::Debian, Some(file), _) | (SecureBootKind::Debian, _, Some(file)) => {
+            refuse(
+                mistake(
+                    file.span,
+                    "`image.boot_cert` and `image.boot_key` need `secure_boot = \"own\"`",
+                )
+                .label("nothing would be signed with it")
+                .help("add `secure_boot = \"own\"`, or leave both out"),
+            )
+        }
+        (SecureBootKind::Own, Some(file), None) | (SecureBootKind::Own, None, Some(file)) => {
+            refuse(
+                mistake(
+                    file.span,
+                    "`image.boot_cert` and `image.boot_key` must be set together",
+                )
+                .label("the other one is missing")
+                .help("set both, or leave both out to derive the key from the cluster's secret"),
+            )
+        }
+    }
+}

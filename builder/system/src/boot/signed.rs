@@ -1,0 +1,156 @@
+//! The boot files for `secure_boot = "own"`. They are made in memory from the unsigned ones, so that the store
+//! holds nothing that depends on a key.
+//!
+//! The firmware verifies systemd-boot and the unified kernel image. The command line in that image has the root
+//! hashes of the shared layers, and the digest of the certificate that signs nodes' own layers.
+
+use super::partition::{Files, INITRAMFS, KERNEL, STUB, VM_COMMAND_LINE};
+use super::uefi::{FIRST_ENTRY, KernelFiles, entry};
+use imgbuild_base::{AnyError, Epoch, Failure, Hasher, Tree};
+use imgbuild_formats::efi_variable::{KeyVariable, SignatureList, VariableUpdate};
+use imgbuild_formats::pe::EfiProgram;
+use imgbuild_formats::verity::{self, LayerSignature, Trailer};
+use imgbuild_pki::BootKeys;
+use std::error::Error;
+
+pub const UNIFIED_KERNEL: &str = "EFI/imgbuild/linux.efi";
+/// Where firmware looks for the boot loader, on amd64 and on arm64.
+pub const LOADERS: [&str; 2] = ["EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/BOOTAA64.EFI"];
+/// The db that systemd-boot enrols on a machine in setup mode.
+pub const ENROLLED_DB: &str = "loader/keys/auto/db.auth";
+/// The words of the signed command line, before their values: see `overlays/initramfs/verified`.
+pub const SIGNER_WORD: &str = "imgbuild.signer=";
+pub const LAYER_WORD: &str = "imgbuild.layer=";
+
+/// `if-safe` enrols in virtual machines only: without Microsoft's keys, a PC's cards may not start.
+const LOADER_CONF: &str = "timeout 0\neditor no\nsecure-boot-enroll if-safe\n";
+/// Linux cuts off what is longer (`COMMAND_LINE_SIZE`), less room for the words of an entry.
+const LONGEST_COMMAND_LINE: usize = 2048 - 64;
+
+/// The recipe decides none of this.
+fn fault(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+    Failure::Other.error(error)
+}
+
+/// The signed form of the `unsigned` boot files, for these shared layers, lowest first.
+pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree, AnyError> {
+    let file = |path: &str| {
+        unsigned
+            .file(path)
+            .ok_or_else(|| fault(format!("the boot files have no {path}")))
+    };
+    let (kernel, initramfs) = (file(KERNEL)?, file(INITRAMFS)?);
+    let words = String::from_utf8_lossy(file(VM_COMMAND_LINE)?);
+    let words = command_line(&words, [kernel, initramfs], layers, keys)?;
+    // With an initramfs of its own, the stub refuses that of an entry.
+    let sections = [
+        (".cmdline", words.as_bytes()),
+        (".initrd", initramfs),
+        (".linux", kernel),
+    ];
+    let unified = EfiProgram::parse(file(STUB)?).and_then(|stub| stub.with_sections(&sections));
+
+    let mut files = Files {
+        tree: Tree::new(),
+        epoch: unsigned
+            .at(KERNEL)
+            .map_or(Epoch::ZERO, |entry| entry.meta.mtime),
+    };
+    files.put(UNIFIED_KERNEL, program(&unified.map_err(fault)?, keys)?);
+    for path in LOADERS {
+        if let Some(loader) = unsigned.file(path) {
+            files.put(path, program(loader, keys)?);
+        }
+    }
+    files.put(
+        FIRST_ENTRY,
+        entry(0, KernelFiles::Unified(UNIFIED_KERNEL), &words),
+    );
+    files.put(VM_COMMAND_LINE, format!("{words}\n"));
+    files.put("loader/loader.conf", LOADER_CONF);
+    for (name, bytes) in enrolment(keys)? {
+        if name.ends_with(".auth") {
+            files.put(&format!("loader/keys/auto/{name}"), bytes);
+        }
+    }
+    Ok(files.tree)
+}
+
+fn command_line(
+    words: &str,
+    [kernel, initramfs]: [&[u8]; 2],
+    layers: &[&[u8]],
+    keys: &BootKeys,
+) -> Result<String, AnyError> {
+    // As the stub hands them on: the initramfs compares their digest.
+    let mut words: Vec<String> = words.split_ascii_whitespace().map(str::to_owned).collect();
+    words.push(format!("{SIGNER_WORD}{}", keys.signer()));
+    for layer in layers {
+        let trailer = Trailer::read(*layer).ok_or_else(|| fault("a layer has no hash tree"))?;
+        words.push(format!("{LAYER_WORD}{}", trailer.root));
+    }
+    let mut hasher = Hasher::new();
+    hasher.field(kernel).field(initramfs);
+    words.push(format!("imgbuild.kernel={}", hasher.finish()));
+    let line = words.join(" ");
+    if line.len() > LONGEST_COMMAND_LINE {
+        let excess = line.len() - LONGEST_COMMAND_LINE;
+        let error =
+            Failure::Recipe.error("with the layers' hashes, the kernel's command line is too long");
+        return Err(error.hint(format!("shorten `kernel.args` by {excess} characters")));
+    }
+    Ok(line)
+}
+
+fn program(unsigned: &[u8], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+    let program = EfiProgram::parse(unsigned).map_err(fault)?;
+    program
+        .with_signature(&keys.sign_program(program.digest())?)
+        .map_err(fault)
+}
+
+/// A node's own layer, with its hash tree and a signature.
+pub fn layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+    let root = verity::append_tree(&mut squashfs);
+    let signed = Some(LayerSignature {
+        signature: keys.sign(root.line().as_bytes())?,
+        certificate: keys.certificate().der().to_vec(),
+    });
+    squashfs.extend(
+        Trailer { root, signed }
+            .to_block()
+            .map_err(|error| Failure::Recipe.error(error))?,
+    );
+    Ok(squashfs)
+}
+
+/// `PK`, `KEK` and `db` as `.auth` files for firmware and as `.der` files for clouds, by name.
+pub fn enrolment(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
+    let mut files = Vec::new();
+    for variable in KeyVariable::ALL {
+        let der = match variable {
+            KeyVariable::Pk | KeyVariable::Kek => keys.platform_certificate().der(),
+            KeyVariable::Db => keys.certificate().der(),
+        };
+        let lists = &[SignatureList::of_certificate(der).map_err(fault)?];
+        let time = BootKeys::VALID_FROM;
+        let auth = update(
+            VariableUpdate {
+                variable,
+                time,
+                lists,
+            },
+            keys,
+        )?;
+        files.push((format!("{}.auth", variable.name()), auth));
+        files.push((format!("{}.der", variable.name()), der.to_vec()));
+    }
+    Ok(files)
+}
+
+/// The `.auth` file of an update.
+pub fn update(update: VariableUpdate<'_>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+    update
+        .with_signature(&keys.sign_variable(&update.message())?)
+        .map_err(fault)
+}
