@@ -29,4 +29,5 @@ mod power;
 mod raspberry_pis;
 mod replay;
 mod screens;
+mod secured;
 mod walkthroughs;

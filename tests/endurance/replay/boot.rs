@@ -4,6 +4,7 @@ use imgbuild_base::{Digest, TreePath};
 use imgbuild_formats::fat::{self, Listed, ListedKind};
 use std::collections::BTreeMap;
 use std::io::Read as _;
+use std::sync::RwLock;
 
 /// What chooses a generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +24,22 @@ pub(super) struct Boot<'a> {
     files: BTreeMap<TreePath, Listed>,
 }
 
+/// The same few large files are in every state, and comparing is much faster than hashing.
+fn remembered_digest(bytes: Vec<u8>) -> Digest {
+    static KNOWN: RwLock<Vec<(Vec<u8>, Digest)>> = RwLock::new(Vec::new());
+    if let Some((_, digest)) = KNOWN
+        .read()
+        .unwrap()
+        .iter()
+        .find(|(known, _)| *known == bytes)
+    {
+        return *digest;
+    }
+    let digest = Digest::of(&bytes);
+    KNOWN.write().unwrap().push((bytes, digest));
+    digest
+}
+
 /// The value of a line `KEY=VALUE`.
 fn value<'t>(text: &'t str, key: &str) -> Result<&'t str, String> {
     let mut lines = text.lines();
@@ -36,7 +53,7 @@ impl<'a> Boot<'a> {
         Ok(Self { volume, files })
     }
 
-    fn file(&self, path: &str) -> Result<Vec<u8>, String> {
+    pub(super) fn file(&self, path: &str) -> Result<Vec<u8>, String> {
         let found = TreePath::new(path)
             .ok()
             .and_then(|path| self.files.get(&path));
@@ -47,7 +64,7 @@ impl<'a> Boot<'a> {
         else {
             return Err(format!("there is no {path}"));
         };
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(usize::try_from(content.size().get()).unwrap());
         content
             .reader(self.volume)
             .read_to_end(&mut bytes)
@@ -61,7 +78,12 @@ impl<'a> Boot<'a> {
 
     pub(super) fn first(&self) -> First {
         let is_started = |path: &&str| {
-            let names = ["vmlinuz", "initrd.img", "loader/factory.cfg"];
+            let names = [
+                "vmlinuz",
+                "initrd.img",
+                "loader/factory.cfg",
+                "EFI/imgbuild/linux.efi",
+            ];
             path.ends_with(".squashfs") || path.ends_with("cmdline.txt") || names.contains(path)
         };
         let paths = self.files.keys().map(TreePath::as_str).filter(is_started);
@@ -71,7 +93,7 @@ impl<'a> Boot<'a> {
     }
 
     /// Role, digest and path of a generation's files, from its list, which must be whole.
-    fn parts(&self, number: u32) -> Result<Vec<[String; 3]>, String> {
+    pub(super) fn parts(&self, number: u32) -> Result<Vec<[String; 3]>, String> {
         let list = self.text(&format!("generations/{number}"))?;
         let (body, end) = list.split_at(list.rfind("end ").ok_or("the list has no end")?);
         if end.trim_end() != format!("end {}", Digest::of(body.as_bytes())) {
@@ -86,18 +108,21 @@ impl<'a> Boot<'a> {
         parts.collect()
     }
 
-    /// Whether all of a generation is there.
+    /// Whether all of a generation is there, apart from what is in the encrypted state.
     fn check(&self, number: u32, first: &First) -> Result<(), String> {
-        let is_right = |path: &str, digest: &str| match Digest::of(&self.file(path)?).to_string() {
-            found if found == digest => Ok(()),
-            _ => Err(format!("{path} is another one")),
-        };
+        let is_right =
+            |path: &str, digest: &str| match remembered_digest(self.file(path)?).to_string() {
+                found if found == digest => Ok(()),
+                _ => Err(format!("{path} is another one")),
+            };
         if number == 0 {
             let mut files = first.iter();
             return files.try_for_each(|(path, digest)| is_right(path, &digest.to_string()));
         }
         let parts = self.parts(number)?;
-        let mut files = parts.iter().filter(|[_, digest, _]| digest != "-");
+        let mut files = parts
+            .iter()
+            .filter(|[_, digest, path]| digest != "-" && !path.starts_with("private/"));
         files.try_for_each(|[_, digest, path]| is_right(path, digest))
     }
 
@@ -128,7 +153,7 @@ impl<'a> Boot<'a> {
     }
 
     /// By the names of entries (systemd-boot(7), "Boot counting").
-    fn by_entries(&self) -> Result<(u32, u32), String> {
+    pub(super) fn by_entries(&self) -> Result<(u32, u32), String> {
         let names = self.files.keys().filter_map(|path| {
             let name = path.as_str().strip_prefix("loader/entries/")?;
             let name = name.strip_suffix(".conf")?;

@@ -6,6 +6,8 @@
 //! and the initramfs do it ([`boot`]), before and after `fsck.fat -a`.
 
 mod boot;
+mod encrypted;
+mod secured;
 mod states;
 
 use crate::support::cluster::Cluster;

@@ -1,0 +1,6 @@
+//! `secure_boot = "own"` and `encrypt` on booted nodes. Power cuts are in `replay`.
+
+mod life;
+mod modes;
+mod recovery;
+mod threats;
