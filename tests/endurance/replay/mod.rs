@@ -26,8 +26,11 @@ use std::sync::Mutex;
 fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
     let file = dir.join("volume");
     fs_err::write(&file, volume).unwrap();
-    let said = Command::new("fsck.fat")
-        .arg("-a")
+    let said = Command::new("sh")
+        .args([
+            "-c",
+            r#"for _ in 1 2 3; do fsck.fat -a "$0" && break; done"#,
+        ])
         .arg(&file)
         .output()
         .unwrap();

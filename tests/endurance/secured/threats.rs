@@ -8,6 +8,8 @@ use crate::support::year::done;
 use crate::support::{boot_range, turn};
 use imgbuild_base::Digest;
 use imgbuild_formats::pe::EfiProgram;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 
 const KERNEL: &str = "EFI/imgbuild/linux.efi";
 const BASE: &str = "layers/00-*";
@@ -186,12 +188,32 @@ fn foreign_states(node: &mut SecuredNode) {
     node.shell(&exchange("mkfs.ext4 -q -L state"));
     refused(node, "contains ext4, not this node's encrypted state");
     let luks = "printf thief | cryptsetup luksFormat -q -d - --label state --pbkdf pbkdf2 --pbkdf-force-iterations 1000";
-    node.shell(&exchange(&format!("{luks} --cipher cipher_null-ecb")));
+    remove_cipher(&node.disk(), start << 20);
     refused(node, "was changed");
     node.shell(&exchange(luks));
     node.boot(LOCKED);
     node.type_key("thief", NOT_KEPT);
     node.restore("good");
+}
+
+/// Changes the LUKS header at `at` so that data is no longer encrypted. Its checksum needs no key.
+fn remove_cipher(disk: &Path, at: u64) {
+    let disk = fs_err::OpenOptions::new()
+        .read(true)
+        .write(true)
+        .open(disk)
+        .unwrap();
+    let mut header = vec![0; 16 << 10];
+    disk.file().read_exact_at(&mut header, at).unwrap();
+    let segment = header
+        .windows(15)
+        .rposition(|word| word == b"aes-xts-plain64")
+        .unwrap();
+    header[segment..][..15].copy_from_slice(b"cipher_null-ecb");
+    header[448..512].fill(0);
+    let checksum = Digest::of(&header);
+    header[448..480].copy_from_slice(checksum.as_bytes());
+    disk.file().write_all_at(&header, at).unwrap();
 }
 
 fn other_machines(node: &mut SecuredNode) {
