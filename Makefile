@@ -23,8 +23,8 @@ TEST_PACKAGES = age binutils bmap-tools cpio cryptsetup-bin curl dash debian-arc
 # One test compiles with the machine's own go, whichever it is.
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
-MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler libvirt-clients mmdebstrap nginx-light \
-	osslsigncode prometheus python3-pip slurm-client slurmctld slurmd virtinst
+MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler efitools libvirt-clients mmdebstrap nginx-light \
+	osslsigncode prometheus python3-pip sbsigntool slurm-client slurmctld slurmd swtpm swtpm-tools virtinst
 
 .PHONY: all build install images test test-more test-long test-fast test-packages test-programs test-conda fuzz check check-docs bench dist dist-test docs book recording clean
 
@@ -55,7 +55,7 @@ LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_dev
 # Tests without deadlines. They run beside the others, with the processor time that those leave.
 PATIENT = oracle:: patient::
 # What `make test` leaves to `make test-more`: these need programs that Debian has not, or take longer.
-MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: publishing:: typed:: updates::
+MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: publishing:: secure_boot:: typed:: updates::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
 CLUSTERS = clusters::virtual_machines clusters::raspberry_pis::two_32_bit_pis
 
@@ -66,21 +66,9 @@ test: test-packages test-programs
 	$(RUN_TESTS) --test commands -- $(PATIENT:%=--skip %) $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
 	exit $$failed
 
-# Patient tests are more at once and give way to the others: machines that QEMU translates miss their
-# deadlines otherwise.
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages test-programs
-	@mkdir -p target; running=; \
-	for patient in $(PATIENT); do \
-	  RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc)))} nice -n 19 \
-	    $(CARGO) test --workspace --locked --no-fail-fast --test it --test programs --test commands -- $$patient $(LOOPLESS) \
-	    >target/$${patient%::}.log 2>&1 & running="$$running $$!"; \
-	done; \
-	failed=0; \
-	$(RUN_TESTS) --test boots -- $(CLUSTERS:%=--skip %) || failed=1; \
-	$(RUN_TESTS) --test commands -- $(PATIENT:%=--skip %) $(MORE_COMMANDS) || failed=1; \
-	for one in $$running; do wait $$one || failed=1; done; \
-	cat $(PATIENT:%::=target/%.log); exit $$failed
+	@CARGO="$(CARGO)" CLUSTERS="$(CLUSTERS)" COMMANDS="$(MORE_COMMANDS)" SKIP="$(LOOPLESS)" tests/more
 
 # Compiles all tests.
 test-programs:
