@@ -65,7 +65,7 @@ fn other_tools_accept_every_signature_and_inspect_finds_changes() {
         virt-xml-validate out/libvirt/etcd-0.domain.xml domain
         sed -n '/^virt-install/,$p' out/libvirt/virt-install.sh |
             sed 's/--disk "[^"]*"/--disk none/; s/network=[^,]*/user/; s/--import/& --connect test:\/\/\/default --print-xml/' |
-            sh >installed.xml"#,
+            sed 's/--arch x86_64 --machine q35//' | sh >installed.xml"#,
     );
     for file in ["out/libvirt/etcd-0.domain.xml", "installed.xml"] {
         let xml = fs_err::read_to_string(dir.join(file)).unwrap();

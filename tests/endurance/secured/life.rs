@@ -38,7 +38,12 @@ fn a_cluster_is_renewed_upgraded_changed_repaired_and_updated() {
         &format!("\"release\"\nversion = \"{OLDER}\""),
     );
     must(inputs.add_to(imgbuild().arg("lock").arg(&recipe)));
-    let options = ["--etcd-mirror", inputs.releases.to_str().unwrap()];
+    let options = [
+        "--memory",
+        "512",
+        "--etcd-mirror",
+        inputs.releases.to_str().unwrap(),
+    ];
     let mut nodes = SecuredNode::start_in(dir, recipe.clone(), imgbuild(), &options);
     nodes.fill();
     nodes.cluster.wait_healthy(&NODES, 900);
