@@ -4,9 +4,10 @@ use super::cluster::Cluster;
 use super::inputs::{first_nodes, recipe_copy};
 use super::messages::message;
 use super::power::{SYSTEMD, await_console};
-use super::{imgbuild, must, on_boot_partition, pypi, repository, run, scratch, shared_store};
+use super::{imgbuild, must, on_boot_partition, pypi, repository, scratch, shared_store};
+use aho_corasick::AhoCorasick;
 use serde_json::Value;
-use std::io::Write as _;
+use std::io::{BufReader, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -235,22 +236,18 @@ pub fn edit_boot_file(disk: &Path, pattern: &str, change: impl FnOnce(&mut Vec<u
     on_boot_partition("mcopy", disk, &["-o", copy.to_str().unwrap(), path.trim()]);
 }
 
-/// What a thief finds on a disk, in files or in free space: the offsets of nodes' layers, and of [`PRIVATE`].
+/// What a thief finds on a disk, in files or in free space: the offsets of sectors that begin a node's layer, or
+/// that contain [`PRIVATE`].
 pub fn secrets_on(disk: &Path) -> Vec<u64> {
-    use std::os::unix::fs::FileExt as _;
-    let mut grep = Command::new("grep");
-    grep.env("LC_ALL", "C")
-        .args(["-abozF", "-e", "hsqs", "-e", PRIVATE]);
-    let found = String::from_utf8(run(grep.arg(disk)).stdout).unwrap();
-    let file = fs_err::File::open(disk).unwrap();
-    let found = found.split_terminator('\0').filter_map(|line| {
-        let (at, text) = line.split_once(':').unwrap();
-        let at: u64 = at.parse().unwrap();
+    let mut disk = BufReader::with_capacity(1 << 20, fs_err::File::open(disk).unwrap());
+    let size = disk.get_ref().metadata().unwrap().len();
+    let data = AhoCorasick::new([PRIVATE]).unwrap();
+    let mut sector = [0; 512];
+    let found = (0..size).step_by(512).filter(|_| {
+        disk.read_exact(&mut sector).unwrap();
         // The size in a superblock tells a node's layer from the shared ones.
-        let mut size = [0; 8];
-        file.file().read_exact_at(&mut size, at + 40).unwrap();
-        let is_layer = at.is_multiple_of(512) && u64::from_le_bytes(size) < 1 << 20;
-        (text == PRIVATE || is_layer).then_some(at)
+        let is_small = || u64::from_le_bytes(sector[40..48].try_into().unwrap()) < 1 << 20;
+        sector != [0; 512] && (sector.starts_with(b"hsqs") && is_small() || data.is_match(&sector))
     });
     found.collect()
 }
