@@ -197,6 +197,13 @@ mod tests {
     }
 
     #[test]
+    fn a_bios_does_not_cut_what_encryption_needs() {
+        let features = BTreeSet::from([Feature::Bios, Feature::Encrypted]);
+        let both = chosen(Board::Vm, Arch::Amd64, &KernelPackage::Cloud, &features).unwrap();
+        assert!(!both.exclude.contains("libdevmapper1.02.1"));
+    }
+
+    #[test]
     fn each_board_has_its_architectures() {
         let generic = &KernelPackage::Generic;
         let found = |board, arch| chosen(board, arch, generic, &BTreeSet::new()).is_ok();
