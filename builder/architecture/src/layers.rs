@@ -17,7 +17,7 @@ const ROOT: &str = "imgbuild";
 pub enum ManifestError {
     #[error(transparent)]
     Read(#[from] io::Error),
-    #[error("{file} is no manifest")]
+    #[error("{file} is not a manifest")]
     Parse {
         file: String,
         source: Box<toml::de::Error>,

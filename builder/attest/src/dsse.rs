@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The media type of an in-toto statement (in-toto attestation framework, "Envelope").
 pub const IN_TOTO: &str = "application/vnd.in-toto+json";
 
-/// A payload and who signed it. One that nobody signed has no signatures: it is not a proof, but
+/// A payload and its signatures. An unsigned one has no signatures: it is not a proof, but
 /// its reader need not tell two formats apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

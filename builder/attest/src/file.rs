@@ -11,7 +11,7 @@ use std::str::FromStr;
 #[serde(try_from = "String", into = "String")]
 pub struct ReleasePath(String);
 
-/// The text is no such path.
+/// The text is not a valid path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} cannot be a file of a release: expected a name, or a directory and a name, of A-Z, \

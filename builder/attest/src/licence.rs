@@ -83,7 +83,7 @@ impl Licence {
         }
     }
 
-    /// What stands where nobody has said it in a form that a machine can read (SPDX's word).
+    /// SPDX's value for information that is not available in machine-readable form.
     #[must_use]
     pub fn not_asserted() -> Self {
         Self::Name("NOASSERTION".to_owned())

@@ -6,7 +6,7 @@ pub struct Material {
     pub kind: MaterialKind,
     pub name: String,
     pub version: String,
-    /// What everybody calls it: a package URL (ECMA-427).
+    /// Its package URL (ECMA-427).
     pub purl: String,
     /// SHA-256 of its file; of a Go module, the hash of its listing that go.sum has ("h1").
     pub digest: Digest,

@@ -18,7 +18,7 @@ const STATEMENT: &str = "https://in-toto.io/Statement/v1";
 /// The predicate's type (SLSA v1).
 const PREDICATE: &str = "https://slsa.dev/provenance/v1";
 const BUILD_TYPE: &str = "https://imgbuild.invalid/release/v1";
-/// Who builds: this program, wherever it runs.
+/// The builder: this program, wherever it runs.
 const BUILDER: &str = "https://imgbuild.invalid/builder";
 
 /// What is stated about which files.

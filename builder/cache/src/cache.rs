@@ -18,7 +18,7 @@ use tokio::runtime::Runtime;
 pub(crate) const AT_ONCE: usize = 16;
 /// How long a run may wait for records in all.
 const LOOKUPS: Duration = Duration::from_secs(10);
-/// The most that an object can be long whose length nobody knows: a Go toolchain has 80 MB.
+/// The size limit for objects of unknown length: a Go toolchain has 80 MB.
 const LARGEST: u64 = 1 << 30;
 
 /// Which caches, and whom they are believed from.
@@ -51,7 +51,7 @@ impl fmt::Debug for Cache {
     }
 }
 
-/// What a trusted key says that a step gave. Its objects are still to be had.
+/// A step's result, signed by a trusted key. Its objects have not been fetched yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedResult(StepResult);
 
@@ -84,7 +84,7 @@ impl Cache {
             events: events.clone(),
             waited: Mutex::default(),
         };
-        // Who publishes makes the first one.
+        // The first publisher creates it.
         let publishes = usize::from(cache.signer.is_some());
         for place in cache.places.iter().skip(publishes) {
             if !place.is_there() {
@@ -170,7 +170,7 @@ impl Cache {
     }
 
     /// Takes over what was offered: gets the objects into the store, and records the result there. False
-    /// when an object cannot be had.
+    /// when an object is not available.
     ///
     /// # Errors
     /// When the store cannot be written to, or a cache is at fault and that is not to be overlooked.
@@ -201,7 +201,7 @@ impl Cache {
         Ok(true)
     }
 
-    /// Gets objects into the store; those that were to be had.
+    /// Fetches objects into the store, and returns those that were available.
     pub fn objects(
         &self,
         store: &Store,

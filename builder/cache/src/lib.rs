@@ -17,7 +17,7 @@
 //!
 //! # Trust
 //!
-//! Nobody who runs or fills a cache is trusted. An object is hashed as it comes, and is of no use
+//! A cache's operator and writers are not trusted. An object is hashed as it comes, and is of no use
 //! unless its digest is the one that was asked for. Which digest a step gives is only believed when
 //! a key says so that the user trusts; the signature covers the step's key, so a record is of no use
 //! for another step. Keys come from the user, never from a recipe. Only what was built here is

@@ -156,7 +156,7 @@ impl Cache {
             (Some(key), Some(text)) => record::read(&text, &step, key)
                 .map(|_: StepResult| ())
                 .map_err(|error| error.to_string()),
-            // Somebody else's, or gone meanwhile.
+            // Not ours, or deleted in the meantime.
             _ => Ok(()),
         })
     }

@@ -80,7 +80,7 @@ pub(crate) fn read(
     })
 }
 
-/// The objects that a record names, whoever signed it.
+/// The objects that a record names, regardless of its signer.
 pub(crate) fn names(text: &[u8]) -> Vec<String> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let record = serde_json::from_slice::<Record>(line);

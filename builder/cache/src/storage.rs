@@ -23,7 +23,7 @@ const FIRST_BYTE: Duration = Duration::from_secs(5);
 /// How long it may then be silent.
 const STALL: Duration = Duration::from_secs(10);
 /// As many bytes must come in that time. At this pace all that a build needs takes a quarter of an hour:
-/// whoever is slower is of no help.
+/// a slower one is of no help.
 const LEAST: usize = 640 << 10;
 /// How long it may take to accept an object.
 const ACCEPT: Duration = Duration::from_secs(600);
@@ -174,7 +174,7 @@ fn storage(
     silence: Duration,
 ) -> Result<Box<dyn ObjectStore>, object_store::Error> {
     let url = address.url.as_str();
-    // Whoever names a storage without TLS wants it so; nothing from there is trusted anyway.
+    // A URL without TLS is the user's choice; nothing from there is trusted anyway.
     let client = ClientOptions::new()
         .with_allow_http(true)
         .with_connect_timeout(CONNECT)

@@ -22,7 +22,7 @@ pub struct Composer<'a> {
     recipe: &'a Recipe,
     secret: &'a ClusterSecret,
     authority: Authority,
-    /// Who signs for clients elsewhere, where it is another one.
+    /// The CA for external clients, if it is a different one.
     for_clients: Option<Authority>,
     trusted: Vec<Certificate>,
     /// The same and those above them, for clients.
@@ -334,7 +334,7 @@ impl<'a> Composer<'a> {
     }
 
     /// The administrator's certificate and key, for asking members from here. The CA of their own
-    /// certificates signs it: while another replaces that one, a member that went back to its last
+    /// certificates signs it: while another replaces that one, a member that rolled back to its last
     /// generation knows no other.
     ///
     /// # Errors

@@ -3,12 +3,12 @@
 use imgbuild_base::Epoch;
 use serde::{Deserialize, Serialize};
 
-/// Which keys are in use. All of them follow from the secret, so that exchanging them takes no more than
+/// Which keys are in use. All of them follow from the secret, so that rotating them takes no more than
 /// other numbers here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyGenerations {
-    /// How often the keys of members and clients have been exchanged. It is added to `pki.generation` of
+    /// How often the keys of members and clients have been rotated. It is added to `pki.generation` of
     /// the recipe.
     pub exchanged: u32,
     /// The authority that signs, counted from 1.
@@ -33,7 +33,7 @@ pub struct BootKeyGeneration {
     pub unfinished: bool,
 }
 
-/// How far members and clients have come from one authority to another. Whoever has the files for clients
+/// How far members and clients have come from one authority to another. A holder of the client files
 /// of a step works with members of the step before and of all that follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exchange {
@@ -70,7 +70,7 @@ impl KeyGenerations {
         }
     }
 
-    /// How far the exchange of the authority has come.
+    /// The stage of the CA's rotation.
     #[must_use]
     pub fn exchange(self) -> Exchange {
         match self.other {

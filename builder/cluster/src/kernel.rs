@@ -25,7 +25,7 @@ pub(crate) fn add(layer: &mut Layer, kernel: &Kernel) -> Result<(), ComposeError
         LOAD,
         kernel.modules.iter().map(|name| format!("{name}\n")),
     )?;
-    // `blacklist` keeps hardware from loading it, `install` everybody else.
+    // `blacklist` stops automatic loading for hardware, `install` all other loading.
     let never = kernel.blacklist.iter();
     put(
         layer,

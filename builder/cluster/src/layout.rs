@@ -179,7 +179,7 @@ impl IssueContext<'_> {
         self.issue(subject, client.leaf)
     }
 
-    /// Issues the certificate of a service on a node. It is no client's: etcd trusts the same CA.
+    /// Issues the certificate of a service on a node. It is not valid for clients: etcd trusts the same CA.
     pub(crate) fn server(&self, server: &PkiServer, node: &Node) -> Result<Issued, ComposeError> {
         let common_name = server.common_name.as_ref().map(SubjectName::as_str);
         let further = node.network.addresses.iter().map(|own| San::Ip(own.addr()));

@@ -95,7 +95,7 @@ impl LowerLayers {
     }
 }
 
-/// Who owns the keys of a node's layer, by the names of users.
+/// The owners of the keys in a node layer, by user name.
 #[derive(Clone, Copy)]
 pub(crate) enum Owners<'a> {
     /// Users of the layers below.

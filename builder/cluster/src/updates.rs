@@ -39,7 +39,7 @@ pub(crate) fn add(
     let values = context! {
         program => format!("/{PROGRAM}"),
         calendar => updates.window.calendar(),
-        // Whoever begins last ends with the window.
+        // The last node's slot ends with the window.
         minutes => window - spread,
         spread,
     };

@@ -244,7 +244,7 @@ fn lines(tries: &[Attempt]) -> String {
 
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// Some items could not be had; the others were fetched and kept. In the items' order.
+    /// Some items were not available; the others were fetched and kept. In the items' order.
     #[error("{}", each(.0))]
     Items(Vec<ItemError>),
     #[error("cannot set up downloads: {0}")]

@@ -7,7 +7,7 @@ use imgbuild_base::Digest;
 pub struct Item {
     /// What it is, for people: "libc6 2.41-12 (arm64)".
     pub what: String,
-    /// Where it may be had, tried in this order.
+    /// Its URLs, tried in this order.
     pub candidates: Vec<Location>,
     /// Its SHA-256.
     pub digest: Digest,

@@ -5,7 +5,7 @@
 //! the right bytes have come, and lets no others through.
 //!
 //! - A [`Location`] is one place: an `http`, `https` or `file` URL, or an absolute path.
-//! - [`mirrors`] makes the ordered list of places where Debian's archive may be had.
+//! - [`mirrors`] makes the ordered list of Debian's mirrors.
 //! - An [`Item`] is one file wanted: its digest, its length, its places.
 //! - A [`Fetcher`] fetches many items side by side into a [`Sink`], which the caller plugs into
 //!   its store; [`Fetcher::fetch_bytes`] keeps small ones in memory.

@@ -42,7 +42,7 @@ impl fmt::Display for Archive {
     }
 }
 
-/// Who named a mirror.
+/// Where a mirror was configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
     Recipe,
@@ -107,7 +107,7 @@ const fn origin_in_words(origin: Origin) -> &'static str {
     }
 }
 
-/// The mirrors of both archives, in the order in which they are to be tried, none twice.
+/// The mirrors of both archives, in the order in which they are tried, none twice.
 ///
 /// A mirror the user names is one of `debian-security` if its last part is called so, else one of
 /// `debian`; and where `…/debian` is, `…/debian-security` is looked for next to it. Of the host's
@@ -115,7 +115,7 @@ const fn origin_in_words(origin: Origin) -> &'static str {
 ///
 /// # Errors
 /// When the user names something that is not a place. What cannot be understood in the host's
-/// sources is left out: nobody wrote it for imgbuild.
+/// sources is left out: it was not written for imgbuild.
 pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     let mut list = List(Vec::new());
     for text in &config.recipe {
@@ -152,7 +152,7 @@ pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     Ok(list.0)
 }
 
-/// Where a file of an archive may be had, in the mirrors' order. Each of them may have it at any of the
+/// The URLs of a file of an archive, in the mirrors' order. Each of them may have it at any of the
 /// `paths`.
 ///
 /// # Errors

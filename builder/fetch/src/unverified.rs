@@ -1,6 +1,6 @@
 use std::fmt;
 
-/// Something that came from outside and that nobody has vouched for yet. There is no way to it
+/// External data that has not been verified yet. There is no way to it
 /// but through a check.
 pub struct Unverified<T>(T);
 

@@ -42,7 +42,7 @@ impl Deflater {
         self.stream.reset();
         // One byte more, because only what does not fill it is known to be whole.
         let mut output = vec![0; room + 1];
-        // Deflating from memory to memory knows no error but a lack of room.
+        // Deflating in memory fails only for lack of space.
         let end = self
             .stream
             .compress(input, &mut output, FlushCompress::Finish);

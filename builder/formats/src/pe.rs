@@ -89,7 +89,7 @@ impl<'a> EfiProgram<'a> {
         let first = self.file.section_table().len();
         let count = first + sections.len();
         if entry(count) > self.end.min(optional.size_of_headers.get(LE) as usize) {
-            return Err(unusable("its header has no room for more sections"));
+            return Err(unusable("its header has no space for more sections"));
         }
         let mut out = self.bytes[..self.end].to_vec();
         let mut address = (optional.size_of_image.get(LE) as usize).next_multiple_of(in_memory);

@@ -5,7 +5,7 @@ use imgbuild_base::ByteSize;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 
-/// Bytes that can be had from any place: a disk in memory, an image file, a card.
+/// Bytes with random access: a disk in memory, an image file, a card.
 pub trait Source {
     /// How many bytes there are.
     fn size(&self) -> ByteSize;

@@ -44,7 +44,7 @@ pub(crate) struct Compiler {
     host: HostPlatform,
     arch: Arch,
     confinement: Option<Confinement>,
-    /// Counts compiled packages, if somebody is told.
+    /// Counts compiled packages, if progress is reported.
     task: Option<Task>,
 }
 

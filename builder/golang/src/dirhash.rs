@@ -16,7 +16,7 @@ use zip::result::ZipError;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct H1([u8; 32]);
 
-/// The text is no such hash.
+/// The text is not a valid hash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a Go module hash: expected h1: and 32 bytes in base64")]
 pub struct H1Error(pub String);

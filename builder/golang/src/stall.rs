@@ -14,7 +14,7 @@ pub(crate) struct StallTimeout {
 }
 
 impl StallTimeout {
-    /// A proxy may have to fetch what nobody asked for before, so it is given its time.
+    /// A proxy may have to fetch an uncached module first, so the timeout is long.
     pub(crate) const OF_A_PROXY: Self = Self {
         silence: Duration::from_secs(180),
         attempts: 3,

@@ -7,7 +7,7 @@ use std::ffi::CString;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
-/// What is kept of root's rights: reading and writing files and devices whoever they belong to, and
+/// What is kept of root's rights: reading and writing files and devices of any owner, and
 /// telling the kernel that a device has other partitions now (`BLKRRPART`).
 const KEPT: [Capability; 4] = [
     Capability::CAP_DAC_OVERRIDE,
@@ -25,7 +25,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// As sudo's variables say; nobody when this is not root, or root called.
+    /// From sudo's variables; `None` unless another user has become root.
     pub(crate) fn find() -> Option<Self> {
         let number = |name: &str| std::env::var(name).ok()?.parse().ok();
         let uid = Uid::from_raw(number("SUDO_UID")?);

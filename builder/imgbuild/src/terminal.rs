@@ -4,7 +4,7 @@
 //! standard error. On a terminal progress rewrites itself, elsewhere it is plain lines, with
 //! `--quiet` warnings only, with `--json` one JSON object a line ([`crate::messages`]).
 //!
-//! Nothing that cannot be written ends the work. Who reads no more is left in peace; a result that
+//! A write error does not end the work. A closed pipe is ignored; a result that
 //! did not arrive for another reason is an error at the end ([`Terminal::finish`]).
 
 mod history;
@@ -173,14 +173,14 @@ impl Terminal {
         }
     }
 
-    /// Whether nobody reads standard output any more, as behind `| head -1`.
+    /// Whether standard output has been closed, as by `| head -1`.
     pub(crate) fn is_unread(&self) -> bool {
         let closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
         self.unwritten.get().is_some_and(closed)
     }
 
     /// Ends a command that did its work: remembers how long steps took, and says whether all results
-    /// arrived, as far as somebody wanted them.
+    /// arrived, unless the reader closed the pipe.
     pub(crate) fn finish(&self) -> Result<(), PrintError> {
         let ran = self.ran();
         if !ran.is_empty() {
@@ -195,7 +195,7 @@ impl Terminal {
         }
     }
 
-    /// Whether there is somebody to be asked: people are at both ends of a terminal, and no
+    /// Whether prompts are possible: input and output are a terminal, and no
     /// program reads along.
     pub(crate) fn can_ask(&self) -> bool {
         !self.style.json && io::stdin().is_terminal() && io::stderr().is_terminal()
@@ -231,7 +231,7 @@ impl Terminal {
     }
 }
 
-/// Where passphrases are looked for before anybody is asked.
+/// Where passphrases are looked for before the user is asked.
 pub(crate) const PASSPHRASE: &str = "IMGBUILD_SECRET_PASSPHRASE";
 
 /// The passphrase of a secret or of the key that opens it: from the environment, or typed on the

@@ -5,7 +5,7 @@
 //! the very UEFI firmware that the images boot with is started on a machine without disks. It
 //! goes through real, protected and long mode and the floating-point unit, and then says on
 //! its serial console that it found nothing to boot. If it says so in time under KVM, KVM is
-//! used; otherwise QEMU translates (TCG). Who knows the answer spares the lab that trial.
+//! used; otherwise QEMU translates (TCG). `--accelerator` skips this probe.
 
 use crate::firmware;
 use crate::process::Process;

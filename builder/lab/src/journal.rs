@@ -1,6 +1,6 @@
 //! What is in a node's journal and on its screen, asked over a serial port that only machines of the lab have.
 //!
-//! Images know nothing of it, and nobody has to be let in for it: systemd finds the unit that answers in
+//! Images know nothing of it, and it needs no login: systemd finds the unit that answers in
 //! the machine's firmware tables (systemd.system-credentials(7), `systemd.extra-unit.*`). A question is
 //! a line with a number and the unit that it is about, or [`SCREEN`]; behind the answer come EOT and the number.
 
@@ -78,7 +78,7 @@ fn ends(pipes: &Path) -> [PathBuf; 2] {
 /// Nothing when the node does not answer.
 pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<String>> {
     let open = |pipe: PathBuf| {
-        // Opened for both, a pipe waits for nobody at its other end.
+        // Opening a pipe for reading and writing does not block.
         let mut options = fs_err::OpenOptions::new();
         options.read(true).write(true).open(pipe)
     };
@@ -103,7 +103,7 @@ pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<St
     Ok(Some(last(&String::from_utf8_lossy(&said)).to_owned()))
 }
 
-/// An answer without those of earlier questions, for which nobody waited any more.
+/// The reply, without late replies to earlier requests.
 fn last(said: &str) -> &str {
     let behind = said.rsplit_once('\u{4}');
     let answer = behind.and_then(|(_, number)| number.split_once('\n'));

@@ -15,7 +15,7 @@ use imgbuild_base::{AnyError, Arch, Failure, Tree};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-/// What an image was made for and how it is to be emulated.
+/// What an image was made for and how it is emulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MachineKind {
     /// A virtual machine, which starts by its own firmware.

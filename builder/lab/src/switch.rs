@@ -3,7 +3,7 @@
 //! Each port is a listening unix socket to which one QEMU connects (`-netdev stream`). A frame
 //! on the wire is its length as four big-endian bytes, then the frame. A port has a reader
 //! thread, which forwards, and a writer thread with a bounded queue: a guest that stops
-//! reading loses frames, as on a real wire, and holds up nobody. A port can be cut off and
+//! reading loses frames, as on a real wire, and blocks no other port. A port can be cut off and
 //! reconnected while everything runs. Where machines are on a platform's network, its [`Rules`] decide
 //! what passes.
 
@@ -326,7 +326,7 @@ mod tests {
             guests.push(UnixStream::connect(&path).unwrap());
         }
         std::thread::sleep(Duration::from_millis(100));
-        // Unknown target: everybody else gets it.
+        // Unknown destination: flood to all other ports.
         let hello = frame(2, 1, b"hello");
         send(&mut guests[0], &hello);
         assert_eq!(receive(&mut guests[1]), Some(hello.clone()));

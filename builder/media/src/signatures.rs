@@ -12,7 +12,7 @@ use std::io;
 
 #[derive(Debug)]
 pub struct Signatures {
-    /// Who has signed the kernel, if that signature is valid.
+    /// The kernel's signer, if the signature is valid.
     pub signer: Option<Certificate>,
     /// The files that this signer does not vouch for.
     pub unverified: Vec<String>,

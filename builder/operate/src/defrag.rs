@@ -1,6 +1,6 @@
 //! Giving back what deleted keys took in the members' databases.
 //!
-//! A member that writes its database again serves nobody meanwhile. So it is one after the other,
+//! A member that is being defragmented serves no requests. So it is one at a time,
 //! each only when the one before has caught up; the leader comes last and hands over before.
 
 use crate::addresses::MemberAddress;
@@ -131,7 +131,7 @@ fn one(client: &Client, target: &DefragMember) -> Result<DefragmentedMember, Any
     })
 }
 
-/// Switches off the alarms whose cause is gone: of databases that have room again, and of members that
+/// Switches off the alarms whose cause is gone: of databases that have space again, and of members that
 /// have left. etcd itself never does.
 pub fn disarm(client: &Client, addresses: &[MemberAddress]) -> Result<Vec<Alarm>, ApiError> {
     disarm_if(client, addresses, is_over)
@@ -171,7 +171,7 @@ fn disarm_if(
 /// Whether the cause of an alarm is gone.
 fn is_over(survey: &Survey, alarm: Alarm) -> bool {
     let Some(member) = survey.member(alarm.member) else {
-        // Who has left is known only where the members are.
+        // Removed members can be recognised only with a member list.
         let is_listed = survey.voters().next().is_some();
         return is_listed && alarm.member != MemberId::UNKNOWN;
     };

@@ -33,7 +33,7 @@ pub(crate) fn prepare(
         let error = Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");
         error.hint("restart the members that are down first")
     })?;
-    // Whoever asked before may have been interrupted: etcd refuses to be asked twice.
+    // An earlier run may have been interrupted: etcd refuses to be asked twice.
     match client.status(leader)?.0.downgrades_to {
         None => retry_until_settled(|| client.downgrade(leader, &minor))?,
         Some(version) if is_of(&version, to) => {}

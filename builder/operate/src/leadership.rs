@@ -33,7 +33,7 @@ pub(crate) fn move_leader(
     let follower = members.find(|member| member.role() == Some(Role::Follower));
     let to = follower.and_then(|member| member.id()).ok_or_else(still)?;
     match client.move_leader(at, to) {
-        // Not everybody may ask for that where etcd's users are in use: the others elect a
+        // With etcd's authentication, this may be denied: the others elect a
         // leader when this one stops.
         Err(error) if error.is_denial() => return Ok(()),
         asked => asked?,

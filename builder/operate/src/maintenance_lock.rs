@@ -26,7 +26,7 @@ impl MaintenanceLock {
     ) -> Result<Self, MaintenanceLockError> {
         let was_left = full::wait(client, addresses, events)?;
         match Self::take_by_lease(client, addresses, who, events) {
-            // A deploy may be what makes room.
+            // A deploy may be what frees space.
             Err(MaintenanceLockError::Api(error)) if error.is_no_space() => {
                 full::take(client, addresses, who, was_left)
             }
@@ -100,7 +100,7 @@ impl MaintenanceLock {
         }
     }
 
-    /// Says that the holder lives. A lock that has expired meanwhile is taken again, unless somebody has it.
+    /// Renews the lock. If it has expired, it is acquired again, unless another process holds it.
     fn keep(
         client: &Client,
         addresses: &[MemberAddress],
@@ -110,7 +110,7 @@ impl MaintenanceLock {
         let Ok(lease) = *held.lock().unwrap_or_else(PoisonError::into_inner) else {
             return;
         };
-        // While a single member restarts nobody answers. Its leases live on from then.
+        // A cluster of one does not answer during its restart. Its leases are renewed afterwards.
         if let Ok(false) = first(addresses, |at| client.keep_alive(at, lease))
             && let Ok(taken) = first(addresses, |at| Self::try_take(client, at, who))
         {

@@ -39,7 +39,7 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
         let hint = "remove that, build again and write the node's disk: then it can join";
         return Err(Failure::Recipe.error(text).hint(hint));
     }
-    // Nobody leaves for one that cannot come.
+    // No member is removed for a replacement that cannot join.
     let newcomer = match change {
         MemberChange::Remove => None,
         MemberChange::Add | MemberChange::Replace { .. } => {

@@ -115,7 +115,7 @@ impl Membership<'_> {
             Some(learner) if self.answers(node.name.as_str(), learner.id) => {
                 return self.promote(&at, &node, learner.id, events);
             }
-            // The same, but nobody knows what that one has by now.
+            // The same, but its current data is unknown.
             Some(learner) => retry_until_settled(|| self.client.remove(&at, learner.id))?,
             None => {}
         }

@@ -4,7 +4,7 @@ use imgbuild_base::{Events, event::Unit};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-/// After how long somebody who waits wants to know for what.
+/// The delay before the reason for a wait is shown.
 const SILENCE: Duration = Duration::from_secs(3);
 /// How often is looked.
 const LOOK: Duration = Duration::from_secs(1);

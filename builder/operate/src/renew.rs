@@ -35,7 +35,7 @@ pub enum ReplaceCa {
 /// Renews the certificates of a running cluster.
 ///
 /// The lock says how far the replacement of a CA has come. Each step is written there first and then brought
-/// to all members, so that whoever goes on after an interruption begins with the step that was under way.
+/// to all members, so that a run that resumes after an interruption begins with the step that was under way.
 pub fn run(
     source: &RequestSource<'_>,
     options: RenewOptions,

@@ -3,7 +3,7 @@
 //! Every node gets the snapshot and makes its member's data of it beside those that it has. Only when
 //! all have done so do all stop, and begin with the new ones: until then the cluster is what it was.
 //! The new one has its own identity, so that a node that missed it does not mix with it, and higher
-//! revisions, so that whoever watches notices (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
+//! revisions, so that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
 
 use crate::backup;
 use crate::cluster_access::ClusterAccess;

@@ -21,7 +21,7 @@ pub struct SurveyedMember {
     pub name: String,
     /// Where it was asked; nothing for one that only the others know of.
     pub endpoint: Option<Endpoint>,
-    /// As the cluster lists it; nothing when it does not, or nobody could be asked.
+    /// As the cluster lists it; nothing when it does not, or no member answered.
     pub listed: Option<Member>,
     /// What it answered, or why it did not.
     pub answer: Result<MemberStatus, String>,
@@ -173,13 +173,13 @@ fn ask(client: &Client, address: &MemberAddress) -> Result<MemberStatus, String>
     }
 }
 
-/// The leader of the latest term that anybody knows of.
+/// The leader of the latest term that any member reports.
 fn leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<MemberId> {
     let known = answers.filter_map(|answer| Some((answer.status.term, answer.status.leader()?)));
     known.max().map(|(_, leader)| leader)
 }
 
-/// Where the others are asked about: the leader, or else anybody who answers.
+/// The member to query about the others: the leader, or else any that answers.
 fn spokesman<'a>(
     addresses: &'a [MemberAddress],
     answers: &[Result<MemberStatus, String>],

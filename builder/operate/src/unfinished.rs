@@ -1,11 +1,11 @@
-//! What an operation leaves behind when it ends here and now. Whoever interrupts it is told, and the cluster
+//! What an operation leaves behind when it ends here and now. On interruption the user is told, and the cluster
 //! does not wait for it.
 
 use std::sync::mpsc::channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long somebody who has pressed Ctrl-C waits at most.
+/// The longest wait after Ctrl-C.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// What gives back a lock that others would wait for.
@@ -72,7 +72,7 @@ pub fn end() -> Option<String> {
         let (done, is_done) = channel();
         std::thread::spawn(move || {
             release();
-            // Nobody may wait for it any more.
+            // The receiver may be gone.
             let _ = done.send(());
         });
         let _ = is_done.recv_timeout(PATIENCE);

@@ -17,7 +17,7 @@ const BAD: &str = "imgbuild/updates/bad/";
 pub struct Updates {
     /// Why no node is to change anything, if so.
     pub held: Option<String>,
-    /// Who is away, or about to go.
+    /// Members that are down, or about to be.
     pub turn: Option<String>,
     /// Releases that were rolled back, with the node that did so.
     pub bad: BTreeMap<String, String>,

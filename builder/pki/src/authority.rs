@@ -24,7 +24,7 @@ const DAY: u64 = 86_400;
 /// A certificate and the private key it is for.
 pub struct Issued {
     pub certificate: Certificate,
-    /// The certificates between it and the one that everybody trusts, nearest first: none,
+    /// The certificates between it and the root, nearest first: none,
     /// unless the authority was brought and is itself vouched for by another.
     pub chain: Vec<Certificate>,
     /// The key, PKCS #8 PEM.

@@ -122,7 +122,7 @@ impl Certificate {
         self.validity
     }
 
-    /// Whether nobody else vouches for it (RFC 5280 3.2).
+    /// Whether it is self-issued (RFC 5280 3.2).
     #[must_use]
     pub fn is_self_issued(&self) -> bool {
         read(&self.der).is_ok_and(|read| read.subject().as_raw() == read.issuer().as_raw())

@@ -26,7 +26,7 @@ impl Fingerprint {
 }
 
 impl ClusterSecret {
-    /// By what this secret is recognised; it may be shown to anybody.
+    /// The secret's public identifier.
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint(self.derive_bytes(&KeyLabel::new(["fingerprint"])))

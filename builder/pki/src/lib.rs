@@ -4,7 +4,7 @@
 //!
 //! - [`ClusterSecret`]: 32 bytes, made once per cluster. Making it is the only use of chance in
 //!   imgbuild; whatever looks random afterwards is computed from it.
-//!   Its [`Fingerprint`] may be shown to anybody; it can be [split](ClusterSecret::split) into
+//!   Its [`Fingerprint`] is public; it can be [split](ClusterSecret::split) into
 //!   parts, and encrypted to [`Recipients`].
 //! - [`KeyLabel`]: names one derived key. Different labels give unrelated keys.
 //! - [`KeyKind`]: P-256, RSA or Ed25519.

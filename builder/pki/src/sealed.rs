@@ -20,7 +20,7 @@ const LONGEST: u64 = 1 << 20;
 /// What a passphrase may cost to try: as much as age's own program accepts (2²² times 1 KiB).
 const WORK: u8 = 22;
 
-/// Asks for a passphrase; the argument says for which. `None`: there is nobody to ask.
+/// Asks for a passphrase; the argument says for which. `None`: no prompt is possible.
 pub type AskPassphrase = fn(&str) -> Option<Zeroizing<String>>;
 
 /// Whether a secret's file is encrypted.
@@ -33,7 +33,7 @@ pub fn is_sealed(file: &[u8]) -> bool {
 /// For whom a secret is encrypted: each of them can open it.
 pub struct Recipients(Vec<Box<dyn age::Recipient + Send>>);
 
-/// Why a text names nobody for whom a secret can be encrypted.
+/// Why a text is not a valid recipient.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecipientError {
     #[error("line {0} is a private key: expected a public one (age1…, ssh-ed25519 …, ssh-rsa …)")]
@@ -73,7 +73,7 @@ impl Recipients {
         }
     }
 
-    /// Whoever knows the passphrase.
+    /// Anyone with the passphrase.
     #[must_use]
     pub fn passphrase(text: &Zeroizing<String>) -> Self {
         let text = SecretString::from(text.as_str());
@@ -183,7 +183,7 @@ pub fn open<R: BufRead>(
         DecryptError::DecryptionFailed | DecryptError::NoMatchingKeys if is_passphrase => {
             OpenError::WrongPassphrase
         }
-        // A key without its passphrase is passed over as if it were somebody else's.
+        // A key without its passphrase is skipped like one that does not match.
         DecryptError::NoMatchingKeys if unanswered.load(Ordering::Relaxed) => {
             OpenError::NoPassphrase
         }
@@ -245,7 +245,7 @@ impl IdentityFile {
         Self { name, content }
     }
 
-    /// Its keys. `unanswered` becomes true when one has a passphrase and nobody could be asked.
+    /// Its keys. `unanswered` becomes true when one has a passphrase and no prompt was possible.
     fn keys(
         &self,
         ask: AskPassphrase,

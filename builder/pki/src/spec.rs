@@ -1,4 +1,4 @@
-//! What is to be issued.
+//! The certificate to issue.
 
 use crate::{KeyKind, KeyLabel, Validity};
 use std::net::IpAddr;

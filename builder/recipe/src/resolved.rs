@@ -62,7 +62,7 @@ pub struct Recipe {
     pub image: Image,
     /// The CA, and the certificates that belong to no single node.
     pub pki: Pki,
-    /// Who may do what with the data; without it, every client certificate may do everything.
+    /// Permissions on the data; without them, every client certificate may do everything.
     pub rights: Option<EtcdAccess>,
     /// Copies of the data that each node makes by itself, if any.
     pub snapshots: Option<Snapshots>,

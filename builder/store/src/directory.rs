@@ -74,7 +74,7 @@ impl Directory {
         })
     }
 
-    /// A name nobody uses, in this process's directory.
+    /// An unused name in this process's directory.
     pub(crate) fn temporary(&self, doing: &'static str) -> Result<PathBuf, StoreError> {
         let work = self.writable(doing)?;
         let number = work.next.fetch_add(1, Ordering::Relaxed);
@@ -139,7 +139,7 @@ impl Directory {
         let path = self.layout.object(expected.digest);
         match object::verify(expected.digest, &path) {
             Ok(object) => Ok(Some(object)),
-            // Somebody else collected or discarded it meanwhile.
+            // Another process collected or discarded it meanwhile.
             Err(Damage::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(damage) => {
                 self.discard(expected, &damage)?;

@@ -133,11 +133,11 @@ fn found(path: PathBuf) -> Result<Option<FoundFile>, StoreError> {
 }
 
 impl Store {
-    /// Removes what the policy lets go. Nobody else may have the store open, and this must be
+    /// Removes what the policy lets go. No other process may have the store open, and this must be
     /// its only handle in the process, with no writer under way.
     ///
     /// # Errors
-    /// [`StoreError::InUse`] when somebody has; otherwise when the file system refuses.
+    /// [`StoreError::InUse`] when one has; otherwise when the file system refuses.
     pub fn gc(&self, policy: &GcPolicy) -> Result<GcReport, StoreError> {
         if policy.dry_run {
             return self.collect(policy);
@@ -199,7 +199,7 @@ impl Store {
             report.partials += 1;
         }
         if !policy.dry_run {
-            // Nobody else has the store open, so nobody holds or waits for one of these.
+            // No other process has the store open, so none holds or waits for one of these.
             for (_, path) in entries(&self.directory.layout.locks())? {
                 remove(&path)?;
             }
@@ -240,7 +240,7 @@ impl Store {
 
 impl GcPolicy {
     fn is_old(&self, found: &FoundFile) -> bool {
-        // A file from the future was used just now, by somebody whose clock differs.
+        // A file from the future was used just now, by a machine with a different clock.
         let age = self.now.duration_since(found.used).unwrap_or_default();
         self.older_than.is_some_and(|limit| age >= limit)
     }

@@ -34,8 +34,8 @@
 //! roots/<digest>           for one recipe, the step keys and digests that gc must keep, as JSON
 //! partial/<digest>         a download that was cut off, to be continued; locked while it grows
 //! tmp/<pid>-<n>/           what one process is writing; its `lock` is held while it lives
-//! locks/<kind>-<key>       held exclusively by whoever builds that step
-//! locks/root-<digest>      held exclusively by whoever changes that root
+//! locks/<kind>-<key>       held exclusively by the process that builds that step
+//! locks/root-<digest>      held exclusively by the process that changes that root
 //! gc.lock                  held shared by every open store, exclusively by gc
 //! tmp.lock                 held for the moment in which a directory under tmp/ comes or goes
 //! ```
@@ -50,14 +50,14 @@
 //! Results are not synchronised (a build makes a hundred of them, and each would wait for the
 //! disk): what a power cut can leave of one, nothing, its beginning, or zeros in places, is
 //! not JSON, counts as no result and costs a rebuild as well. Roots are synchronised, since
-//! the loss of one would make `gc` remove what somebody wanted kept.
+//! the loss of one would make `gc` remove what the user wanted kept.
 //! Objects are never written to again; they are only removed, and a process that has one
 //! mapped keeps it.
 //!
 //! Disks fail, and people delete and copy files: an object may be missing, cut short, changed, or
 //! something else than a file by the time it is needed. Therefore every object is hashed when it
 //! is read, and only [`VerifiedObject`]s give bytes. What is damaged is removed with a warning
-//! that names the disk, and counts as absent: whoever needs it runs the step again.
+//! that names the disk, and counts as absent: a build that needs it runs the step again.
 //!
 //! File locks are released by the kernel when their holder dies, so that nothing has to be
 //! broken by hand or by age. Files left under `tmp/` by the dead are removed by the next to open

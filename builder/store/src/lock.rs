@@ -32,7 +32,7 @@ pub(crate) fn open(path: &Path) -> Result<File, StoreError> {
         .map_err(StoreError::at("opening the lock", path))
 }
 
-/// Takes the lock if nobody is in the way; says whether it did.
+/// Takes the lock if it is free, and returns whether it did.
 pub(crate) fn attempt(file: &File, mode: Mode) -> Result<bool, StoreError> {
     let lock = file.file();
     loop {

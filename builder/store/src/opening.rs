@@ -102,7 +102,7 @@ fn check_version(layout: &Layout) -> Result<(), StoreError> {
     })
 }
 
-/// A directory without `VERSION` may become a store only if nothing of anybody's is in it.
+/// A directory without `VERSION` may become a store only if it has no foreign files.
 fn refuse_other_directories(layout: &Layout) -> Result<(), StoreError> {
     let ours = ["VERSION", "VERSION.new", "tmp.lock"];
     let mut names = entries(layout.root())?.into_iter().map(|(name, _)| name);

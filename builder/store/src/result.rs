@@ -151,7 +151,7 @@ pub struct StepResult {
     /// Short texts that came out, by name: a version, a count.
     #[serde(default)]
     pub values: BTreeMap<String, String>,
-    /// Who said so, where this was not found out here but taken over from others: the number of
+    /// The signer, if the result came from a cache: the number of
     /// their key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<String>,

@@ -118,7 +118,7 @@ impl Entry {
 /// A file below `roots/`.
 struct RootFile {
     path: PathBuf,
-    /// Nobody where an earlier version wrote it, under a name of its own choosing.
+    /// `None` if an earlier version wrote it, under a name of its own choosing.
     owner: Option<RootOwner>,
     name: String,
     content: RootContent,
@@ -229,7 +229,7 @@ fn read_all(layout: &Layout) -> Result<Vec<RootFile>, StoreError> {
         .collect()
 }
 
-/// The files of the root that somebody means by `name`.
+/// The files of the root that `name` refers to.
 fn named(all: &[RootFile], name: &str) -> Result<Vec<PathBuf>, StoreError> {
     let paths = |files: Vec<&RootFile>| files.iter().map(|file| file.path.clone()).collect();
     let identified: Vec<&RootFile> = all.iter().filter(|it| it.is_identified_by(name)).collect();

@@ -247,7 +247,7 @@ impl Store {
         Ok(forgotten)
     }
 
-    /// The right to run the step; `what` is for the message while somebody else has it.
+    /// The right to run the step; `what` is for the message while another process has it.
     /// Look the result up again once it is granted.
     ///
     /// # Errors
@@ -261,7 +261,7 @@ impl Store {
         )
     }
 
-    /// The step's result: from the store, or by running `build` while nobody else does, and
+    /// The step's result: from the store, or by running `build` while no other process does, and
     /// recording what it gives.
     ///
     /// # Errors

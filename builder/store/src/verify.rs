@@ -118,7 +118,7 @@ impl Store {
             while let Some((digest, path)) = objects.get(next.fetch_add(1, Ordering::Relaxed)) {
                 let read = File::open(path).and_then(|mut file| hash(&mut file));
                 if matches!(&read, Err(error) if error.kind() == ErrorKind::NotFound) {
-                    // Somebody else repaired or collected it meanwhile.
+                    // Another process repaired or collected it meanwhile.
                     continue;
                 }
                 let found = read.as_ref().ok().map(|(found, _)| *found);

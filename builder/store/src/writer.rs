@@ -13,7 +13,7 @@ use std::sync::Arc;
 const BUFFER: usize = 128 << 10;
 
 /// A file under a temporary name, removed when dropped unless it found its place (then the
-/// name may be somebody else's already) or a later run may go on with it.
+/// name may already be reused) or a later run may go on with it.
 #[derive(Debug)]
 pub(crate) struct TemporaryFile {
     directory: Arc<Directory>,

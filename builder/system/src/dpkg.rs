@@ -1,4 +1,4 @@
-//! dpkg's database, so that whoever examines an image (a vulnerability scanner, an inventory)
+//! dpkg's database, so that a tool that examines an image (a vulnerability scanner, an inventory)
 //! can list its packages: `var/lib/dpkg/status` and a list of files per package.
 
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};

@@ -291,7 +291,7 @@ mod tests {
         );
     }
 
-    /// A form that nobody checks would take anything for a whole number.
+    /// An unchecked form would accept anything as a whole number.
     #[test]
     fn every_form_of_the_table_is_checked() {
         let table = include_str!("settings.txt").lines();

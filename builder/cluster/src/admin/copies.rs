@@ -22,7 +22,7 @@ pub struct Copies {
 
 /// The name of the certificate that Prometheus shows.
 pub(super) fn prometheus_client(recipe: &Recipe) -> &'static str {
-    // Who only watches needs no power once etcd's authentication is on.
+    // Monitoring needs no permissions once etcd's authentication is on.
     match clients(recipe).any(|client| client.name.as_str() == PROMETHEUS) {
         true => PROMETHEUS,
         false => "client",

@@ -151,7 +151,7 @@ impl Keyring {
     }
 
     /// Keys as makers of repositories publish them: in binary form (`.gpg`), or in any number of armoured
-    /// blocks. What cannot be read is left out, such as a key of a kind that nobody uses any more.
+    /// blocks. What cannot be read is left out, such as a key of an obsolete kind.
     ///
     /// # Errors
     /// [`KeyringError::Empty`] when there is no key.

@@ -3,7 +3,7 @@
 //! The solver proves that there is no answer; its proof lists every choice that was tried. People
 //! want to know which of their wishes collide, and where. So the wishes that no answer depends on
 //! are left out first, and then the packages are followed that apt would take for the others,
-//! until one of them cannot be had or conflicts with another.
+//! until one of them is not available or conflicts with another.
 
 use super::universe::Universe;
 use super::universe::queries::PreferredVersions;
@@ -61,7 +61,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
         .find_map(|step| conflict(universe, wishes, &steps, &seen, step))
 }
 
-/// What there is in place of what cannot be had.
+/// The alternatives to an unavailable package.
 fn there(universe: &Universe<'_>, dependency: &Dependency) -> String {
     let versions = universe.versions(dependency);
     let only = format!("there is only {}", versions.join(", "));

@@ -83,7 +83,7 @@ impl SharedDisk {
         self.below.users()
     }
 
-    /// A disk that lacks a node's layer: it may be given to anybody. A node's layer, put below
+    /// A disk that lacks a node's layer: it can be published. A node's layer, put below
     /// `layers/` on the boot partition, completes it.
     ///
     /// # Errors

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 /// What is asked of a lock.
 #[derive(Clone, Debug)]
 pub struct LockOptions {
-    /// Which packages are to be updated.
+    /// The packages to update.
     pub update: UpdatePolicy,
     /// Whether the time is set to now even if nothing else changes.
     pub renew: bool,
@@ -68,7 +68,7 @@ impl NewLock {
         let path = project.lock_path()?;
         let old = project.lock()?;
         let resources = ResourceOptions {
-            // What is installed for a lock is no result that others could use.
+            // A trial installation for a lock is not a reusable result.
             cache: None,
             ..resources.clone()
         };

@@ -228,8 +228,8 @@ impl Lock {
         self.keys.unwrap_or_default()
     }
 
-    /// The time from which those certificates held that new ones replace at `now`. Who repeats an
-    /// interrupted renewal replaces none that anybody has.
+    /// The start of validity of the certificates that are replaced at `now`. Repeating an
+    /// interrupted renewal replaces none that are in use.
     fn replaced_at(&self, now: Epoch) -> Option<Epoch> {
         const DAY: u64 = 24 * 60 * 60;
         let last = self.certificates();

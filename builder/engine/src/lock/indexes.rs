@@ -12,7 +12,7 @@ use imgbuild_fetch::{FetchError, Fetcher, Item, Length, Location, LocationError}
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Component as ArchiveComponent;
 
-/// The largest InRelease anybody signs, in bytes.
+/// The size limit of an InRelease file, in bytes.
 const MAX_INRELEASE: u64 = 4 << 20;
 
 /// Where indexes come from, and what they are checked with.

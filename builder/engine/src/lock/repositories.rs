@@ -1,5 +1,5 @@
 //! Apt repositories of others than Debian: `[[repository]]`. To the resolver each is a suite that is asked
-//! only for what Debian has not, or by name. In locks its packages have the repository's name as their suite.
+//! only for what Debian lacks, or by name. In locks its packages have the repository's name as their suite.
 
 use super::format::Lock;
 use super::indexes::fetch_index;
@@ -16,7 +16,7 @@ use imgbuild_fetch::{FetchError, Location, LocationError, Unverified};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Repository;
 
-/// The largest list of files anybody signs, in bytes.
+/// The size limit of a signed list of files, in bytes.
 const MAX_RELEASE: u64 = 16 << 20;
 
 /// What a list of packages is called where there are no components.

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-/// Which versions are to be updated.
+/// The versions to update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpdatePolicy {
     /// Only what is no longer available.
@@ -51,7 +51,7 @@ pub struct Resolver<'a> {
     /// What is not Debian's: other repositories, and files of the user's.
     pub others: &'a [VerifiedIndex],
     pub old: Option<&'a Lock>,
-    /// Which versions are to be updated.
+    /// The versions to update.
     pub update: &'a UpdatePolicy,
     /// Whether certificates are to hold from now on even if nothing else changed.
     pub renew: bool,
@@ -81,7 +81,7 @@ fn is_unsigned_kernel(package: &str) -> bool {
 
 impl Resolver<'_> {
     /// Pins everything. Where nothing changed the old lock comes back, times and all, unless
-    /// certificates are to be renewed. Every other lock renews them too: it costs a few KiB.
+    /// certificates must be renewed. Every other lock renews them too: it costs a few KiB.
     ///
     /// The time of files stays as long as the packages do, so that neither a renewal nor a newer
     /// etcd changes the layers below.
@@ -188,7 +188,7 @@ impl Resolver<'_> {
         repositories.any(|one| one.name.as_str() == index.suite.as_str())
     }
 
-    /// Whether everything could be had if the recipe had additional components.
+    /// Whether everything would be available if the recipe had additional components.
     fn in_other_components(&self) -> Option<LockingError> {
         let own = &self.recipe.image.components;
         let archive = self.archive(&ArchiveComponent::ALL).ok()?;

@@ -200,7 +200,7 @@ mod tests {
     use std::process::Command;
     use std::sync::mpsc;
 
-    /// git without the settings of whoever runs the tests.
+    /// git without the user's own settings.
     fn git(dir: &Path, args: &[&str]) -> std::process::Output {
         let mut git = Command::new("git");
         git.arg("-C").arg(dir).args(["-c", "user.name=t"]);

@@ -388,7 +388,7 @@ pub fn put_file(dir: &Path, name: &str, content: &[u8], mode: u32) -> io::Result
     partial.keep(&target)
 }
 
-/// Writes a text that everybody may read, such as a lock, atomically, unless the file already has it.
+/// Writes a world-readable text, such as a lock, atomically, unless the file already has it.
 pub fn put_text(path: &Path, text: &str) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let dir = path.parent().unwrap_or(Path::new(""));

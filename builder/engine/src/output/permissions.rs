@@ -1,4 +1,4 @@
-//! Who may read files that hold secrets.
+//! Permissions of files that hold secrets.
 
 use imgbuild_base::Events;
 use std::os::unix::fs::PermissionsExt;

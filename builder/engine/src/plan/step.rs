@@ -10,7 +10,7 @@ use imgbuild_debian::lock::LockedPackage;
 use std::fmt::Debug;
 
 /// Work that a step does: its fields are all that running it takes, and its inputs are named by
-/// fields of their own types. Its result holds nothing secret: it may be stored, and given to anybody.
+/// fields of their own types. Its result holds nothing secret: it may be stored and published.
 pub trait Step: Debug + Send + Sync + Sized + 'static {
     /// What sort of work it is.
     const KIND: Kind;

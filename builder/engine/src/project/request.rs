@@ -149,7 +149,7 @@ impl Request {
         })
     }
 
-    /// What images without anybody's layer take: no secret is looked for, and no file next to the
+    /// For images without a node layer: no secret is looked for, and no file next to the
     /// recipe.
     pub fn without_secrets(
         project: Project,
@@ -257,7 +257,7 @@ impl Request {
         self.wanted.iter().map(|&at| &nodes[at]).collect()
     }
 
-    /// Who makes the nodes' layers and signs their certificates.
+    /// Builds the node layers and signs their certificates.
     pub fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
         authority::composer(
             &self.project,

@@ -25,7 +25,7 @@ pub struct SecretOptions {
     pub file: Option<PathBuf>,
     /// Files with private keys of age or ssh, for a secret that is encrypted.
     pub identities: Vec<PathBuf>,
-    /// Who is asked for passphrases, if anybody.
+    /// The prompt for passphrases, if any.
     pub ask: Option<AskPassphrase>,
 }
 

@@ -87,7 +87,7 @@ pub enum StepError {
     Host,
     #[error("the lock pins no Go toolchain for {0}")]
     Unpinned(HostPlatform),
-    /// A compiler or modules cannot be had, or do not compile.
+    /// A compiler or modules are not available, or do not compile.
     #[error(transparent)]
     Go(AnyError),
     #[error(transparent)]

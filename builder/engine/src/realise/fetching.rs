@@ -93,7 +93,7 @@ impl Target for Download {
             .writer
             .commit_expecting(self.expected, self.size)
             .map_err(io::Error::from)?;
-        // Nobody waits any more when the build failed meanwhile; the object is there anyway.
+        // The receiver is gone if the build has failed; the object is stored anyway.
         let _ = self.done.send(FetchedFile {
             object: object.clone(),
             began: self.began,

@@ -187,7 +187,7 @@ impl Realisation {
         let make = || {
             let inputs = step.work().inputs(self)?;
             let name = step.name().to_string();
-            // The store's lock first: whoever waits for another imgbuild's step holds no slot.
+            // The store's lock first: a thread that waits for another imgbuild's step holds no slot.
             let realised = self.store().realise(step.key(), &name, || {
                 let _slot = self.slots.take();
                 let make = || step.work().make(inputs, self);

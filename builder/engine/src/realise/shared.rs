@@ -69,7 +69,7 @@ impl Realisation {
         steps.iter().map(|step| self.is_stored(*step)).collect()
     }
 
-    /// Gets what was offered into the store. What cannot be had is built here.
+    /// Gets what was offered into the store. What is not available is built here.
     fn take_over(
         &self,
         cache: &Cache,

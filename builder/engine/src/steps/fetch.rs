@@ -90,7 +90,7 @@ pub(crate) fn failed<'p>(
     }
 }
 
-/// What is to be downloaded for a package.
+/// The download of a package.
 pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<Item, StepError> {
     let archive = match package.suite.as_str().ends_with("-security") {
         true => Archive::Security,

@@ -11,7 +11,7 @@
 //! | `NAME-disk1.vmdk` | the disk, [streamOptimized](crate::vmdk) |
 //!
 //! [`write()`] sends the disk out as it is deflated. Only then its length and digest are known,
-//! which the members before it hold: room is left for them.
+//! which the members before it hold: space is left for them.
 //!
 //! Sources: DMTF's "Open Virtualization Format Specification" 1.1.0 (DSP0243). What is
 //! VMware's own, from the descriptors that their open-vmdk makes; what VirtualBox understands,

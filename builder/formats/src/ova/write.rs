@@ -47,7 +47,7 @@ pub fn write<W: Write + Seek>(
     out.write_all(&[0; 2 * BLOCK])?;
     let end = out.stream_position()?;
 
-    // White space may follow a document: it fills the room that the number did not take.
+    // White space may follow a document: it fills the space that the number did not take.
     let mut ovf = ovf(length);
     ovf.extend(std::iter::repeat_n('\n', ovf_room - ovf.len()));
     let mf = mf(Digest::of(ovf.as_bytes()), disk_digest);

@@ -171,7 +171,7 @@ fn shrink(
     }
 }
 
-/// Whether zstd gave up for want of room (`ZSTD_error_dstSize_tooSmall`, 70). Error codes are
+/// Whether zstd gave up for want of space (`ZSTD_error_dstSize_tooSmall`, 70). Error codes are
 /// negated error numbers.
 fn is_too_small(code: usize) -> bool {
     code.wrapping_neg() == 70
@@ -206,7 +206,7 @@ mod tests {
             let text: Vec<u8> = noise(20_000).iter().map(|byte| byte & 7).collect();
             let used = Codec::new(Level::new(level).unwrap());
             for round in 0..20 {
-                // Too little room ends a frame in its midst.
+                // Too little space truncates a frame.
                 pack(&used, &noise(5_000 + round), BlockKind::Plain, 5_000);
                 pack(&used, &text[round..], BlockKind::Packed, 20_000);
             }

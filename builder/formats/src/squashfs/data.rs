@@ -161,7 +161,7 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
     /// files, because a file's blocks must lie side by side.
     fn tail(&mut self, file: usize, tail: &[u8], nature: BlockKind) -> Result<(), WriteError> {
         // Room is left for a frame around bytes that do not compress, so that each fragment
-        // block has a checksum. Only a tail that has hardly any room by itself may lack one.
+        // block has a checksum. Only a tail that has hardly any space by itself may lack one.
         let capacity = self.block_size - FRAME_OVERHEAD;
         if self.tails[slot(nature)].bytes.len() + tail.len() > capacity {
             self.close(nature)?;

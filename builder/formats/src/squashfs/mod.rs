@@ -14,7 +14,7 @@
 //! Each compressed block is a zstd frame that ends with a checksum of its content (the low half
 //! of XXH64, RFC 8878 3.1.1), which Linux, unsquashfs and [`read`] check: a flipped bit in it is
 //! an input/output error, not other content. All inodes, directories and tables are such
-//! frames, and so are all fragment blocks, for which room is left where they do not compress.
+//! frames, and so are all fragment blocks, for which space is left where they do not compress.
 //! What has no checksum, and what protects it:
 //! - *A whole block of a file that zstd cannot shrink* is stored as it is, because Linux refuses
 //!   a frame that is longer than its block ([`Summary::unprotected`] counts them). In a Debian

@@ -78,7 +78,7 @@ pub fn check(image: &dyn Source, limits: &Limits) -> Result<(), ReadError> {
 }
 
 /// Reads of an image what is `wanted`, with the directories it lies in; of the rest only the
-/// tables are looked at. So a few files can be had from a large image on a slow medium.
+/// tables are looked at. So a few files can be read from a large image on a slow medium.
 ///
 /// # Errors
 /// As [`read`], and [`ReadError::Medium`].

@@ -89,7 +89,7 @@ pub(super) fn descriptor(capacity: u64, name: &FileName, content: ContentId) -> 
          ddb.virtualHWVersion = \"14\"\n"
     )
     .into_bytes();
-    // A name has 100 characters at most: there is room enough.
+    // A name has 100 characters at most: it fits.
     text.resize(DESCRIPTOR_SECTORS * SECTOR, 0);
     text
 }

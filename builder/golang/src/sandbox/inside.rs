@@ -36,7 +36,7 @@ pub fn sandbox_main() {
     let code = match serve() {
         Ok(code) => code,
         Err(why) => {
-            // Nobody is left to tell when the parent is gone.
+            // Without the parent, there is nowhere to report to.
             let _ = report(&SandboxReport::Failed(why));
             1
         }
@@ -156,7 +156,7 @@ fn die_with_this_process(command: &mut Command) {
     }
 }
 
-/// Has every file but the standard ones closed when the program starts: whoever started imgbuild
+/// Has every file but the standard ones closed when the program starts: the process that started imgbuild
 /// may have left some open. Kernels before Linux 5.11 cannot do this.
 #[allow(unsafe_code)]
 fn close_inherited_files() {

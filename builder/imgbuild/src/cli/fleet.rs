@@ -123,7 +123,7 @@ fn build_one(
     Ok(built.images.len())
 }
 
-/// Builds what anybody may have of a cluster; how many files that is.
+/// Builds the public files of a cluster, and returns their number.
 fn publish(
     terminal: &Terminal,
     resources: &ResourceOptions,

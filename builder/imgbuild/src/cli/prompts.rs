@@ -72,7 +72,7 @@ impl<'a> Interview<'a> {
         self.number(args.nodes.unwrap_or(1))?;
         self.draft.wifi = flagged_wifi(args, &self.draft)?;
         if self.prompting == Prompting::Ask {
-            // Flags that do not go together are no answer's fault.
+            // Conflicting flags are not the fault of an answer.
             imgbuild_recipe::load(&self.draft.text(), "the new recipe")?;
         }
         self.name()?;
@@ -352,7 +352,7 @@ fn answers_ended() -> AnyError {
     Failure::Other.error("the input ended before all questions were answered")
 }
 
-/// The recipe's file, if nobody names another.
+/// The default path of the recipe.
 pub(super) fn usual_file(name: &str) -> PathBuf {
     Path::new("recipes").join(format!("{name}.toml"))
 }
@@ -422,7 +422,7 @@ fn passphrase_file(args: &InitArgs, draft: &Draft) -> Result<HostPath, ValueErro
     }
 }
 
-/// The architecture of a board that nobody chose.
+/// The default architecture of a board.
 fn usual_arch(board: Board) -> Arch {
     board.archs().first().copied().unwrap_or(Arch::Amd64)
 }

@@ -97,7 +97,7 @@ pub(super) fn run(
             }
         }
         if terminal.is_unread() && args.until.is_none() {
-            // It would go on for nobody.
+            // Its output is no longer read.
             return Ok(());
         }
         match wait(&commands) {

@@ -217,7 +217,7 @@ fn report(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: b
     }));
 }
 
-/// For whom a secret is to be encrypted, and the private keys that lie next to the public ones, as
+/// The recipients of an encrypted secret, and the private keys that lie next to the public ones, as
 /// ssh-keygen leaves them.
 fn recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBuf>)> {
     if passphrase {
@@ -284,7 +284,7 @@ fn exists(path: &Path) -> AnyError {
     error.hint("move it away, or give another --out")
 }
 
-/// Opens what is about to replace the plain secret: perhaps nobody could.
+/// Checks that the file that will replace the plain secret can be decrypted.
 fn prove(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
     let file = SecretFile::new(&opening.options(None), path.to_owned());
     let opened = file.open(sealed.as_bytes(), &Events::none());

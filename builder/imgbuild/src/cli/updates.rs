@@ -51,7 +51,7 @@ fn text(updates: &Updates, recipe: &str) -> String {
         }
         None => String::new(),
     });
-    // The cluster's keys can be anybody's words.
+    // Keys in the cluster are untrusted text.
     Untrusted(text).lines()
 }
 

@@ -139,7 +139,7 @@ fn meant_command(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
     command
 }
 
-/// What somebody can do who named neither a recipe nor a command, seen from the directory `dir`.
+/// Suggestions for a call without a recipe or a command, in the directory `dir`.
 fn what_to_do(program: &str, dir: &Path) -> String {
     let recipes = imgbuild_recipe::list(dir).unwrap_or_default();
     let own = recipes

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 pub(super) const WIDTH: f64 = 252.0;
 pub(super) const HEIGHT: f64 = 54.0;
-/// The least room between boxes of a row.
+/// The least space between boxes of a row.
 const GAP: f64 = 26.0;
-/// The room between rows.
+/// The space between rows.
 const FALL: f64 = 46.0;
 /// What an arrow takes of a row that it crosses.
 const LANE: f64 = 8.0;

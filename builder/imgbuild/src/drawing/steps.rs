@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// The room around everything.
+/// The space around everything.
 const MARGIN: f64 = 28.0;
 /// The height of the title.
 const HEAD: f64 = 62.0;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// The chart's width, in its own units, and that of the column with the names of kinds.
 const WIDTH: f64 = 1100.0;
 const NAMES: f64 = 104.0;
-/// The height of a bar, and of what it takes with the room below.
+/// The height of a bar, and of what it takes with the space below.
 const BAR: f64 = 15.0;
 const LANE: f64 = 17.0;
 /// The height of the curve of how many steps ran.

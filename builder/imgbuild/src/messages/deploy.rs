@@ -60,7 +60,7 @@ pub(crate) enum Effect {
     Judge,
 }
 
-/// Who belongs to a cluster.
+/// The members of a cluster.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Members {
     /// The node that joined or left.

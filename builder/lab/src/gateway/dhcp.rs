@@ -17,7 +17,7 @@ const CLIENT_PORT: u16 = 68;
 const NAME_SERVERS: u8 = 6;
 /// The option with the largest packet (RFC 2132 5.1).
 const MTU: u8 = 26;
-/// The option with routes (RFC 3442). Who takes it ignores the router that is named elsewhere.
+/// The option with routes (RFC 3442). A client that accepts it ignores the router option.
 const ROUTES: u8 = 121;
 /// How long an address is lent, in seconds.
 const LEASE: u32 = 24 * 3600;
@@ -58,7 +58,7 @@ impl Server {
         Some(Self {
             own,
             mask: match rules.reach {
-                // Nobody is on the link but the gateway.
+                // Only the gateway is on the link.
                 Reach::Routed => Ipv4Addr::BROADCAST,
                 Reach::Flat | Reach::Alone => subnet.netmask(),
             },
@@ -75,7 +75,7 @@ impl Server {
             let Some(answer) = self.answer_to(question) else {
                 continue;
             };
-            // Who has no address yet hears broadcasts. A full queue loses the answer, as a wire
+            // A client without an address receives broadcasts. A full queue loses the answer, as a wire
             // may; the client asks again.
             let everybody = IpEndpoint::new(Ipv4Addr::BROADCAST.into(), CLIENT_PORT);
             let _ = socket.send_slice(&answer, everybody);

@@ -35,7 +35,7 @@ struct Connection {
 }
 
 impl ForwardListener {
-    /// Listens on a loopback port that nobody else has.
+    /// Listens on a free loopback port.
     pub(super) fn new(forward: Forward) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
@@ -133,7 +133,7 @@ impl Connection {
         let finished = !socket.may_recv() && !matches!(socket.state(), State::SynSent);
         if finished && !socket.can_recv() && !self.heard_all {
             self.heard_all = true;
-            // Who is gone need not be told.
+            // The other end may be closed already.
             let _ = self.here.shutdown(Shutdown::Write);
         }
         if self.broken {

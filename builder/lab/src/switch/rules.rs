@@ -25,7 +25,7 @@ pub enum Reach {
     /// All others, on one Ethernet.
     #[default]
     Flat,
-    /// All others, by IP only: nobody but the gateway answers ARP, and it delivers by address.
+    /// All others, by IP only: only the gateway answers ARP, and it delivers by address.
     Routed,
     Alone,
 }
@@ -243,7 +243,7 @@ mod tests {
         let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
         assert_eq!(way(&ip(OWN, PEER, 60)), Way::Flat);
         assert_eq!(way(&ip(PEER, OWN, 60)), Way::Lost);
-        // It asks for an address, and whether somebody has it already.
+        // It asks for an address, and whether it is already in use.
         assert_eq!(way(&ip([0; 4], [255; 4], 60)), Way::Flat);
         assert_eq!(way(&arp(1, [0; 4], OWN)), Way::Flat);
         assert_eq!(way(&arp(2, PEER, OWN)), Way::Lost);

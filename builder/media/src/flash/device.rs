@@ -18,7 +18,7 @@ const ALIGNED: usize = 4096;
 /// udev holds a device's lock for moments only; a flash holds it to its end.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// A device or file that nobody else may write to meanwhile.
+/// A device or file that is opened exclusively.
 #[derive(Debug)]
 pub(crate) struct Device {
     file: File,

@@ -110,7 +110,7 @@ impl Client {
         clock(&self.runtime.block_on(async { ask.send().await }).ok()?)
     }
 
-    /// The members that the one at `at` knows of; it asks nobody.
+    /// The members that the one at `at` knows of; it does not ask the others.
     pub fn members(&self, at: &Endpoint) -> Result<Vec<Member>, ApiError> {
         let Members(members) = self.ask(at, "Cluster/MemberList", MessageWriter::default())?;
         Ok(members)

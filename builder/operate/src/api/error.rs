@@ -53,7 +53,7 @@ impl ApiError {
         }
     }
 
-    /// Whether etcd's own authentication refuses: whoever asks is nobody, or may not do this.
+    /// Whether etcd's authentication refuses: the user is unknown, or lacks the permission.
     #[must_use]
     pub fn is_denial(&self) -> bool {
         let denials = [
@@ -109,11 +109,11 @@ impl ApiError {
     }
 }
 
-/// What it means that a member shows a certificate of somebody else's.
+/// The explanation for a member that presents a foreign certificate.
 pub(crate) const STRANGER: &str = "another machine has this address, or this is the secret of \
                                    another cluster";
 
-/// Whether somebody answers whose certificate the cluster's CA has not signed, in rustls' words.
+/// Whether rustls reports a server certificate that the cluster's CA has not signed.
 pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {
     reason.contains("invalid peer certificate")
 }

@@ -8,7 +8,7 @@ use super::message::MessageWriter;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A lease: keys that are bound to it vanish when nobody keeps it alive.
+/// A lease: keys that are bound to it are deleted when it expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease(u64);
 

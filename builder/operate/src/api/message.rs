@@ -54,7 +54,7 @@ impl MessageWriter {
     }
 }
 
-/// Bytes that are no message.
+/// Bytes that are not a valid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Malformed;
 
@@ -68,7 +68,7 @@ impl std::error::Error for Malformed {}
 
 /// A message that can be read.
 pub(super) trait MessageReader: Default {
-    /// Takes what a field holds; newer versions have fields that nobody here knows.
+    /// Takes what a field holds; newer versions have fields that are unknown here.
     fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed>;
 
     /// Reads a whole message.

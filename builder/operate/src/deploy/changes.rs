@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum Effect {
     /// It runs what it should.
     Nothing,
-    /// Certificates, or etcd's users, are exchanged while everything goes on. etcd takes certificates for
+    /// Certificates, or etcd's users, are replaced without a restart. etcd takes certificates for
     /// its next connections.
     Certificates,
     Etcd,

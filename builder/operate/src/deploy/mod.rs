@@ -2,7 +2,7 @@
 //!
 //! A node gets what it lacks beside what it runs, as a new generation ([`new_generation`]), and starts that on
 //! trial. It is kept only when the member is back and has caught up ([`rollout`]); a node that is not confirmed as
-//! healthy in time rolls back. So whoever deploys may be interrupted at any moment, and go on from
+//! healthy in time rolls back. So a deploy may be interrupted at any moment, and resume from
 //! another machine.
 
 mod boot_chain;

@@ -28,13 +28,13 @@ pub(super) fn is_stamp(path: &str) -> bool {
     stamps.contains(&path) || path.starts_with(trust::DIR)
 }
 
-/// Whether a file may be exchanged under running programs: a unit waits for other users of etcd.
+/// Whether a file may be replaced under running programs: a unit waits for other users of etcd.
 pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     let is_users = path == ETCD_USERS && own.file(path).is_some();
     is_users || is_certificate(path, own)
 }
 
-/// Whether a file is a certificate, a key, or a stamp of those. Who reads them reads them whole, and each
+/// Whether a file is a certificate, a key, or a stamp of those. Programs read them whole, and each
 /// time that they are needed.
 pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
     let is_pem = |bytes: &bytes::Bytes| bytes.starts_with(b"-----BEGIN ");

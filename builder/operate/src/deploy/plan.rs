@@ -1,6 +1,6 @@
 //! What bringing a node to its system takes, from all that it may consist of now.
 //!
-//! Whoever deployed before may have been interrupted anywhere. A node is done only when what runs and what
+//! An earlier deploy may have been interrupted anywhere. A node is done only when what runs and what
 //! it starts next are right, and nothing of another generation is left in between.
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
@@ -38,7 +38,7 @@ pub(super) struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     /// Looks at a node and says what bringing it to its system takes. One is looked at after the other,
-    /// because they hash what they have, and somebody has to serve.
+    /// because they hash what they have, and one member has to serve.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.look_at(system.node.as_str())?;
         self.check_membership(&node, &state, system)?;

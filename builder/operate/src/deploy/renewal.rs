@@ -195,7 +195,7 @@ mod tests {
         let whole = renew(&third, "all", true);
         assert_eq!(names(&whole), all(&["kernel", "base", "etcd", "all"]));
 
-        // The node can go back to what it had before.
+        // The node can roll back to what it had before.
         let state = NodeState {
             running: 1,
             generations: [(0, first), (1, second)].into(),

@@ -172,7 +172,7 @@ impl Rollout<'_> {
         })
     }
 
-    /// Exchanges certificates in what the node starts next time, and in the running system.
+    /// Replaces certificates in what the node starts next time, and in the running system.
     fn exchange(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         let stored = self.store(planned)?;
         self.record()?;
@@ -355,7 +355,7 @@ impl Rollout<'_> {
         let deadline = Instant::now() + SPELL;
         let survey = loop {
             let survey = Survey::take(self.client, self.addresses);
-            // A member that serves nobody is missed by nobody: this may be what brings it back.
+            // Restarting a member that is already down does no harm, and may repair it.
             if seen(&survey, planned.name()).is_some_and(|own| own.answer.is_err()) {
                 return Ok(());
             }

@@ -58,7 +58,7 @@ impl Classified for VersionError {
 
 /// Whether a member that is as `status` says may run `to` next.
 pub(super) fn check(status: &Status, to: EtcdVersion) -> Result<(), VersionError> {
-    // What is not a release was brought by somebody who knows.
+    // A version that is not a release is the user's deliberate choice.
     let Ok(from) = status.version.parse::<EtcdVersion>() else {
         return Ok(());
     };

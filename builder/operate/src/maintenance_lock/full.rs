@@ -2,7 +2,7 @@
 //! and each name once: who creates the role holds the lock.
 //!
 //! The role has one permission. Its key names the holder, and its kind changes with every renewal: a lock that
-//! does not change for some time is that of somebody who was killed. Nodes never update themselves while
+//! does not change for some time is that of a killed process. Nodes never update themselves while
 //! there is an alarm.
 
 use super::held::{BEAT, KEY, LIVES, LOOK, MaintenanceLock, MaintenanceLockError, first};
@@ -46,7 +46,7 @@ fn holder(permissions: &[(String, Access)]) -> String {
     name.map_or("somebody", |(who, _)| who).to_owned()
 }
 
-/// Acquires the lock for `who` if it is free. `was_left`: somebody else may have seen as well that the
+/// Acquires the lock for `who` if it is free. `was_left`: another process may have seen as well that the
 /// last one was left behind, and remove this one for it.
 pub(super) fn take(
     client: &Client,
@@ -54,7 +54,7 @@ pub(super) fn take(
     who: &str,
     was_left: bool,
 ) -> Result<MaintenanceLock, MaintenanceLockError> {
-    // Taken while there was room.
+    // Taken while there was space.
     let leased = first(addresses, |at| client.values(at, KEY))?;
     if let Some(holder) = leased.into_values().next() {
         return Err(MaintenanceLockError::Taken(holder));

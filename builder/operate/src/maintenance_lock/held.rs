@@ -18,12 +18,12 @@ pub(super) const BEAT: Duration = Duration::from_secs(15);
 /// How often others look whether it is free.
 pub(super) const LOOK: Duration = Duration::from_secs(5);
 
-/// Somebody else is changing the cluster.
+/// Another process is changing the cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum MaintenanceLockError {
     #[error("{0} is changing this cluster")]
     Taken(String),
-    /// This machine slept, or reached no member for too long, and somebody else began.
+    /// This machine slept, or reached no member for too long, and another process took the lock.
     #[error("the cluster's maintenance lock expired, and {0} holds it now")]
     Lost(String),
     #[error(transparent)]

@@ -109,7 +109,7 @@ pub struct Generation {
     pub tries: Option<BootAttempts>,
     /// The kernel's command line, where systemd-boot has it.
     pub words: String,
-    /// Whether the node went back to it because somebody said so.
+    /// Whether the node rolled back to it on request.
     pub is_back: bool,
 }
 

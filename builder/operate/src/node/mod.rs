@@ -32,14 +32,14 @@ use std::time::Duration;
 /// ssh's own exit status: it did not reach the node, or was not let in (ssh(1)).
 const NOT_REACHED: i32 = 255;
 
-/// How long a small board may take from its first start until somebody can log in.
+/// How long a small board may take from its first start until ssh works.
 pub const STARTS: Duration = Duration::from_secs(300);
 
 /// What an agent says to an action that it does not know, as older ones do.
 const UNKNOWN: [&str; 2] = ["does not know", "unknown command"];
 /// What it prints where the node is healthy.
 const WELL: &str = "well";
-/// What it says while somebody else holds the node.
+/// Its reply while another process holds the node's lock.
 const HELD: &str = "is changing this node";
 
 /// How many bytes are sent before progress is told.
@@ -393,7 +393,7 @@ impl<'a> Node<'a> {
     pub fn reboot(&self) -> Result<(), NodeError> {
         self.ask("reboot")?;
         self.keys.held.end(self.name);
-        // Whoever asked over the connection that is shared would wait for the node that was.
+        // Requests over the shared connection would hang after the node's restart.
         let mut end = self.ssh();
         end.args(["-O", "exit"]).arg(self.login());
         let _ = end.stdout(Stdio::null()).stderr(Stdio::null()).status();

@@ -27,7 +27,7 @@ pub(super) struct Signer {
 }
 
 impl Signer {
-    /// Signs with the key of `agent` whoever asks at a socket in `dir`, which is open to this user only.
+    /// Serves signatures by the key of `agent` at a socket in `dir`, which is open to this user only.
     pub(super) fn start(agent: SshAgent, dir: &Path) -> io::Result<Self> {
         let socket = dir.join(SOCKET);
         let listener = UnixListener::bind(&socket)?;
@@ -40,7 +40,7 @@ impl Signer {
                     return;
                 }
                 let agent = Arc::clone(&agent);
-                // Whoever hangs up in the midst of a question has its answer by that.
+                // A client that disconnects during a request needs no reply.
                 std::thread::spawn(move || stream.and_then(|stream| serve(&agent, stream)));
             }
         });
@@ -80,7 +80,7 @@ fn serve(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> {
 /// Removes directories in `place` whose names begin with `prefix` and at whose socket nobody listens: those
 /// of runs that were killed.
 pub(super) fn remove_abandoned(place: &Path, prefix: &str) {
-    // What cannot be read or removed is somebody else's.
+    // What cannot be read or removed belongs to another user.
     let Ok(entries) = fs::read_dir(place) else {
         return;
     };

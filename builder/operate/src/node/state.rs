@@ -231,7 +231,7 @@ impl NodeState {
     }
 }
 
-/// The line in a generation's list that says that the node went back to it.
+/// The line in a generation's list that marks a rollback to it.
 pub(crate) const BACK: &str = "back";
 
 /// `3.conf`, `3+2.conf`, `3+2-1.conf` (systemd-boot(7), "Boot counting").

@@ -1,7 +1,7 @@
 //! From a disk to a machine on each platform, by the commands of its vendor.
 //!
 //! There is one source of them: the pages that docs/ has on platforms. In their blocks of commands, the
-//! example's names are exchanged for a release's. A section is a platform; of its blocks, those count whose
+//! example's names are replaced with a release's. A section is a platform; of its blocks, those count whose
 //! file can be made from a raw disk.
 
 use imgbuild_base::Arch;

@@ -87,7 +87,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     })
 }
 
-/// The images for anybody, and with secrets those of the nodes.
+/// The public images, and with secrets those of the nodes.
 fn write_images(
     request: &ReleaseRequest,
     assembly: &Assembly<'_>,

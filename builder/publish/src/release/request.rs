@@ -1,4 +1,4 @@
-//! What is to be released.
+//! The input of a release.
 
 use imgbuild_attest::manifest::Packing;
 use imgbuild_attest::sign::SigningKey;
@@ -18,6 +18,6 @@ pub struct ReleaseRequest {
     pub packing: Packing,
     /// What images are called, instead of the usual.
     pub names: Option<NameTemplate>,
-    /// Who signs, if anybody.
+    /// The signing key, if any.
     pub key: Option<SigningKey>,
 }

@@ -11,10 +11,10 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Who may read a file.
+/// A file's permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Everybody: it is going to be published.
+    /// World-readable: it is going to be published.
     Public,
     /// Its owner: it holds private keys.
     Private,

@@ -200,7 +200,7 @@ fn bills(
     }
 }
 
-/// Every shared layer on an image for anybody is one of those that the release has.
+/// Every shared layer on a public image is one of those that the release has.
 fn layers(manifest: &Manifest, problems: &mut Problems) {
     let layers = manifest.layers.iter();
     let layers: BTreeMap<&str, Digest> = layers

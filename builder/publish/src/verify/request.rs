@@ -1,10 +1,10 @@
-//! What is to be checked.
+//! What to check.
 
 use imgbuild_attest::PublicKey;
 use imgbuild_base::Events;
 use imgbuild_engine::resources::ResourceOptions;
 
-/// What is to be checked, and against what.
+/// What to check, and against what.
 pub struct VerifyRequest<'a> {
     pub place: &'a str,
     pub key: Option<PublicKey>,

@@ -67,7 +67,7 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
         return Ok(());
     };
     let (dir, name) = (dir.as_str(), path.name());
-    // These are for people, and nobody expects them to be read.
+    // These are for people; no program is expected to read them.
     if name.starts_with('.') || name.starts_with("README") {
         return Ok(());
     }

@@ -88,13 +88,13 @@ pub enum FileKey {
     Nowhere,
 }
 
-/// Who sets an option.
+/// The source of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionOwner {
     Recipe,
     /// The recipe does, with its own key.
     Key(&'static str),
-    /// The builder does, or nobody may; why.
+    /// Set by imgbuild, or forbidden; with the reason.
     Builder(&'static str),
 }
 

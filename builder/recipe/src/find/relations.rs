@@ -12,7 +12,7 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
     let mut extended = BTreeSet::new();
     let mut without_nodes = Vec::new();
     for (path, text) in files {
-        // Whoever reads the file says what is wrong with it.
+        // The code that reads the file reports its errors.
         let Ok(table) = text.parse::<Table>() else {
             continue;
         };

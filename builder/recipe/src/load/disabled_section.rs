@@ -17,7 +17,7 @@ pub(super) struct DisabledSection {
 }
 
 impl DisabledSection {
-    /// Refuses the other keys of the section: they do nothing, which nobody who wrote them meant. The
+    /// Refuses the other keys of the section: they do nothing, which cannot be intended. The
     /// one exception is a key that says what its default says.
     pub(super) fn check(&self, table: &Table<'_>) -> Result<(), Reported> {
         let Self {

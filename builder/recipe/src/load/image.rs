@@ -92,7 +92,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     })
 }
 
-/// All kernel modules take room twice, as a later generation has them as well: without a `size` a virtual
+/// All kernel modules take space twice, as a later generation has them as well: without a `size` a virtual
 /// machine's disk is larger then.
 pub(super) fn make_room(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Recipe) {
     let is_sized = |table: Result<Table<'_>, Reported>| {

@@ -112,7 +112,7 @@ fn check(
     Err(table.checker().report(wrong))
 }
 
-/// Who a node is.
+/// A node's identity.
 #[derive(Clone, Copy)]
 pub(super) struct Identity<'a> {
     pub(super) name: &'a NodeName,

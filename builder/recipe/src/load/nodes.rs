@@ -217,7 +217,7 @@ fn read_node(
         }
         let full_name = full_name(table, hostname, network.domain.as_ref())?;
         let written = shared.sans.iter().chain(&own_sans).map(|san| &san.value);
-        // Who is told to use a name checks the certificate for it.
+        // Clients check the certificate for the advertised name.
         let told = tuning.iter().flat_map(|(_, advertised)| {
             let all = advertised.client.iter().chain(&advertised.peer);
             all.map(AdvertisedUrl::host)

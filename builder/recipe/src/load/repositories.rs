@@ -51,7 +51,7 @@ fn read_one(
     })
 }
 
-/// Without a key, whoever is between here and the server decides what is installed.
+/// Without a key, a man in the middle decides what is installed.
 fn unsigned(table: &Table<'_>) -> Reported {
     let path = table.path(&keys::SIGNED_BY);
     let message = format!("`{path}` is missing: anything from that server would be installed");

@@ -7,7 +7,7 @@ use crate::resolved::{EtcdAccess, Permission, ROOT, Role, User};
 use crate::values::RoleName;
 use std::collections::BTreeMap;
 
-/// What the sections of `[etcd]` say; nothing without a user, since etcd then asks nobody.
+/// What the sections of `[etcd]` say; nothing without a user, since etcd then has no authentication.
 pub(super) fn read(table: &Table<'_>) -> Result<Option<EtcdAccess>, Reported> {
     let roles = table.sections(&keys::ROLE);
     let roles = roles.and_then(|tables| read_roles(&tables));

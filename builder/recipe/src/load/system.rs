@@ -112,7 +112,7 @@ impl ClusterSystem {
             units: over(inherited(&self.units)?, units?, units::same),
         };
         let mut access = access?;
-        // Who may come in with a key needs a server that asks for it.
+        // ssh keys need an ssh server.
         let has_keys = |account: &Account| !account.ssh_keys.is_empty();
         if access.ssh.is_none() && system.accounts.iter().any(has_keys) {
             access.ssh = Some(Ssh { keys: Vec::new() });

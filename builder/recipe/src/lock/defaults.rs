@@ -19,7 +19,7 @@ struct LockFile {
     inputs: LockInputs,
 }
 
-/// What a lock's text was made for. One that cannot be read decides nothing: whoever needs it says
+/// What a lock's text was made for. One that cannot be read decides nothing: the code that needs it reports
 /// what is wrong.
 pub(crate) fn inputs(lock: &str) -> Option<LockInputs> {
     let file: LockFile = toml::from_str(lock).ok()?;

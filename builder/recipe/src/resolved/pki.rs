@@ -193,12 +193,12 @@ pub struct ClientPlace {
     pub dir: TreePath,
     /// The nodes, all of the recipe's.
     pub nodes: Vec<NodeName>,
-    /// Who owns the key.
+    /// The key's owner.
     pub owner: AccountName,
     pub mode: KeyMode,
 }
 
-/// The permissions of a key on a node: never for everybody.
+/// The permissions of a key on a node: never world-readable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyMode {
     /// 0400.

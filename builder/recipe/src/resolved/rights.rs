@@ -50,7 +50,7 @@ impl Permission {
     }
 }
 
-/// Who shows a certificate with this common name.
+/// The holder of a certificate with this common name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct User {
     pub name: SubjectName,

@@ -167,7 +167,7 @@ pub enum UnitAction {
     Enable { start: Start },
     /// It is there, of a package that starts it with the system, and is not started so.
     Disable,
-    /// It is hidden, whoever asks for it.
+    /// It is always hidden.
     Mask,
 }
 

@@ -51,7 +51,7 @@ impl FileMode {
         self.0
     }
 
-    /// Whether everybody on the node may read the file.
+    /// Whether the file is world-readable on the node.
     #[must_use]
     pub const fn is_public(self) -> bool {
         self.0 & 0o004 != 0
@@ -85,7 +85,7 @@ impl FromStr for FileMode {
                 )
             })?;
         let (owner, group, others) = (bits >> 6 & 7, bits >> 3 & 7, bits & 7);
-        // Nobody means that; the decimal number of a usual mode, 420 for 0644, reads so.
+        // Surely an error; the decimal number of a usual mode, 420 for 0644, reads so.
         if (group | others) & !owner != 0 {
             return Err(wrong(
                 text,

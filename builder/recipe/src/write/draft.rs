@@ -103,7 +103,7 @@ impl FromStr for DraftNode {
 }
 
 /// So many nodes, named `NAME-0` and so on, and addresses in the subnet: from `.10` or `::10` on where
-/// that leaves room, since routers and reservations are often below; never the gateway's. `None`
+/// that leaves space, since routers and reservations are often below; never the gateway's. `None`
 /// when the subnet is too small.
 #[must_use]
 pub fn number_nodes(

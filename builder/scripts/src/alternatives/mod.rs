@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Who decides which alternative is in use.
+/// Whether the alternative is chosen automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     Auto,
-    /// Whoever set it by hand.
+    /// The administrator has set it.
     Manual,
 }
 

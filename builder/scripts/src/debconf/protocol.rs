@@ -85,7 +85,7 @@ impl Debconf {
         reply(BAD_PARAMETERS, &format!("{question} doesn't exist"))
     }
 
-    /// Nobody is asked; `GO` makes sure that what could have been asked has a value.
+    /// There are no prompts; `GO` makes sure that what could have been asked has a value.
     fn input(&mut self, name: &str) -> Reply {
         let name = name.trim();
         self.with(name, |debconf| {

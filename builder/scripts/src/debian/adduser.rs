@@ -137,7 +137,7 @@ fn add_group(
 ) -> Result<Status, InterpretError> {
     let mut accounts = account_files::read(call)?;
     if accounts.named_group(name).is_some() {
-        // Only a system group may be there already.
+        // Only a system group may exist already.
         return Ok(Status::of(options.has("system")));
     }
     let range = match options.has("system") {

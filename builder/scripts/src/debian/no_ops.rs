@@ -143,7 +143,7 @@ enum SkipReason {
     Boot,
     /// What it makes is different on every node, which has it from its own layer.
     Node,
-    /// Nobody is there to be told.
+    /// There is no running process to notify.
     Nobody,
 }
 

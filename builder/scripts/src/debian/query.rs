@@ -276,7 +276,7 @@ pub(super) fn search(
 ) -> Result<Status, InterpretError> {
     let mut all = Status::SUCCESS;
     for pattern in patterns {
-        // What is no path may stand anywhere in one.
+        // What is not a path may stand anywhere in one.
         let wanted = match pattern.starts_with(['/', '*', '?', '[']) {
             true => pattern.clone(),
             false => format!("*{pattern}*"),

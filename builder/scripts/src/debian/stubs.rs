@@ -84,7 +84,7 @@ pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     Ok(Status::SUCCESS)
 }
 
-/// gpg(1): scripts that check a signature must not be told that it is good when nobody looked.
+/// gpg(1): scripts that check a signature must not be told that it is good when it was not checked.
 pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     match call.arguments {
         [only] if only == "--version" => {

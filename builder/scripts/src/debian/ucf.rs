@@ -63,7 +63,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         entry.meta.mtime = call.world.now;
         let _ = files.create(&old, entry.clone());
     }
-    // A file of the administrator's own stays: nobody is there to be asked.
+    // A file of the administrator's own stays: there are no prompts.
     if options.has("three-way") || content.len() < LARGEST_COPY {
         let copy = format!("{COPIES}/{}", old.replace('/', ":"));
         access::make_directories(files, COPIES);
@@ -99,7 +99,7 @@ pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     Ok(Status::SUCCESS)
 }
 
-/// `ucfq --with-colons FILE...`: whose a file is, and whether it is there. Nobody has changed one yet.
+/// `ucfq --with-colons FILE...`: a file's package, and whether it exists. None has been modified yet.
 pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     let known = [flag("with-colons", Some('w'))];
     let options = match Options::parse(call.arguments, &known) {

@@ -71,7 +71,7 @@ pub(super) fn update_alternatives(call: &mut Invocation<'_>) -> Result<Status, I
                     Status::USAGE
                 })
             }
-            // Nobody is there who could choose.
+            // Installation is not interactive.
             ("--config", [_]) | ("--all", []) => Ok(Status::SUCCESS),
             ("--list", [name]) => {
                 let group = group(call.world, name);

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 /// the administrator).
 pub(crate) const FILE: &str = "/var/lib/dpkg/diversions";
 
-/// Who wants a diversion.
+/// The owner of a diversion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Owner {
     Local,

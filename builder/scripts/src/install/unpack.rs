@@ -12,7 +12,7 @@ use imgbuild_debian::relation::parse_list;
 use md5::{Digest, Md5};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// While packages are installed, whoever would start a service is told that it may not
+/// While packages are installed, a script that would start a service is told that it may not
 /// (policy-rc.d(8)).
 const POLICY: &str = "/usr/sbin/policy-rc.d";
 

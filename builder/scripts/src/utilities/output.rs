@@ -24,7 +24,7 @@ pub(super) fn echo(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     Ok(Status::of(call.try_print(&text)?.is_ok()))
 }
 
-/// Writes a line again and again. Whoever reads it here takes a beginning of it: all of it can
+/// Writes a line again and again. Readers here take only the beginning: all of it can
 /// never be there.
 pub(super) fn yes(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     let line = match call.arguments {

@@ -51,7 +51,7 @@ impl<'a> Printer<'a> {
         Some(argument)
     }
 
-    /// Applies the format once; `true` when it is to be applied again.
+    /// Applies the format once; `true` when it must be applied again.
     pub(super) fn print(&mut self, format: &str) -> bool {
         let before = self.used;
         let mut rest = format;

@@ -41,7 +41,7 @@ pub(super) fn groups(call: &mut Invocation<'_>) -> Result<Status, InterpretError
     Ok(Status::SUCCESS)
 }
 
-/// df(1) `--output=avail`, and its table: scripts ask whether there is room, and a disk is made as large
+/// df(1) `--output=avail`, and its table: scripts ask whether there is space, and a disk is made as large
 /// as the recipe says.
 pub(super) fn df(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     /// KiB that are free: enough for any package.

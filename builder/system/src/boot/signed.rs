@@ -24,7 +24,7 @@ pub const LAYER_WORD: &str = "imgbuild.layer=";
 
 /// `if-safe` enrols in virtual machines only: without Microsoft's keys, a PC's cards may not start.
 const LOADER_CONF: &str = "timeout 0\neditor no\nsecure-boot-enroll if-safe\n";
-/// Linux cuts off what is longer (`COMMAND_LINE_SIZE`), less room for the words of an entry.
+/// Linux cuts off what is longer (`COMMAND_LINE_SIZE`), less space for the words of an entry.
 const LONGEST_COMMAND_LINE: usize = 2048 - 64;
 
 /// The recipe decides none of this.

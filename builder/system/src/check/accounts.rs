@@ -44,7 +44,7 @@ pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
             continue;
         }
         let text = String::from_utf8_lossy(body.bytes());
-        // Most units name nobody, and reading them all takes longer than the rest of a node's check.
+        // Most units name no user, and reading them all takes longer than the rest of a node's check.
         if unit && (text.contains("User") || text.contains("Group")) {
             let file = UnitFile::parse(&text);
             for (section, user, group) in [

@@ -26,7 +26,7 @@ pub enum Finding {
         file: String,
         interpreter: String,
     },
-    /// A unit that is to be started calls a program that does not exist.
+    /// An enabled unit calls a program that does not exist.
     Program {
         unit: String,
         program: String,
@@ -36,7 +36,7 @@ pub enum Finding {
         file: String,
         module: String,
     },
-    /// A unit is to be started but has no file.
+    /// A unit is enabled but has no file.
     Unit {
         link: String,
         unit: String,

@@ -20,7 +20,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let files: Vec<_> = tree
         .iter()
         .filter_map(|(path, entry)| match &entry.kind {
-            // Modules are the kernel's, device trees and firmware nobody's.
+            // Modules belong to the kernel; device trees and firmware are not programs.
             Kind::File(body) if !path.is_within("usr/lib/modules") => Some((path, body)),
             _ => None,
         })
@@ -48,7 +48,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
             let (file, library) = (file.clone(), library.clone());
             match started.contains(path) {
                 true => findings.insert(Finding::Library { file, library }),
-                // Whoever loads a plugin has often loaded what it needs, from its own place.
+                // A program that loads a plugin has often loaded what it needs, from its own place.
                 false if names.contains(&*library) => continue,
                 false => findings.insert(Finding::Plugin { file, library }),
             };
@@ -91,7 +91,7 @@ fn link(tree: &Tree, standard: &[String], path: &TreePath, dynamic: Dynamic) -> 
         dir.replace("${ORIGIN}", &origin)
             .replace("$ORIGIN", &origin)
     });
-    // Whoever found a library in a directory of its own knows that directory.
+    // A program that found a library in a directory of its own knows that directory.
     let beside = dynamic.interpreter.is_none().then(|| origin.clone());
     let dirs: Vec<String> = own.chain(standard.iter().cloned()).chain(beside).collect();
     let mut linked = Linked {

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 const SERVICES: &str = "etc/pam.d";
 
-/// Every module that is to be called and does not exist. PAM itself says nothing of those whose
-/// line begins with `-`. Where there are no modules at all, nobody asks PAM.
+/// Every module that is configured but does not exist. PAM itself says nothing of those whose
+/// line begins with `-`. Where there are no modules at all, PAM is not in use.
 pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let mut findings = BTreeSet::new();
     let Ok(services) = TreePath::new(SERVICES) else {

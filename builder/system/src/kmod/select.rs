@@ -244,7 +244,7 @@ impl<'a> Shipped<'a> {
                 .collect::<Result<_, ModuleError>>()?;
             let mut next: BTreeSet<String> = BTreeSet::new();
             for module in modules {
-                // With those that it soft_dependencies to be loaded first, where they exist.
+                // Soft dependencies too, where they exist.
                 next.extend(module.depends().chain(soft_dependencies(&module)));
                 read.insert(module.name.clone(), module);
             }
@@ -254,7 +254,7 @@ impl<'a> Shipped<'a> {
         Ok(())
     }
 
-    /// What modules depend on and the kernel has not, each with the module that does.
+    /// Dependencies that the kernel lacks, each with the module that needs it.
     fn lacking(&self, read: &Read) -> Vec<(String, String)> {
         let needs = read.values().flat_map(|module| {
             let needs = module.depends();
@@ -338,7 +338,7 @@ pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, 
     Ok(Modules { all, early, found })
 }
 
-/// Modules, each after all it depends on or soft_dependencies for.
+/// Modules, each after its dependencies, hard and soft.
 struct Order<'a> {
     modules: &'a Read,
     seen: BTreeSet<String>,

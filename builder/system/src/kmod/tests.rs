@@ -122,7 +122,7 @@ fn modprobe_reads_it() {
     };
     assert_eq!(shown("vfat"), ["fat.ko", "vfat.ko"]);
     assert_eq!(shown("fs-vfat"), ["fat.ko", "vfat.ko"]);
-    // With what it needs, and what it soft_dependencies for before and after it.
+    // With its dependencies, and its soft dependencies before and after it.
     let all = [
         "net_failover.ko",
         "fuse.ko",

@@ -22,7 +22,7 @@ struct Map<'a> {
     disk: &'a NodeDisk<'a>,
 }
 
-/// Writes the maps of these images, as far as they are not there already, and notes them.
+/// Writes the maps of these images, unless they are up to date, and notes them.
 pub(super) fn write(
     request: &Request,
     disks: &[NodeDisk<'_>],

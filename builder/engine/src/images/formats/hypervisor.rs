@@ -24,7 +24,7 @@ use std::num::{NonZeroU16, NonZeroU32};
 /// Why a file was not written in the format of a hypervisor.
 type WriteError = Box<dyn Error + Send + Sync>;
 
-/// Writes whole disks in qcow2, as far as they are not there already.
+/// Writes whole disks in qcow2, unless they are up to date.
 pub(super) fn qcow2(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -35,7 +35,7 @@ pub(super) fn qcow2(
     each(request, Format::Qcow2, "deflate, 1", disks, out, write)
 }
 
-/// Writes whole disks in VMDK, as far as they are not there already.
+/// Writes whole disks in VMDK, unless they are up to date.
 pub(super) fn vmdk(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -49,7 +49,7 @@ pub(super) fn vmdk(
     each(request, Format::Vmdk, "1", disks, out, write)
 }
 
-/// Writes whole disks in VHD, as far as they are not there already.
+/// Writes whole disks in VHD, unless they are up to date.
 pub(super) fn vhd(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
@@ -68,7 +68,7 @@ pub(super) fn vhd(
     Ok(images)
 }
 
-/// Writes whole disks in VHDX, as far as they are not there already.
+/// Writes whole disks in VHDX, unless they are up to date.
 pub(super) fn vhdx(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -80,7 +80,7 @@ pub(super) fn vhdx(
     each(request, Format::Vhdx, "1", disks, out, write)
 }
 
-/// Writes images for Google Cloud, as far as they are not there already.
+/// Writes images for Google Cloud, unless they are up to date.
 pub(super) fn gcp(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
@@ -98,7 +98,7 @@ pub(super) fn gcp(
 const CPUS: NonZeroU16 = NonZeroU16::MIN;
 const MEMORY: NonZeroU32 = NonZeroU32::new(512).expect("512 is not zero");
 
-/// Writes appliances, as far as they are not there already.
+/// Writes appliances, unless they are up to date.
 pub(super) fn ova(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
@@ -119,7 +119,7 @@ pub(super) fn ova(
     each(assembly.request(), Format::Ova, "1", disks, out, write)
 }
 
-/// Writes each disk's file, as far as it is not there already, with `write`, whose output
+/// Writes each disk's file, unless it is up to date, with `write`, whose output
 /// `version` tells from that of another one.
 pub(super) fn each<E>(
     request: &Request,

@@ -24,7 +24,7 @@ enum Source<'a> {
     Own(&'a Layer),
 }
 
-/// Writes the layers, as far as they are not there already: the shared ones, then each node's.
+/// Writes the layers, unless they are up to date: the shared ones, then each node's.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],

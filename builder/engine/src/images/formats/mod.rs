@@ -31,7 +31,7 @@ use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Format;
 use std::collections::BTreeSet;
 
-/// Writes the files of a build, as far as they are not there already: by format, in the order of
+/// Writes the files of a build, unless they are up to date: by format, in the order of
 /// the recipe. What earlier builds left and nothing asks for any longer is removed.
 pub(crate) fn write(
     assembly: &Assembly<'_>,

@@ -29,7 +29,7 @@ use std::io::{self, Write};
 /// The version of what is written: an archive of another version is made again.
 const VERSION: &str = "imgbuild overlay 1";
 
-/// Writes the archives of the nodes wanted, as far as they are not there already.
+/// Writes the archives of the nodes wanted, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     composer: &Composer<'_>,

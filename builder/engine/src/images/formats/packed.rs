@@ -16,7 +16,7 @@ use imgbuild_recipe::resolved::Format;
 use rayon::prelude::*;
 use std::io;
 
-/// Writes the images in a format that this codec makes, as far as they are not there already.
+/// Writes the images in a format that this codec makes, unless they are up to date.
 pub(super) fn write(
     request: &Request,
     format: Format,

@@ -20,7 +20,7 @@ use std::time::Instant;
 /// An image to be written: its file, and what is on it.
 type PendingImage<'a> = (&'a OutputFile<'a>, &'a Disk);
 
-/// Writes the images, as far as they are not there already.
+/// Writes the images, unless they are up to date.
 pub(super) fn write(
     request: &Request,
     disks: &[NodeDisk<'_>],

@@ -30,7 +30,7 @@ struct Base<'a> {
     name: FileName,
 }
 
-/// Writes shared and own files, as far as they are not there already.
+/// Writes shared and own files, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],

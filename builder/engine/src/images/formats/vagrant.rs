@@ -19,7 +19,7 @@ use std::net::IpAddr;
 /// The version of what is written: a box of another version is made again.
 const VERSION: &str = "1";
 
-/// Writes the boxes, as far as they are not there already.
+/// Writes the boxes, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],

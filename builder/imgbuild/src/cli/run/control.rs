@@ -1,4 +1,4 @@
-//! Who may ask a running lab for something: standard input, its page, and `--attach` of another terminal.
+//! The sources of commands for a running lab: standard input, its page, and `--attach` of another terminal.
 
 use crate::terminal::Terminal;
 use std::io::{self, BufRead as _, Read as _, Write as _};
@@ -17,10 +17,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// What came of a line.
 pub(super) type CommandReply = Result<String, String>;
 
-/// A line that somebody wants done.
+/// A command for the lab.
 pub(super) struct PendingCommand {
     pub(super) line: String,
-    /// Who waits for the answer; without anybody it is printed.
+    /// Where the reply goes; without a receiver it is printed.
     back: Option<Sender<CommandReply>>,
 }
 

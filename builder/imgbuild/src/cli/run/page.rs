@@ -24,7 +24,7 @@ use std::time::Duration;
 use tiny_http::{Header, Method, Request, Response, Server};
 
 const HTML: &str = include_str!("page.html");
-/// How often the members are asked for what only etcd knows, while somebody watches.
+/// How often the members are polled while the page is open.
 const PERIOD: Duration = Duration::from_secs(3);
 /// The longest line that is read.
 const LONGEST: u64 = 1 << 10;
@@ -102,7 +102,7 @@ impl Page {
             for request in server.incoming_requests() {
                 let (board, commands) = (Arc::clone(&shown), commands.clone());
                 let path = format!("/{word}/");
-                // Whoever goes away in between is not waited for.
+                // A client that disconnects is not waited for.
                 std::thread::spawn(move || drop(answer(request, &path, &board, &commands)));
             }
         });
@@ -148,7 +148,7 @@ impl Drop for Page {
     }
 }
 
-/// A word that nobody guesses.
+/// An unguessable token.
 fn word() -> io::Result<String> {
     let mut bytes = [0; 16];
     fs_err::File::open("/dev/urandom")?.read_exact(&mut bytes)?;

@@ -136,7 +136,7 @@ fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
     );
 }
 
-/// On the node's own address somebody must listen; another one may be a router's, which forwards.
+/// The node's own address needs a listener; another one may be a router's, which forwards.
 fn check_port(
     at: &OneMember<'_>,
     key: &'static dyn Declared,

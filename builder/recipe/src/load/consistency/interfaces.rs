@@ -22,7 +22,7 @@ enum Naming {
 }
 
 fn naming(name: &str) -> Naming {
-    // What drivers call their interfaces before anybody renames them.
+    // The names that drivers give interfaces before udev renames them.
     const KERNEL: [&str; 5] = ["eth", "wlan", "usb", "wwan", "ib"];
     const KINDS: [&str; 5] = ["en", "wl", "ww", "ib", "sl"];
     if name == "lo" {

@@ -41,7 +41,7 @@ const SUITES_12: [&str; 24] = [
     "TLS_RSA_WITH_RC4_128_SHA",
 ];
 
-/// Those of TLS 1.3, which Go does not let anybody choose: naming them has no effect.
+/// Those of TLS 1.3, which are not configurable in Go: naming them has no effect.
 const SUITES_13: [&str; 3] = [
     "TLS_AES_128_GCM_SHA256",
     "TLS_AES_256_GCM_SHA384",

@@ -77,7 +77,7 @@ fn said(
 fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     let mut files = Vec::new();
     let mut add = |dir: &TreePath, name: &str, what, said: Option<KeyLocation>| {
-        // What is no path was refused where it was read.
+        // Invalid paths were rejected when they were read.
         let path = dir.join(name).ok();
         files.extend(path.map(|path| GeneratedFile { path, what, said }));
     };

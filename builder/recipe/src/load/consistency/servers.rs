@@ -58,7 +58,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Whether there are servers, and all are the node; a name is somebody else.
+/// Whether there are servers, and all are the node; a name counts as another host.
 fn only_itself(at: &OneNode<'_>, servers: impl Iterator<Item = Option<IpAddr>>) -> bool {
     let own = at.addresses();
     let mut servers = servers.peekable();
@@ -71,7 +71,7 @@ fn has_way_to(at: &OneNode<'_>, address: IpAddr) -> bool {
     let network = &at.node.network;
     let gateway = match network.addressing {
         Addressing::Static { gateway } => gateway,
-        // Whoever hands out addresses names routers, too.
+        // A DHCP server also provides routers.
         Addressing::Dhcp => return true,
     };
     let by = |gateway: Option<IpAddr>| {

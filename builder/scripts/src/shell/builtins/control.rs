@@ -132,7 +132,7 @@ fn in_path(shell: &mut Shell<'_>, name: &str) -> Option<String> {
     candidates.find(|candidate| shell.world.files.exists(candidate))
 }
 
-/// Only the exit trap can ever run: nobody sends signals here.
+/// Only the exit trap can ever run: there are no signals here.
 pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let arguments = match arguments.first().map(String::as_str) {
         Some("--") => &arguments[1..],

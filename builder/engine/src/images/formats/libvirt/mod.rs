@@ -28,7 +28,7 @@ pub(super) use network::{gateway, host};
 pub(super) const DIRECTORY: &str = "libvirt/";
 pub(super) const NETWORK: &str = "network.xml";
 pub(super) const SCRIPT: &str = "virt-install.sh";
-/// Writes the files for the nodes among `images`, as far as they are not there already.
+/// Writes the files for the nodes among `images`, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     images: &[BuiltImage],
