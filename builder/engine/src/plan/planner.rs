@@ -34,7 +34,7 @@ use imgbuild_system::{Overlays, PackageChoices};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What is to be planned.
+/// The planner's input.
 #[derive(Clone, Copy, Debug)]
 pub struct PlanInput<'a> {
     pub recipe: &'a Recipe,
@@ -107,7 +107,8 @@ impl<'a> Planner<'a> {
         let keep_whole = Keep::of_named(&overlays, wishes)?;
         let named = input.lock.debian.whole.iter().map(ToString::to_string);
         let of_packages = ModulesOfPackages::new(&overlays, &named.collect())?;
-        wishes.modules = !modules.is_empty() || !of_packages.is_empty();
+        wishes.modules =
+            !modules.is_empty() || !of_packages.is_empty() || has_foreign_kernel(input);
         let keep_of_kernel = Keep::of_base(&overlays, wishes)?;
         Ok(Self {
             input,
@@ -331,7 +332,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The parts of the recipe that decide a node's layer, and the digests of the files that it
-    /// names: not of those that not everybody on the node may read, because a digest confirms a
+    /// names: not of those that are not world-readable on the node, because a digest confirms a
     /// guess.
     pub(super) fn node_layer(&mut self, node: &Node) -> Result<Input, PlanError> {
         let files = node.system.files.iter();
@@ -377,6 +378,15 @@ impl<'a> Planner<'a> {
 fn is_kernel(package: &str) -> bool {
     let holds = ["linux-image-", "linux-modules-"];
     holds.iter().any(|start| package.starts_with(start))
+}
+
+/// Whether a kernel is not that of the Debian release. Its drivers may depend on modules that prune.txt drops.
+fn has_foreign_kernel(input: &PlanInput<'_>) -> bool {
+    let release = input.recipe.image.suite;
+    let is_foreign =
+        |suite: &str| suite == release.backports() || !suite.starts_with(&release.to_string());
+    let mut packages = input.lock.debian.packages.iter();
+    packages.any(|package| is_kernel(package.name.as_str()) && is_foreign(package.suite.as_str()))
 }
 
 /// Whether a package is etcd itself, which has its own layer.
