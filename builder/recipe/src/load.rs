@@ -37,9 +37,9 @@ use crate::extend::{self, SourceText};
 use crate::keys;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Cluster, Console, Node, Recipe, Warning, majority};
+use crate::resolved::{Cluster, Console, Encryption, Node, Recipe, Warning, majority};
 use crate::write::print::{Places, print};
-use imgbuild_base::{ByteSize, HostName, NodeName};
+use imgbuild_base::{Arch, ByteSize, HostName, NodeName};
 use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
@@ -279,6 +279,10 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
     let open = |node: &Node| node.access.console == Console::Shell;
     if recipe.nodes.iter().any(open) {
         warnings.push(Warning::OpenConsole);
+    }
+    let has_tpm = |node: &Node| node.image.encrypt == Encryption::Tpm2;
+    if recipe.image.arch == Arch::Arm64 && recipe.nodes.iter().any(has_tpm) {
+        warnings.push(Warning::TpmOnArm);
     }
     let series = recipe.members().filter_map(|node| node.etcd.series());
     if let (Some(oldest), Some(newest)) = (series.clone().min(), series.max())

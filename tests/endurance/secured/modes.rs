@@ -2,7 +2,7 @@
 
 use crate::support::inputs::{assert_says, first_nodes, own_recipe};
 use crate::support::power::SYSTEMD;
-use crate::support::secured::{NODE, SEALING, SecuredNode, secrets_on};
+use crate::support::secured::{NODE, SecuredNode, secrets_on};
 use crate::support::year::done;
 use crate::support::{boot_range, imgbuild, must_fail, scratch, turn};
 
@@ -14,10 +14,10 @@ fn with_encryption(how: &str) -> SecuredNode {
     })
 }
 
-fn of_recipe(name: &str) -> SecuredNode {
+fn of_recipe(name: &str, options: &[&str]) -> SecuredNode {
     let dir = scratch();
     let recipe = own_recipe(dir.path(), name);
-    SecuredNode::start_in(dir, recipe, imgbuild(), &[])
+    SecuredNode::start_in(dir, recipe, imgbuild(), options)
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_hypervisor_gives_the_key_and_a_slot_for_a_tpm_is_removed() {
 #[test]
 fn a_raspberry_pi_takes_its_key_from_a_medium() {
     let _turn = turn::machine();
-    let mut node = of_recipe("encrypted-pi");
+    let mut node = of_recipe("encrypted-pi", &[]);
     node.fill();
     assert_eq!(done(&mut node.imgbuild("renew"))["effect"], "certificates");
     node.switch_off();
@@ -84,15 +84,39 @@ fn a_raspberry_pi_takes_its_key_from_a_medium() {
 }
 
 #[test]
-fn an_arm64_machine_enrols_its_keys_and_uses_its_tpm() {
+fn a_bios_starts_an_encrypted_node_with_a_kernel_from_backports() {
     let _turn = turn::machine();
-    let mut node = of_recipe("secured-arm64");
+    let mut node = of_recipe("encrypted-bios", &["--firmware", "bios"]);
+    assert_says(&node.await_end(0, SYSTEMD), &["encrypting"]);
+    starts_again_without_its_layer(node);
+}
+
+#[test]
+fn an_arm64_machine_enrols_its_keys_and_encrypts_its_disk() {
+    let _turn = turn::machine();
+    let mut node = of_recipe("secured-arm64", &["--node", NODE]);
     assert_says(
         &node.await_end(0, SYSTEMD),
-        &["keys successfully enrolled", SEALING],
+        &["keys successfully enrolled", "encrypting"],
     );
+    starts_again_without_its_layer(node);
+}
+
+/// When this fails because the node starts, the recipes' warning and the documentation are out of date.
+#[test]
+fn an_arm64_machine_says_that_its_tpm_has_no_driver() {
+    let _turn = turn::machine();
+    let mut node = of_recipe("secured-arm64", &["--node", "with-tpm"]);
+    let expected = "no working driver for the machine's TPM";
+    node.cluster.await_console("with-tpm", 0, expected, 900);
+    node.cluster.quit();
+}
+
+#[track_caller]
+fn starts_again_without_its_layer(mut node: SecuredNode) {
     node.switch_off();
-    assert!(!node.boot(SYSTEMD).contains(SEALING));
+    assert_eq!(secrets_on(&node.disk()), [0; 0]);
+    assert!(!node.boot(SYSTEMD).contains("encrypting"));
     node.cluster.wait_clean(&[NODE], 900);
     node.cluster.quit();
 }

@@ -23,6 +23,11 @@ pub enum Warning {
     )]
     OpenConsole,
     #[error(
+        "encrypt = \"tpm2\" on arm64 needs a TPM with the CRB interface: Debian's kernel has no driver \
+         for that of QEMU, libvirt and `imgbuild run`; use \"key\" there"
+    )]
+    TpmOnArm,
+    #[error(
         "members run etcd {oldest} and {newest}: the cluster has only the features of the older \
          version until all members are upgraded"
     )]
