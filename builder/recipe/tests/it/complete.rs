@@ -1,0 +1,70 @@
+//! What [`imgbuild_recipe::complete()`] writes is a recipe: the same one, with its defaults written out.
+
+use imgbuild_recipe::{LockedDefaults, Places, builtin, load};
+use std::path::Path;
+
+fn complete(text: &str, name: &str) -> Result<String, imgbuild_recipe::RecipeErrors> {
+    imgbuild_recipe::complete(text, name, &Places::new(), &LockedDefaults::default())
+}
+
+/// The shipped recipes, and those of the tests, which say far more.
+fn all() -> Vec<(String, String)> {
+    let shipped = builtin::ALL.iter().map(|one| one.source());
+    let mut all: Vec<_> = shipped.map(|one| (one.name, one.text)).collect();
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/recipes");
+    for entry in fs_err::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension().is_some_and(|end| end == "toml") {
+            let name = path.file_name().unwrap().to_string_lossy().into_owned();
+            all.push((name, fs_err::read_to_string(path).unwrap()));
+        }
+    }
+    assert!(all.len() > builtin::ALL.len() + 2);
+    all
+}
+
+#[test]
+fn a_complete_recipe_reads_as_the_same_one() {
+    for (name, text) in all() {
+        let shown = complete(&text, &name).unwrap();
+        let again = load(&shown, &name).unwrap_or_else(|error| panic!("{name}: {error}\n{shown}"));
+        assert_eq!(again, load(&text, &name).unwrap(), "{name}:\n{shown}");
+        assert_eq!(complete(&shown, &name).unwrap(), shown, "{name}");
+    }
+}
+
+#[test]
+fn defaults_stand_once_for_all_nodes() {
+    let text = format!(
+        "{}\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n",
+        crate::common::GOOD
+    );
+    let shown = complete(&text, "home.toml").unwrap();
+    for line in [
+        "arch = \"amd64\"",
+        "size = \"384M\"",
+        "heartbeat_ms = 100",
+        "leaf_days = 365",
+        "dir = \"/etc/kubernetes/pki\"",
+        "mode = \"static\"",
+        "console = \"log\"",
+    ] {
+        let times = shown.lines().filter(|it| *it == line).count();
+        assert_eq!(times, 1, "{line} in\n{shown}");
+    }
+    assert!(shown.lines().count() < 110, "more than a page:\n{shown}");
+    let end = "[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n";
+    assert!(shown.ends_with(end), "{shown}");
+}
+
+/// Names that are no bare keys, and settings of several parts.
+#[test]
+fn chosen_names_are_quoted() {
+    let text = format!(
+        "{}\n[kernel.sysctl]\n\"net.ipv4.conf.eth0/1.rp_filter\" = 1\nvm.swappiness = 10\n",
+        crate::common::GOOD
+    );
+    let shown = complete(&text, "home.toml").unwrap();
+    assert!(shown.contains("sysctl.vm.swappiness = 10"), "{shown}");
+    assert_eq!(load(&shown, "x").unwrap(), load(&text, "x").unwrap());
+}

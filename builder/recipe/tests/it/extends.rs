@@ -1,0 +1,321 @@
+//! Recipes that extend others: what holds, and where mistakes are underlined.
+
+use imgbuild_recipe::{
+    LoadedRecipe, Places, RecipeErrors, complete, find, load, same_cluster, schema,
+};
+use miette::{GraphicalReportHandler, GraphicalTheme};
+use std::path::Path;
+
+const BASE: &str = r#"# What all sites have.
+[image]
+board = "vm"
+packages = ["htop", "tmux"]
+
+[etcd]
+source = "build"
+quota = "1G"
+[etcd.options]
+pre-vote = false
+max-txn-ops = 256
+
+[network]
+interface = "eth0"
+dns = ["10.0.0.2"]
+"#;
+
+const SITE: &str = r#"# The site in Bern.
+extends = "base.toml"
+[cluster]
+name = "bern"
+[image]
+packages = ["vim"]
+[etcd.options]
+max-txn-ops = 512
+[network]
+subnet = "10.0.0.0/24"
+gateway = "10.0.0.1"
+[[node]]
+name = "a"
+address = "10.0.0.10"
+"#;
+
+/// Files in their own directory.
+struct Files(tempfile::TempDir);
+
+impl Files {
+    fn new(files: &[(&str, &str)]) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            let path = dir.path().join(name);
+            fs_err::create_dir_all(path.parent().unwrap()).unwrap();
+            fs_err::write(path, text).unwrap();
+        }
+        Self(dir)
+    }
+
+    fn settle(&self, name: &str) -> Result<LoadedRecipe, RecipeErrors> {
+        let path = self.0.path().join(name);
+        let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
+        source.settle()
+    }
+
+    /// The mistakes as people see them, with paths from the directory.
+    #[track_caller]
+    fn mistakes(&self, name: &str) -> String {
+        let mut text = String::new();
+        GraphicalReportHandler::new_themed(GraphicalTheme::none())
+            .with_width(300)
+            .render_report(&mut text, &self.settle(name).unwrap_err())
+            .unwrap();
+        text.replace(&format!("{}/", self.0.path().display()), "")
+    }
+}
+
+#[track_caller]
+fn says(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no {part:?} in\n{text}");
+    }
+}
+
+#[test]
+fn the_nearest_file_decides_key_by_key() {
+    let files = Files::new(&[("base.toml", BASE), ("site.toml", SITE)]);
+    let settled = files.settle("site.toml").unwrap();
+    let written = r#"
+        cluster.name = "bern"
+        image = { board = "vm", packages = ["vim"] }
+        etcd = { source = "build", quota = "1G", options = { pre-vote = false, max-txn-ops = 512 } }
+        network.interface = "eth0"
+        network.dns = ["10.0.0.2"]
+        network.subnet = "10.0.0.0/24"
+        network.gateway = "10.0.0.1"
+        node = [{ name = "a", address = "10.0.0.10" }]
+    "#;
+    assert_eq!(settled.recipe, load(written, "written").unwrap());
+
+    // The one text that a release has says the same, and extends nothing.
+    assert_eq!(load(&settled.text, "whole").unwrap(), settled.recipe);
+    assert!(settled.text.starts_with("# The site in Bern.\n[cluster]\n"));
+    assert!(!settled.text.contains("extends"), "{}", settled.text);
+}
+
+#[test]
+fn repeated_sections_are_replaced_together() {
+    let file = |path: &str| format!("[[file]]\npath = \"{path}\"\ncontent = \"\"\n");
+    let base = format!("{BASE}{}{}", file("/etc/a"), file("/etc/b"));
+    let site = format!("{SITE}{}", file("/etc/c"));
+    let files = Files::new(&[
+        ("base.toml", &base),
+        ("site.toml", &site),
+        ("plain.toml", SITE),
+    ]);
+    let paths = |name: &str| -> Vec<String> {
+        let recipe = files.settle(name).unwrap().recipe;
+        let files = recipe.nodes[0].system.files.iter();
+        files.map(|file| file.path.to_string()).collect()
+    };
+    assert_eq!(paths("site.toml"), ["etc/c"]);
+    assert_eq!(paths("plain.toml"), ["etc/a", "etc/b"]);
+}
+
+#[test]
+fn every_value_says_where_it_is_written() {
+    let files = Files::new(&[("base.toml", BASE), ("site.toml", SITE)]);
+    let settled = files.settle("site.toml").unwrap();
+    let shown = complete(
+        &settled.text,
+        "site.toml",
+        &settled.places,
+        &settled.defaults,
+    )
+    .unwrap();
+    let shown = shown.replace(&format!("{}/", files.0.path().display()), "");
+    says(
+        &shown,
+        &[
+            "board = \"vm\"  # base.toml:3\n",
+            "packages = [\"vim\"]  # site.toml:6\n",
+            "options.pre-vote = false  # base.toml:10\n",
+            "options.max-txn-ops = 512  # site.toml:8\n",
+            "[[node]]  # site.toml:12\nname = \"a\"\n",
+            // A default is nowhere.
+            "arch = \"amd64\"\n",
+        ],
+    );
+    // Where there is one file, nobody has to be told.
+    let alone = Files::new(&[("alone.toml", &settled.text)]);
+    assert_eq!(alone.settle("alone.toml").unwrap().places, Places::new());
+}
+
+#[test]
+fn mistakes_are_underlined_in_the_files_that_have_them() {
+    let base = BASE.replace("\"1G\"", "\"1 elephant\"");
+    let site = SITE.replace("10.0.0.10", "10.0.7.10");
+    let files = Files::new(&[("base.toml", &base), ("site.toml", &site)]);
+    let shown = files.mistakes("site.toml");
+    says(
+        &shown,
+        &[
+            "site.toml has 2 errors",
+            "[site.toml:14:11]",
+            "address = \"10.0.7.10\"",
+            "[base.toml:8:9]",
+            "quota = \"1 elephant\"",
+        ],
+    );
+
+    // Syntax, too, in one run.
+    let files = Files::new(&[
+        ("base.toml", "[image]\nboard = vm\n"),
+        ("site.toml", &SITE.replace("\"vim\"", "vim")),
+    ]);
+    says(
+        &files.mistakes("site.toml"),
+        &["[site.toml:6:13]", "[base.toml:2:9]"],
+    );
+}
+
+#[test]
+fn a_mistake_between_two_files_shows_both() {
+    let base = format!("{BASE}gateway = \"10.0.0.10\"\n");
+    let site = SITE.replace("gateway = \"10.0.0.1\"\n", "");
+    let files = Files::new(&[("base.toml", &base), ("site.toml", &site)]);
+    says(
+        &files.mistakes("site.toml"),
+        &["[site.toml:13:11]", "Advice:", "[base.toml:16:11]"],
+    );
+}
+
+#[test]
+fn what_nobody_wrote_is_missed_in_the_recipe() {
+    let site = SITE.replace(
+        "[network]\nsubnet = \"10.0.0.0/24\"\ngateway = \"10.0.0.1\"\n",
+        "",
+    );
+    let files = Files::new(&[("base.toml", BASE), ("site.toml", &site)]);
+    says(
+        &files.mistakes("site.toml"),
+        &[
+            "`network.subnet` is missing",
+            "[site.toml:2:11]",
+            "in a section [network] of this recipe, add `subnet = ",
+        ],
+    );
+    // A repeated section is whole where it stands.
+    let base = format!("{BASE}[[file]]\npath = \"/etc/a\"\nmode = \"0644\"\n[[package]]\n");
+    let files = Files::new(&[("base.toml", &base), ("site.toml", SITE)]);
+    says(
+        &files.mistakes("site.toml"),
+        &[
+            "`file.content` is missing",
+            "`package.name` is missing",
+            "[base.toml:19:1]",
+        ],
+    );
+}
+
+#[test]
+fn chains_end() {
+    let files = Files::new(&[
+        ("a.toml", "extends = \"b/b.toml\"\n"),
+        ("b/b.toml", "extends = \"../c.toml\"\n"),
+        ("c.toml", "extends = \"./a.toml\"\n"),
+        ("lost.toml", "extends = \"bse.toml\"\n"),
+        ("base.toml", BASE),
+    ]);
+    says(
+        &files.mistakes("a.toml"),
+        &[
+            "a cycle: a.toml extends b/b.toml extends c.toml extends a.toml",
+            "[c.toml:1:11]",
+        ],
+    );
+    says(
+        &files.mistakes("lost.toml"),
+        &[
+            "there is no file bse.toml",
+            "[lost.toml:1:11]",
+            "did you mean base.toml?",
+        ],
+    );
+    let absolute = Files::new(&[("a.toml", "extends = \"/base.toml\"\n")]);
+    says(
+        &absolute.mistakes("a.toml"),
+        &["did you mean \"base.toml\"?"],
+    );
+
+    // Eight files behind the recipe, and one more.
+    let names: Vec<String> = (0..10).map(|number| format!("{number}.toml")).collect();
+    let texts: Vec<String> = (1..10)
+        .map(|next| format!("extends = \"{next}.toml\"\n"))
+        .collect();
+    let chain = names
+        .iter()
+        .zip(&texts)
+        .map(|(name, text)| (&**name, &**text));
+    let mut chain: Vec<(&str, &str)> = chain.collect();
+    chain.push(("9.toml", BASE));
+    let site = SITE.replace("base.toml", "2.toml");
+    chain.push(("site.toml", &site));
+    let files = Files::new(&chain);
+    assert_eq!(files.settle("site.toml").unwrap().recipe.nodes.len(), 1);
+    says(
+        &files.mistakes("0.toml"),
+        &["more than 8 levels", "[8.toml:1:11]"],
+    );
+}
+
+#[test]
+fn what_is_no_file_extends_nothing() {
+    let error = load(SITE, "text").unwrap_err();
+    assert!(
+        error.mistakes()[0].message.contains("is not a file"),
+        "{error:?}"
+    );
+}
+
+#[test]
+fn paths_start_at_the_file_that_names_them() {
+    let base = format!(
+        "{BASE}[pki]\nca_cert = \"ca.crt\"\n[[file]]\npath = \"/etc/a\"\nsource = \"files/a\"\n"
+    );
+    let site = SITE.replace("base.toml", "../shared/base.toml");
+    let files = Files::new(&[("shared/base.toml", &base), ("sites/bern.toml", &site)]);
+    let settled = files.settle("sites/bern.toml").unwrap();
+    let sources: Vec<String> = settled.recipe.nodes[0]
+        .system
+        .sources()
+        .map(ToString::to_string)
+        .collect();
+    assert_eq!(sources, ["../shared/files/a"]);
+    says(&settled.text, &["ca_cert = \"../shared/ca.crt\""]);
+    assert_eq!(load(&settled.text, "whole").unwrap(), settled.recipe);
+}
+
+#[test]
+fn sites_that_share_the_name_of_the_base_are_told_and_the_base_is_not_meant() {
+    let base = format!("{BASE}[cluster]\nname = \"bern\"\n");
+    let site = SITE.replace("[cluster]\nname = \"bern\"\n", "");
+    let files = Files::new(&[("base.toml", &base), ("a.toml", &site), ("b.toml", &site)]);
+    let path = files.0.path().join("a.toml");
+    let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
+    let name = source.settle().unwrap().recipe.cluster.name;
+    let warnings = same_cluster(&source, &name);
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    says(&warnings[0].to_string(), &["b.toml"]);
+}
+
+#[test]
+fn the_schema_misses_nothing_in_a_recipe_that_extends_another() {
+    let validator = jsonschema::draft202012::new(&schema()).unwrap();
+    let is_valid = |text: &str| {
+        let table: toml::Table = text.parse().unwrap();
+        validator.is_valid(&serde_json::to_value(table).unwrap())
+    };
+    let site = SITE.replace("subnet = \"10.0.0.0/24\"\n", "");
+    assert!(is_valid(&site));
+    assert!(!is_valid(&site.replace("extends = \"base.toml\"\n", "")));
+    // A node is whole where it stands.
+    assert!(!is_valid(&site.replace("address = \"10.0.0.10\"\n", "")));
+}

@@ -1,0 +1,118 @@
+//! Which file a recipe's name means.
+
+use imgbuild_recipe::{Origin, doubt, find, list};
+
+#[test]
+fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
+    let dir = tempfile::tempdir().unwrap();
+    let recipes = dir.path().join("recipes");
+    fs_err::create_dir(&recipes).unwrap();
+    fs_err::write(recipes.join("vm-1node.toml"), "# mine\n").unwrap();
+    fs_err::write(recipes.join("home.toml"), "# at home\n").unwrap();
+
+    let mine = find("vm-1node", dir.path()).unwrap();
+    assert_eq!(
+        (mine.summary(), mine.file_name().as_str()),
+        ("mine", "recipes/vm-1node.toml")
+    );
+    assert_eq!(
+        mine.lock_path().unwrap().to_str(),
+        Some("recipes/vm-1node.lock")
+    );
+    assert_eq!(find("recipes/home.toml", dir.path()).unwrap().name, "home");
+    let builtin = find("pi-2node", dir.path()).unwrap();
+    assert!(matches!(builtin.origin, Origin::Builtin { .. }));
+
+    let names: Vec<String> = list(dir.path())
+        .unwrap()
+        .into_iter()
+        .map(|one| one.name)
+        .collect();
+    assert_eq!(
+        names,
+        [
+            "backup-4node",
+            "debian-3node",
+            "dns-2node",
+            "envfile-3node",
+            "home",
+            "kubeadm-3node",
+            "pi-2node",
+            "pi-3node",
+            "pi5-3node",
+            "secure-3node",
+            "static-pod",
+            "vm-1node",
+            "vm-1node-arm64",
+            "vm-3node"
+        ]
+    );
+
+    let error = find("pi-2nodes", dir.path()).unwrap_err();
+    assert_eq!(error.to_string(), "there is no recipe \"pi-2nodes\"");
+    let help = miette::Diagnostic::help(&error).unwrap().to_string();
+    assert_eq!(
+        help,
+        "did you mean pi-2node? available: backup-4node, debian-3node, dns-2node, envfile-3node, \
+         home, kubeadm-3node, pi-2node, pi-3node, pi5-3node, secure-3node, static-pod, vm-1node, vm-1node-arm64, vm-3node"
+    );
+    let missing = find("./none.toml", dir.path()).unwrap_err();
+    assert_eq!(missing.to_string(), "there is no recipe \"./none.toml\"");
+    // The file's name alone is enough below recipes/, where no other file has it.
+    let below = find("home.toml", dir.path()).unwrap();
+    assert_eq!(below.file_name(), "recipes/home.toml");
+    fs_err::write(dir.path().join("home.toml"), "# here\n").unwrap();
+    assert_eq!(find("home.toml", dir.path()).unwrap().summary(), "here");
+}
+
+#[test]
+fn a_recipe_beside_other_files_comes_before_a_built_in_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |path: &str, text: &str| {
+        let path = dir.path().join(path);
+        fs_err::create_dir_all(path.parent().unwrap()).unwrap();
+        fs_err::write(path, text).unwrap();
+    };
+    let said = |name: &str| {
+        let found = find(name, dir.path()).unwrap();
+        let doubt = doubt(name, dir.path(), &found);
+        (found.file_name(), doubt.map(|doubt| doubt.to_string()))
+    };
+    assert_eq!(said("vm-3node").0, "vm-3node.toml (built in)");
+    let recipe = "# mine\n[cluster]\nname = \"mine\"\n[[node]]\nname = \"a\"\n";
+    write("vm-3node.toml", recipe);
+    let surprise = "using vm-3node.toml in this directory, not the built-in recipe vm-3node";
+    let mine = || "vm-3node.toml".to_owned();
+    assert_eq!(said("vm-3node"), (mine(), Some(surprise.to_owned())));
+    // Whoever has locked it means it.
+    write("vm-3node.lock", "");
+    assert_eq!(said("vm-3node"), (mine(), None));
+    let listed = list(dir.path()).unwrap().into_iter();
+    let listed = listed.map(|one| one.file_name()).collect::<Vec<_>>();
+    assert!(listed.contains(&mine()), "{listed:?}");
+
+    // As ever, recipes/ comes first.
+    write("recipes/vm-3node.toml", "# below\n");
+    let choice = "using recipes/vm-3node.toml; to use ./vm-3node.toml, give its path";
+    let below = "recipes/vm-3node.toml".to_owned();
+    assert_eq!(said("vm-3node"), (below, Some(choice.to_owned())));
+    assert_eq!(
+        said("./vm-3node.toml"),
+        ("./vm-3node.toml".to_owned(), None)
+    );
+
+    // What other programs have there is not offered, and is named when it is given.
+    write("package.toml", "[package]\nname = \"x\"\n");
+    write("etcd.conf.yml", "name: a\ndata-dir: /var/lib/etcd\n");
+    assert!(
+        list(dir.path())
+            .unwrap()
+            .iter()
+            .all(|one| one.name != "package")
+    );
+    let error = find("etcd.conf.yml", dir.path()).unwrap_err().to_string();
+    assert_eq!(
+        error,
+        "etcd.conf.yml is a configuration of etcd, not a recipe"
+    );
+}

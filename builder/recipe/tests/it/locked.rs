@@ -1,0 +1,187 @@
+//! Where a recipe is silent, its lock decides: recipes that were locked by released versions mean
+//! what they meant then.
+
+use imgbuild_recipe::resolved::Firmware;
+use imgbuild_recipe::{LockInputs, Recipe, Source, complete, find};
+use serde::Deserialize;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+#[derive(Deserialize)]
+struct Lock {
+    inputs: LockInputs,
+}
+
+/// How a recipe differs from what its lock was made for.
+fn differences(recipe: &Recipe, lock: &str) -> Vec<String> {
+    let lock: Lock = toml::from_str(lock).unwrap();
+    let differences = LockInputs::of(recipe).differences(&lock.inputs);
+    differences.iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn released_recipes_match_their_locks() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
+    let mut seen = 0;
+    for version in fs_err::read_dir(&released).unwrap() {
+        let recipes = version.unwrap().path().join("recipes");
+        let Ok(files) = fs_err::read_dir(recipes) else {
+            continue;
+        };
+        let files = files.map(|file| file.unwrap().path());
+        for path in files.filter(|path| path.extension().is_some_and(|end| end == "toml")) {
+            let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
+            let recipe = source.settle().unwrap().recipe;
+            let lock = fs_err::read_to_string(path.with_extension("lock")).unwrap();
+            assert_eq!(differences(&recipe, &lock), [""; 0], "{}", path.display());
+            seen += 1;
+        }
+    }
+    assert!(seen >= 4, "only {seen} recipes in {}", released.display());
+}
+
+/// A recipe in its own directory, with a lock that was made for `inputs`.
+struct Locked {
+    dir: tempfile::TempDir,
+    lock: String,
+}
+
+impl Locked {
+    fn new(image: &str, nodes: &[(&str, &str)], inputs: &[(&str, &str)]) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let mut text = format!(
+            "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n{image}\n[network]\n\
+             subnet = \"10.0.0.0/24\"\n"
+        );
+        for (at, (name, rest)) in nodes.iter().enumerate() {
+            write!(
+                text,
+                "[[node]]\nname = \"{name}\"\naddress = \"10.0.0.1{at}\"\n{rest}\n"
+            )
+            .unwrap();
+        }
+        let mut lock = "[inputs]\n\"image.board\" = \"vm\"\n".to_owned();
+        for (key, value) in inputs {
+            writeln!(lock, "\"{key}\" = \"{value}\"").unwrap();
+        }
+        fs_err::write(dir.path().join("home.toml"), text).unwrap();
+        fs_err::write(dir.path().join("home.lock"), &lock).unwrap();
+        Self { dir, lock }
+    }
+
+    fn path(&self) -> PathBuf {
+        self.dir.path().join("home.toml")
+    }
+
+    fn source(&self) -> Source {
+        find(self.path().to_str().unwrap(), Path::new("")).unwrap()
+    }
+
+    fn recipe(&self) -> Recipe {
+        self.source().settle().unwrap().recipe
+    }
+
+    /// What the recipe and the lock say differently of `[image]`.
+    fn differences(&self) -> Vec<String> {
+        let mut all = differences(&self.recipe(), &self.lock);
+        all.retain(|one| {
+            ["essential", "firmware", "kernel"]
+                .iter()
+                .any(|key| one.contains(key))
+        });
+        all
+    }
+}
+
+fn essential(recipe: &Recipe) -> Vec<bool> {
+    let nodes = recipe.nodes.iter();
+    nodes.map(|node| node.system.base.essential).collect()
+}
+
+const NODES: [(&str, &str); 2] = [("a", ""), ("b", "")];
+
+#[test]
+fn a_lock_that_does_not_mention_a_key_has_the_former_default() {
+    let locked = Locked::new("", &NODES, &[]);
+    assert_eq!(essential(&locked.recipe()), [false, false]);
+    assert_eq!(locked.differences(), [""; 0]);
+    // A new lock has today's.
+    let new = locked.source().settle_anew().unwrap().recipe;
+    assert_eq!(essential(&new), [true, true]);
+}
+
+#[test]
+fn a_lock_that_mentions_a_key_decides_it() {
+    let inputs = [
+        ("image.essential", "yes"),
+        ("image.firmware", "hybrid"),
+        ("image.kernel", "generic"),
+    ];
+    let locked = Locked::new("", &NODES, &inputs);
+    let recipe = locked.recipe();
+    assert_eq!(locked.differences(), [""; 0]);
+    assert_eq!(essential(&recipe), [true, true]);
+    assert_eq!(recipe.nodes[1].image.firmware, Firmware::Hybrid);
+    let kernel = &recipe.nodes[0].system.base.kernel_package;
+    assert_eq!(kernel.to_string(), "generic");
+
+    // So does what is shown.
+    let settled = locked.source().settle().unwrap();
+    let (text, places) = (&settled.text, &settled.places);
+    let shown = complete(text, "home.toml", places, &settled.defaults).unwrap();
+    for line in [
+        "essential = true",
+        "firmware = \"hybrid\"",
+        "kernel = \"generic\"",
+    ] {
+        assert!(shown.contains(line), "no {line} in\n{shown}");
+    }
+}
+
+#[test]
+fn what_the_recipe_sets_is_never_overruled() {
+    let locked = Locked::new("essential = true", &NODES, &[]);
+    assert_eq!(essential(&locked.recipe()), [true, true]);
+    assert_eq!(
+        locked.differences(),
+        ["image.essential is \"yes\" in the recipe and absent in the lock"]
+    );
+}
+
+#[test]
+fn nodes_that_say_nothing_are_as_they_were_locked() {
+    // The first node decides what a lock has without a node's name.
+    let own = ("a", "image.essential = false");
+    let locked = Locked::new("", &[own, ("b", "")], &[("node.b.image.essential", "yes")]);
+    assert_eq!(essential(&locked.recipe()), [false, true]);
+    assert_eq!(locked.differences(), [""; 0]);
+
+    let own = ("a", "image.kernel = \"generic\"");
+    let inputs = [("image.kernel", "generic"), ("node.b.image.kernel", "no")];
+    let locked = Locked::new("", &[own, ("b", "")], &inputs);
+    let kernels = locked.recipe();
+    let kernels = kernels.nodes.iter();
+    let kernels = kernels.map(|node| node.system.base.kernel_package.to_string());
+    assert_eq!(kernels.collect::<Vec<_>>(), ["generic", "cloud"]);
+    assert_eq!(locked.differences(), [""; 0]);
+
+    // Of firmware a lock has only whether any node starts by a BIOS.
+    let own = ("a", "image.firmware = \"hybrid\"");
+    let locked = Locked::new("", &[own, ("b", "")], &[("image.firmware", "hybrid")]);
+    assert_eq!(locked.recipe().nodes[1].image.firmware, Firmware::Uefi);
+}
+
+/// GRUB cannot hand a backslash on. Images without it, as released versions built them, can still have one.
+#[test]
+fn a_backslash_for_the_kernel_is_refused_with_the_lock_that_brings_grub() {
+    let args = "[kernel]\nargs = ['probe=a\\b']";
+    let locked = Locked::new(args, &NODES, &[]);
+    assert_eq!(
+        locked.recipe().nodes[0].system.kernel.args[0].as_str(),
+        "probe=a\\b"
+    );
+    assert!(locked.source().settle_anew().is_err());
+    let uefi = format!("firmware = \"uefi\"\n{args}");
+    let locked = Locked::new(&uefi, &NODES, &[]);
+    locked.source().settle_anew().unwrap();
+}

@@ -1,0 +1,21 @@
+//! Recipes as users write them: what they resolve to, and how errors are reported.
+#![allow(clippy::unwrap_used)]
+
+mod common;
+mod complete;
+mod consistency;
+mod draft;
+mod every_key;
+mod extends;
+mod find;
+mod locked;
+mod mistakes;
+mod network;
+mod overrides;
+mod packages;
+mod programs;
+mod protection;
+mod recipes;
+mod shipped;
+mod system;
+mod without_etcd;

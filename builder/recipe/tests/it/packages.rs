@@ -1,0 +1,201 @@
+//! What recipes say about Debian's packages: Essential ones, documentation, the kernel, debconf's
+//! answers, scripts and suites.
+
+use crate::common::{changed, rendered};
+use imgbuild_recipe::resolved::Base;
+use imgbuild_recipe::{LockInputs, Recipe, load};
+
+fn recipe(image: &str, rest: &str) -> Recipe {
+    let text = format!(
+        "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n{image}\n[network]\n\
+         subnet = \"10.0.0.0/24\"\n{rest}"
+    );
+    load(&text, "home.toml").unwrap()
+}
+
+const NODES: &str = "[[node]]\nname = \"a\"\naddress = \"10.0.0.10\"\n\
+                     [[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n";
+
+fn names(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+    names.into_iter().map(|name| name.to_string()).collect()
+}
+
+fn answers(base: &Base) -> Vec<String> {
+    let all = base.debconf.iter();
+    all.map(|(question, answer)| format!("{question}={answer}"))
+        .collect()
+}
+
+#[test]
+fn without_a_word_debian_is_as_its_packages_expect_it() {
+    let recipe = recipe("", NODES);
+    let [base] = recipe.bases()[..] else { panic!() };
+    assert!(base.essential && !base.docs && base.debconf.is_empty());
+    assert_eq!(base.kernel_package.to_string(), "generic");
+    assert!(base.backports.is_empty() && base.skipped_scripts.is_empty());
+}
+
+#[test]
+fn a_node_says_otherwise() {
+    let recipe = recipe(
+        "essential = false\nkernel = \"generic\"\n[image.debconf]\n\
+         \"postfix/mailname\" = \"example.org\"\n\"tzdata/Areas\" = \"Europe\"",
+        &format!(
+            "[[package]]\nname = \"htop\"\nsuite = \"trixie-backports\"\nscript = \"skip\"\n\
+             [[package]]\nname = \"less\"\nscript = \"skip\"\n{NODES}\
+             image.docs = true\nimage.essential = true\nimage.kernel = \"linux-image-rt-amd64\"\n\
+             image.debconf.\"tzdata/Areas\" = \"Asia\"\n\
+             [[node.package]]\nname = \"htop\"\nscript = \"skip\"\n"
+        ),
+    );
+    let [a, b] = recipe.bases()[..] else { panic!() };
+    assert_eq!((a.essential, a.docs), (false, false));
+    assert_eq!((b.essential, b.docs), (true, true));
+    assert_eq!(a.kernel_package.to_string(), "generic");
+    assert_eq!(b.kernel_package.to_string(), "linux-image-rt-amd64");
+    assert_eq!(
+        answers(a),
+        ["postfix/mailname=example.org", "tzdata/Areas=Europe"]
+    );
+    assert_eq!(
+        answers(b),
+        ["postfix/mailname=example.org", "tzdata/Areas=Asia"]
+    );
+    assert_eq!(names(&a.backports), ["htop"]);
+    assert_eq!(names(&b.backports), [""; 0]);
+    assert_eq!(names(&a.skipped_scripts), ["htop", "less"]);
+    assert_eq!(names(&b.skipped_scripts), ["htop", "less"]);
+}
+
+#[test]
+fn a_time_zone_is_tzdatas_to_set() {
+    let recipe = recipe(
+        "timezone = \"Europe/Berlin\"",
+        &format!("{NODES}image.timezone = \"Asia/Tokyo\"\n"),
+    );
+    let [a, b] = recipe.bases()[..] else { panic!() };
+    assert_eq!(names(&a.packages), ["tzdata"]);
+    assert_eq!(
+        answers(a),
+        ["tzdata/Areas=Europe", "tzdata/Zones/Europe=Berlin"]
+    );
+    assert_eq!(answers(b), ["tzdata/Areas=Asia", "tzdata/Zones/Asia=Tokyo"]);
+    // It is no program that could need any module.
+    assert!(!recipe.has_all_modules());
+}
+
+#[test]
+fn utc_needs_nothing_unless_the_cluster_has_another_zone() {
+    let plain = recipe("timezone = \"UTC\"", NODES);
+    assert_eq!(plain, recipe("", NODES));
+    let back = recipe(
+        "timezone = \"Europe/Berlin\"",
+        &format!("{NODES}image.timezone = \"UTC\"\n"),
+    );
+    assert_eq!(
+        answers(back.bases()[1]),
+        ["tzdata/Areas=Etc", "tzdata/Zones/Etc=UTC"]
+    );
+}
+
+#[test]
+fn a_lock_depends_on_what_decides_the_packages() {
+    let inputs = |image: &str, rest: &str| {
+        let inputs = LockInputs::of(&recipe(image, rest));
+        let all = inputs.iter().map(|(key, value)| format!("{key}={value}"));
+        all.filter(|input| {
+            !["image.board", "image.arch"]
+                .iter()
+                .any(|key| input.starts_with(key))
+        })
+        .collect::<Vec<_>>()
+    };
+    // As it was before there were these keys.
+    const OLD: &str = "essential = false\nkernel = \"cloud\"\nkernel_modules = \"needed\"";
+    let plain = inputs(OLD, NODES);
+    assert!(
+        !plain
+            .iter()
+            .any(|input| input.contains("essential") || input.contains("kernel")),
+        "{plain:?}"
+    );
+    assert_eq!(inputs(&format!("{OLD}\ndocs = true"), NODES), plain);
+    let new = |image: &str, rest: &str| {
+        let all = inputs(image, rest);
+        all.into_iter()
+            .filter(|input| !plain.contains(input))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        new("", NODES),
+        [
+            "image.essential=yes",
+            "image.kernel=generic",
+            "image.kernel_modules=auto"
+        ]
+    );
+    let backports = "[[package]]\nname = \"htop\"\nsuite = \"trixie-backports\"\n";
+    assert_eq!(
+        new(OLD, &format!("{backports}{NODES}")),
+        ["package.htop.suite=trixie-backports"]
+    );
+    let own = "[[package]]\nname = \"htop\"\nsource = \"debs/htop_1_all.deb\"\n";
+    assert_eq!(
+        new(OLD, &format!("{own}{NODES}")),
+        ["package.htop.source=debs/htop_1_all.deb"]
+    );
+    let docker = "[[repository]]\nname = \"docker\"\nurl = \"https://download.docker.com/linux/debian/\"\n\
+                  suite = \"trixie\"\ncomponents = [\"stable\"]\nsigned_by = \"docker.asc\"\n\
+                  [[package]]\nname = \"htop\"\nrepository = \"docker\"\n";
+    assert_eq!(
+        new(OLD, &format!("{docker}{NODES}")),
+        [
+            "package.htop.repository=docker",
+            "repository.docker=https://download.docker.com/linux/debian trixie stable"
+        ]
+    );
+    assert_eq!(
+        new(&format!("{OLD}\ntimezone = \"Europe/Berlin\""), NODES),
+        ["image.timezone=yes"]
+    );
+    assert_eq!(
+        new(OLD, &format!("{NODES}image.essential = true\n")),
+        ["node.b.image.essential=yes"]
+    );
+}
+
+macro_rules! mistakes {
+    ($($name:ident: $from:literal => $to:expr;)*) => {$(
+        #[test]
+        fn $name() {
+            insta::assert_snapshot!(stringify!($name), rendered(&changed(&[($from, $to)])));
+        }
+    )*};
+}
+
+mistakes! {
+    kernel_form: "board = \"vm\"" => "board = \"vm\"\nkernel = \"lowlatency\"";
+    debconf_forms: "[network]" => "[image.debconf]\nAreas = \"Europe\"\n\"a/b\" = true\n[network]";
+    timezone_form: "board = \"vm\"" => "board = \"vm\"\ntimezone = \"CET\"";
+    timezone_answered_twice: "board = \"vm\"" => "board = \"vm\"\ntimezone = \"Europe/Berlin\"\n[image.debconf]\n\"tzdata/Areas\" = \"Asia\"";
+    kernel_among_packages: "address = \"10.0.0.10\"" => "address = \"10.0.0.10\"\npackages = [\"linux-image-amd64\"]";
+    nothing_said: "[[node]]" => "[[package]]\nname = \"htop\"\n[[node]]";
+    two_sections: "[[node]]" => "[[package]]\nname = \"htop\"\nscript = \"skip\"\n[[package]]\nname = \"htop\"\nscript = \"skip\"\n[[node]]";
+    two_places: "[[node]]" => "[[package]]\nname = \"htop\"\nsource = \"htop.deb\"\nsuite = \"trixie-backports\"\n[[node]]";
+    unsigned_repository: "[[node]]" => "[[repository]]\nname = \"docker\"\nurl = \"https://download.docker.com/linux/debian\"\nsuite = \"trixie\"\n[[node]]";
+    repository_forms: "[[node]]" => "[[repository]]\nname = \"trixie\"\nurl = \"deb [arch=amd64] https://download.docker.com/linux/debian trixie stable\"\nsuite = \"$(lsb_release -cs)\"\ncomponents = [\"stable test\"]\nsigned_by = \"/etc/apt/keyrings/docker.asc\"\n[[node]]";
+    repository_of_deb822: "[[node]]" => "[[repository]]\nname = \"docker\"\nURIs = \"https://download.docker.com/linux/debian\"\nSuites = \"trixie\"\nSigned-By = \"docker.asc\"\n[[node]]";
+    repository_of_cloud_init: "[[node]]" => "[apt.sources.docker]\nsource = \"deb https://download.docker.com/linux/debian trixie stable\"\n[[node]]";
+    flat_repository_with_components: "[[node]]" => "[[repository]]\nname = \"k8s\"\nurl = \"https://pkgs.k8s.io/core:/stable:/v1.35/deb\"\nsuite = \"/\"\ncomponents = [\"main\"]\nsigned_by = \"k8s.asc\"\n[[node]]";
+    two_repositories: "[[node]]" => "[[repository]]\nname = \"a\"\nurl = \"https://a.example\"\nsuite = \"/\"\nsigned_by = \"a.asc\"\n[[repository]]\nname = \"a\"\nurl = \"https://b.example\"\nsuite = \"/\"\nsigned_by = \"a.asc\"\n[[node]]";
+    unknown_repository: "[[node]]" => "[[package]]\nname = \"htop\"\nrepository = \"docker\"\n[[node]]";
+    source_form: "[[node]]" => "[[package]]\nname = \"htop\"\nsource = \"/tmp/htop.deb\"\n[[package]]\nname = \"less\"\nsource = \"less.rpm\"\n[[node]]";
+    words: "[[node]]" => "[[package]]\nname = \"htop\"\nscript = \"ignore\"\nsuite = \"sid\"\n[[node]]";
+}
+
+#[test]
+fn no_cloud_kernel_on_a_raspberry_pi() {
+    let text = "[cluster]\nname = \"home\"\n[image]\nboard = \"raspberry-pi\"\nkernel = \"cloud\"\n\
+                [network]\nsubnet = \"10.0.0.0/24\"\n";
+    insta::assert_snapshot!("cloud_on_a_pi", rendered(&format!("{text}{NODES}")));
+}
