@@ -19,6 +19,8 @@ use std::time::{Duration, Instant};
 
 /// How often a node is asked whether it is back.
 const LOOK: Duration = Duration::from_secs(2);
+/// The longest pause between checks of a node that stays unhealthy: each costs a small board a second.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// How long a cluster may be unhealthy before a node of it is not touched: a busy member misses an answer now
 /// and then, and one that has restarted takes a moment.
 const SPELL: Duration = Duration::from_secs(30);
@@ -420,8 +422,9 @@ impl Rollout<'_> {
         let deadline = Instant::now() + self.options.patience + STARTS;
         let mut why = "it has not come back".to_owned();
         let mut serves_since = None;
+        let (mut back_since, mut pause) = (None, LOOK);
         while Instant::now() < deadline {
-            std::thread::sleep(LOOK);
+            std::thread::sleep(pause);
             let Ok(now) = planned.node.start() else {
                 continue;
             };
@@ -434,6 +437,8 @@ impl Rollout<'_> {
                     now.generation
                 )));
             }
+            let waited = back_since.get_or_insert_with(Instant::now).elapsed();
+            pause = (waited / 5).clamp(LOOK, LONGEST_PAUSE);
             let address = self.address(name);
             let served = address.map(|address| self.client.serves(&address.endpoint));
             if let Some(Err(error)) = served {
