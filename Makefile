@@ -119,9 +119,10 @@ check: check-docs
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace $(DRIVING) --test endurance --locked -- -D warnings
 
-# The committed copies of generated files are what the program writes now.
+# The committed copies of generated files are what the program writes now. With a test among the targets,
+# dependencies have the same features as in `make test`, and are not compiled again.
 check-docs:
-	@$(CARGO) build --workspace --locked --quiet --bin imgbuild
+	@$(CARGO) build --workspace --locked --quiet --bin imgbuild --test commands
 	@fresh() { target/debug/imgbuild reference $$2 | cmp - $$1 \
 	    || { echo "$$1 is out of date: run make docs" >&2; exit 1; }; }; \
 	  fresh docs/recipe-reference.md; \
