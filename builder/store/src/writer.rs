@@ -5,12 +5,16 @@ use crate::error::StoreError;
 use crate::object::{VerifiedObject, hash};
 use fs_err::{File, OpenOptions};
 use imgbuild_base::{Digest, Hasher};
+use rustix::fs::{Advice, fadvise};
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Enough that a writer of many small pieces does not call the system for each.
 const BUFFER: usize = 128 << 10;
+/// How many bytes are handed to the disk at once.
+const WRITEBACK: u64 = 2 << 20;
 
 /// A file under a temporary name, removed when dropped unless it found its place (then the
 /// name may already be reused) or a later run may go on with it.
@@ -184,6 +188,8 @@ impl Write for ObjectWriter {
 #[derive(Debug)]
 pub struct SeekWriter {
     file: BufWriter<File>,
+    /// Bytes written since the last writeback was started.
+    dirty: u64,
     unfinished: TemporaryFile,
 }
 
@@ -197,12 +203,28 @@ impl SeekWriter {
             .map_err(StoreError::at("creating", &path))?;
         Ok(Self {
             file: BufWriter::with_capacity(BUFFER, file),
+            dirty: 0,
             unfinished: TemporaryFile {
                 directory: directory.clone(),
                 path,
                 keep: false,
             },
         })
+    }
+
+    /// Lets the disk work while the object is computed, so that `commit` waits less. On this advice, Linux starts
+    /// writing dirty pages, and keeps them cached.
+    fn start_writeback(&mut self) {
+        let dirty = std::mem::take(&mut self.dirty);
+        if let Ok(end) = self.file.stream_position() {
+            let start = end.saturating_sub(dirty);
+            let _ = fadvise(
+                self.file.get_ref(),
+                start,
+                NonZeroU64::new(dirty),
+                Advice::DontNeed,
+            );
+        }
     }
 
     /// Makes the file an object.
@@ -225,10 +247,15 @@ impl SeekWriter {
 impl Write for SeekWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let path = &self.unfinished.path;
-        Ok(self
+        let written = self
             .file
             .write(bytes)
-            .map_err(StoreError::at("writing", path))?)
+            .map_err(StoreError::at("writing", path))?;
+        self.dirty += written as u64;
+        if self.dirty >= WRITEBACK {
+            self.start_writeback();
+        }
+        Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -56,8 +56,8 @@ const PARTS: [(Feature, &str, &[&str]); 2] = [
     ),
 ];
 
-/// Good enough: level 19 takes twenty times as long to save a tenth.
-const LEVEL: u8 = 9;
+/// A single thread compresses it, and higher levels save less than 1 % of an image.
+const LEVEL: u8 = 3;
 
 #[derive(Debug, thiserror::Error)]
 pub enum InitramfsError {

@@ -2,7 +2,7 @@
 //!
 //! Disk images are mostly holes, and their digests cover those too. Two things make that cheaper:
 //! - A processor with instructions for SHA-256 waits most of the time for the result of the last one.
-//!   Two digests that take turns, a block each, fill those gaps: a third less time for both.
+//!   Two digests that take turns fill those gaps.
 //! - Without such instructions it helps that in a block of zeros the message schedule (FIPS 180-4,
 //!   6.2.2) is zero as well, which is half of the work.
 
@@ -47,9 +47,7 @@ pub(super) fn add(digests: &mut [&mut Sha256], count: u64) {
         states.push(state_of(digest));
         left.push(count - first - blocks * BLOCK);
     }
-    for _ in 0..blocks {
-        states.iter_mut().for_each(compress);
-    }
+    compress_all(&mut states, blocks);
     for ((digest, state), left) in digests.iter_mut().zip(&states).zip(left) {
         match behind(digest, state, blocks) {
             Some(further) => **digest = further,
@@ -90,6 +88,52 @@ fn behind(digest: &Sha256, state: &[u32; 8], blocks: u64) -> Option<Sha256> {
     let done = u64::from_le_bytes(saved[COUNT].try_into().ok()?);
     saved[COUNT].copy_from_slice(&(done + blocks).to_le_bytes());
     Sha256::deserialize(&saved).ok()
+}
+
+fn compress_all(states: &mut [[u32; 8]], blocks: u64) {
+    #[cfg(target_arch = "x86_64")]
+    if let [one, other] = states
+        && is_in_hardware()
+        && std::arch::is_x86_feature_detected!("sse4.1")
+    {
+        // SAFETY: the processor has the features that the function enables.
+        #[allow(unsafe_code)]
+        return unsafe { compress_pair([one, other], blocks) };
+    }
+    for _ in 0..blocks {
+        states.iter_mut().for_each(compress);
+    }
+}
+
+/// Two digests in the time of one: they take turns instruction by instruction.
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "sha,sse4.1")]
+fn compress_pair(states: [&mut [u32; 8]; 2], blocks: u64) {
+    use std::arch::x86_64::{
+        _mm_add_epi32 as add, _mm_extract_epi32 as word, _mm_set_epi32 as words,
+        _mm_sha256rnds2_epu32 as two_rounds,
+    };
+    let mut pair = states.each_ref().map(|state| {
+        let [a, b, c, d, e, f, g, h] = state.map(u32::cast_signed);
+        (words(a, b, e, f), words(c, d, g, h))
+    });
+    let constants = K.map(u32::cast_signed);
+    for _ in 0..blocks {
+        let mut work = pair;
+        for &[first, second] in constants.as_chunks::<2>().0 {
+            for (abef, cdgh) in &mut work {
+                (*abef, *cdgh) = (two_rounds(*cdgh, *abef, words(0, 0, second, first)), *abef);
+            }
+        }
+        for (state, more) in pair.iter_mut().zip(work) {
+            *state = (add(state.0, more.0), add(state.1, more.1));
+        }
+    }
+    for (state, halves) in states.into_iter().zip(pair) {
+        let split = |it| [word::<3>(it), word::<2>(it), word::<1>(it), word::<0>(it)];
+        let ([a, b, e, f], [c, d, g, h]) = (split(halves.0), split(halves.1));
+        *state = [a, b, c, d, e, f, g, h].map(i32::cast_unsigned);
+    }
 }
 
 /// One block of zeros.

@@ -9,6 +9,7 @@ use crate::project::Project;
 use crate::realise::StepError;
 use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Hasher, NodeName, Tree};
 use imgbuild_cluster::{Composer, config};
+use imgbuild_formats::bmap;
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
 use imgbuild_recipe::resolved::{DiskSize, Encryption, Format, Node};
@@ -28,6 +29,7 @@ pub struct NodeDisk<'a> {
     shared: Arc<SharedDisk>,
     /// Once something was written from it.
     disk: OnceLock<Disk>,
+    block_map: OnceLock<String>,
 }
 
 /// What a node runs, in the parts that its boot partition has.
@@ -72,6 +74,7 @@ impl<'a> NodeDisk<'a> {
             key: secret.keyed_digest(&KeyLabel::new(["disk"]), key.finish().as_bytes()),
             shared: Arc::clone(shared),
             disk: OnceLock::new(),
+            block_map: OnceLock::new(),
         })
     }
 
@@ -152,4 +155,20 @@ pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>
         one.shared.content()?;
     }
     disks.par_iter().map(|one| one.disk()).collect()
+}
+
+/// The block map of each disk. They are computed once, and together, because disks share most of their content.
+pub(super) fn block_maps<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a str>, AnyError> {
+    let known = disks.iter().map(|one| Some(one.block_map.get()?.as_str()));
+    if let Some(maps) = known.collect() {
+        return Ok(maps);
+    }
+    let images: Vec<&DiskImage> = read_disks(disks)?
+        .into_iter()
+        .map(|disk| &disk.image)
+        .collect();
+    let maps = disks.iter().zip(bmap::maps(&images));
+    Ok(maps
+        .map(|(one, map)| one.block_map.get_or_init(|| map).as_str())
+        .collect())
 }

@@ -24,8 +24,9 @@ pub struct StepCount {
     pub cached: usize,
 }
 
-/// How many threads there are for each step that may compute: the other waits for the disk.
-const THREADS_PER_SLOT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(1);
+/// How many threads there are for each step that may compute: the others wait for the disk, which a
+/// kernel's package keeps busy for a while.
+const THREADS_PER_SLOT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(3);
 
 /// The steps whose results are in the store.
 ///

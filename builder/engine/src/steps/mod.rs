@@ -36,7 +36,7 @@ mod tests {
             (unpack::UnpackPackage::KIND, "unpack", 3),
             (compose::ComposeBase::KIND, "compose", 2),
             (base_layer::WriteBaseLayer::KIND, "base-layer", 4),
-            (boot_files::MakeBootFiles::KIND, "boot", 3),
+            (boot_files::MakeBootFiles::KIND, "boot", 4),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
             (node::NODE_LAYER, "node-layer", 3),

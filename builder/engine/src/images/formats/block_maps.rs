@@ -1,15 +1,13 @@
 //! A block map next to each image, `IMAGE.bmap`: where bmaptool looks for it.
 
 use crate::built::BuiltImage;
-use crate::images::node_disk::{NodeDisk, read_disks};
+use crate::images::node_disk::{NodeDisk, block_maps};
 use crate::output::OutDir;
 use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::steps::node;
 use imgbuild_base::{AnyError, Digest, Hasher};
-use imgbuild_formats::bmap;
-use imgbuild_formats::disk::DiskImage;
 use std::io::Write as _;
 
 /// The version of what is written: a map of another version is made again.
@@ -51,9 +49,7 @@ pub(super) fn write(
 
 fn write_missing(missing: &[Map<'_>], out: &mut OutDir) -> Result<(), AnyError> {
     let read: Vec<&NodeDisk<'_>> = missing.iter().map(|map| map.disk).collect();
-    let images = read_disks(&read)?.into_iter().map(|disk| &disk.image);
-    let images: Vec<&DiskImage> = images.collect();
-    for (map, text) in missing.iter().zip(bmap::maps(&images)) {
+    for (map, text) in missing.iter().zip(block_maps(&read)?) {
         out.write(&map.name, |mut file| file.write_all(text.as_bytes()))?;
         let owner = Some(&map.disk.node.name);
         out.remember(&map.name, owner, map.key, Digest::of(text.as_bytes()))?;

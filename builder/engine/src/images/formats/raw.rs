@@ -3,7 +3,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::layout::Disk;
-use crate::images::node_disk::{NodeDisk, read_disks};
+use crate::images::node_disk::{NodeDisk, block_maps, read_disks};
 use crate::output::OutDir;
 use crate::output::disk_space;
 use crate::plan::StepName;
@@ -32,12 +32,16 @@ pub(super) fn write(
         .collect();
     let missing = targets.iter().zip(disks);
     let missing = missing.filter(|(target, _)| target.is_missing());
-    let (files, missing): (Vec<&OutputFile<'_>>, Vec<_>) = missing.unzip();
-    let missing: Vec<PendingImage<'_>> = files.into_iter().zip(read_disks(&missing)?).collect();
+    let (files, sources): (Vec<&OutputFile<'_>>, Vec<_>) = missing.unzip();
+    let missing: Vec<PendingImage<'_>> = files.into_iter().zip(read_disks(&sources)?).collect();
     let task = request
         .events
         .start("writing images", Some(missing.len() as u64), Unit::Items);
-    let written = write_and_digest(request, &missing, out, &task);
+    let written = std::thread::scope(|scope| {
+        // These are needed next, and processors are idle while the disk works.
+        scope.spawn(|| block_maps(&sources));
+        write_and_digest(request, &missing, out, &task)
+    });
     let (digests, head) = written.map_err(|error| {
         let needed = ByteSize::bytes(missing.iter().map(content).sum());
         disk_space::explained(error, out.path(), Some(needed))
@@ -81,7 +85,7 @@ fn write_and_digest(
         Ok(())
     };
     std::thread::scope(|scope| {
-        let writers: Vec<_> = (0..request.resources.jobs.get().min(images.len()))
+        let writers: Vec<_> = (0..images.len().min(2 * request.resources.jobs.get()))
             .map(|_| scope.spawn(write))
             .collect();
         let disks: Vec<_> = images
