@@ -112,7 +112,10 @@ impl<'a> Member<'a> {
             Codec::None => return Ok(Box::new(bytes)),
             Codec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes)),
             Codec::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(bytes)?),
-            Codec::Xz => Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes)?)),
+            Codec::Xz => {
+                let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(8));
+                Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes, threads)?))
+            }
         };
         // Headers are read 512 bytes at a time; bodies pass the buffer by.
         Ok(Box::new(BufReader::with_capacity(64 << 10, raw)))
@@ -121,9 +124,9 @@ impl<'a> Member<'a> {
 
 /// A decoder that uses all processors when the stream has several blocks, as the packages
 /// of kernels have. The output is the same either way.
-fn xz_stream(bytes: &[u8]) -> io::Result<Stream> {
-    let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(8));
-    if threads > 1 && xz_blocks(bytes).is_some_and(|blocks| blocks > 1) {
+fn xz_stream(bytes: &[u8], threads: usize) -> io::Result<Stream> {
+    // Threads cost a copy and a checksum of all data, and other steps keep a second processor busy.
+    if threads > 2 && xz_blocks(bytes).is_some_and(|blocks| blocks > 1) {
         let threads = u32::try_from(threads).unwrap_or(1);
         return Ok(MtStreamBuilder::new()
             .threads(threads)
@@ -157,4 +160,32 @@ fn xz_blocks(bytes: &[u8]) -> Option<u64> {
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use liblzma::bufread::XzEncoder;
+
+    #[test]
+    fn any_number_of_threads_gives_the_same_bytes() {
+        let plain: Vec<u8> = (0..50_000_u32).flat_map(u32::to_le_bytes).collect();
+        let encoder = MtStreamBuilder::new()
+            .threads(1)
+            .preset(0)
+            .block_size(1 << 16)
+            .encoder();
+        let mut packed = Vec::new();
+        XzEncoder::new_stream(&plain[..], encoder.unwrap())
+            .read_to_end(&mut packed)
+            .unwrap();
+        assert_eq!(xz_blocks(&packed), Some(4));
+        for threads in [1, 4] {
+            let mut decoder =
+                XzDecoder::new_stream(&packed[..], xz_stream(&packed, threads).unwrap());
+            let mut read = Vec::new();
+            decoder.read_to_end(&mut read).unwrap();
+            assert!(read == plain, "{threads} threads");
+        }
+    }
 }

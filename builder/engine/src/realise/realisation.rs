@@ -185,11 +185,12 @@ impl Realisation {
             return Ok(result);
         }
         let make = || {
+            let ticket = self.slots.ticket();
             let inputs = step.work().inputs(self)?;
             let name = step.name().to_string();
             // The store's lock first: a thread that waits for another imgbuild's step holds no slot.
             let realised = self.store().realise(step.key(), &name, || {
-                let _slot = self.slots.take();
+                let _slot = self.slots.take(ticket);
                 let make = || step.work().make(inputs, self);
                 let products = timed(&self.events, step.name(), make)?;
                 Ok::<_, StepError>(StepResult {

@@ -8,15 +8,28 @@
 //! slot is taken under a step's lock and never the other way round: a thread that holds a slot
 //! waits for no other imgbuild.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// How many more steps may compute.
 #[derive(Debug)]
 pub(crate) struct Slots {
-    free: Mutex<usize>,
-    given_back: Condvar,
+    state: Mutex<SlotState>,
+    changed: Condvar,
 }
+
+#[derive(Debug)]
+struct SlotState {
+    free: usize,
+    tickets: i64,
+    waiting: BTreeSet<i64>,
+}
+
+/// A step's place among those that wait: the queue starts the most urgent steps first, but their inputs often
+/// take longest to read.
+#[derive(Debug)]
+pub(crate) struct Ticket(i64);
 
 /// The right to compute, given back when dropped.
 #[derive(Debug)]
@@ -32,39 +45,59 @@ impl Slots {
     /// This many, all free.
     pub(crate) const fn new(count: NonZeroUsize) -> Self {
         Self {
-            free: Mutex::new(count.get()),
-            given_back: Condvar::new(),
+            state: Mutex::new(SlotState {
+                free: count.get(),
+                tickets: 0,
+                waiting: BTreeSet::new(),
+            }),
+            changed: Condvar::new(),
         }
     }
 
-    /// Waits for a free one.
-    pub(crate) fn take(&self) -> Slot<'_> {
-        self.wait();
+    pub(crate) fn ticket(&self) -> Ticket {
+        let mut state = self.lock();
+        state.tickets += 1;
+        Ticket(state.tickets)
+    }
+
+    /// Waits for a free one. Of the threads that wait, the one with the oldest ticket goes first.
+    pub(crate) fn take(&self, ticket: Ticket) -> Slot<'_> {
+        self.wait(ticket.0);
         Slot(self)
     }
 
-    /// Runs what needs no processor; another step may use the caller's slot meanwhile.
+    /// Runs what needs no processor; another step may use the caller's slot meanwhile. The caller is nearly
+    /// done, so it then goes before all that have not begun.
     pub(crate) fn meanwhile<T>(&self, wait: impl FnOnce() -> T) -> T {
         self.give_back();
         let value = wait();
-        self.wait();
+        self.wait(-self.ticket().0);
         value
     }
 
-    fn wait(&self) {
-        let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
-        while *free == 0 {
-            free = self
-                .given_back
-                .wait(free)
-                .unwrap_or_else(PoisonError::into_inner);
+    fn wait(&self, place: i64) {
+        let mut state = self.lock();
+        state.waiting.insert(place);
+        let must_wait =
+            |state: &mut SlotState| state.free == 0 || state.waiting.first() != Some(&place);
+        let mut state = self
+            .changed
+            .wait_while(state, must_wait)
+            .unwrap_or_else(PoisonError::into_inner);
+        state.waiting.remove(&place);
+        state.free -= 1;
+        if state.free > 0 {
+            self.changed.notify_all();
         }
-        *free -= 1;
     }
 
     fn give_back(&self) {
-        *self.free.lock().unwrap_or_else(PoisonError::into_inner) += 1;
-        self.given_back.notify_one();
+        self.lock().free += 1;
+        self.changed.notify_all();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, SlotState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -85,7 +118,7 @@ mod tests {
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
-                    let _slot = slots.take();
+                    let _slot = slots.take(slots.ticket());
                     for _ in 0..100 {
                         compute();
                         slots.meanwhile(std::thread::yield_now);
@@ -94,14 +127,33 @@ mod tests {
             }
         });
         assert!(most.into_inner() <= 2);
-        assert_eq!(slots.free.into_inner().unwrap(), 2, "all came back");
+        assert_eq!(slots.lock().free, 2, "all came back");
     }
 
     #[test]
-    fn who_waits_makes_room() {
+    fn the_oldest_ticket_goes_first_even_if_it_comes_last() {
+        let (slots, order) = (&Slots::new(NonZeroUsize::MIN), &Mutex::new(Vec::new()));
+        let tickets = [(); 4].map(|()| slots.ticket());
+        std::thread::scope(|scope| {
+            let _mine = slots.take(slots.ticket());
+            for (arrival, ticket) in tickets.into_iter().rev().enumerate() {
+                scope.spawn(move || {
+                    let _slot = slots.take(ticket);
+                    order.lock().unwrap().push(arrival);
+                });
+                while slots.lock().waiting.len() <= arrival {
+                    std::thread::yield_now();
+                }
+            }
+        });
+        assert_eq!(*order.lock().unwrap(), [3, 2, 1, 0]);
+    }
+
+    #[test]
+    fn a_step_that_waits_for_the_disk_frees_its_slot() {
         let slots = Slots::new(NonZeroUsize::MIN);
-        let _mine = slots.take();
+        let _mine = slots.take(slots.ticket());
         // Would never end if the only slot were kept.
-        slots.meanwhile(|| drop(slots.take()));
+        slots.meanwhile(|| drop(slots.take(slots.ticket())));
     }
 }

@@ -99,7 +99,7 @@ impl Realisation {
                 .iter()
                 .map(|package| UnpackedDeb::clone(package))
                 .collect();
-            let _slot = self.slots.take();
+            let _slot = self.slots.take(self.slots.ticket());
             let request = BaseRequest {
                 board: work.board,
                 arch: work.arch,

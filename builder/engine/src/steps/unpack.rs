@@ -54,7 +54,9 @@ impl StoredStep for UnpackPackage {
 
     fn make(&self, file: VerifiedObject, run: &Realisation) -> Result<Products, StepError> {
         let judge = self.keep.judge().map_err(ComposeError::from)?;
-        let package = deb::unpack(file.bytes(), &|path| judge.is_unpacked(path))?;
+        // On a thread of the pool that compresses layers, which would otherwise compete for its processor: most
+        // of a build waits for the kernel's package. Fewer threads also keep less freed memory.
+        let package = rayon::scope(|_| deb::unpack(file.bytes(), &|path| judge.is_unpacked(path)))?;
         let object = run.put(&[&package.encode_manifest(), package.pack()])?;
         Ok(Products::default().object(PACKAGE, &object))
     }
