@@ -2,7 +2,7 @@
 //! store or a misbehaving mirror costs no download: objects are hard links.
 
 use super::{imgbuild, must, repository, shared_store};
-use imgbuild_base::Digest;
+use imgbuild_base::Hasher;
 use imgbuild_pki::ClusterSecret;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
@@ -316,7 +316,9 @@ pub fn assert_nothing_written(out: &Path) {
 
 /// The SHA-256 of a file.
 pub fn sha256(file: &Path) -> String {
-    Digest::of(&fs_err::read(file).unwrap()).to_string()
+    let mut hasher = Hasher::new();
+    std::io::copy(&mut fs_err::File::open(file).unwrap(), &mut hasher).unwrap();
+    hasher.finish().to_string()
 }
 
 /// How to run a shell script where it may mount: as root of its own user namespace, or, where those

@@ -4,6 +4,7 @@
 use super::archive::Archive;
 use super::inputs::{files_below, isolate, object, recipe_copy, sha256};
 use super::{imgbuild, must, shared_store};
+use aho_corasick::AhoCorasick;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -94,9 +95,11 @@ pub fn add_release(dir: &Path, version: &str) {
 /// Writes `new` wherever `old` stands, which is as long.
 fn rename(bytes: &mut [u8], old: &[u8], new: &[u8]) {
     assert_eq!(old.len(), new.len());
-    let places = bytes.windows(old.len()).enumerate();
-    let places = places.filter(|(_, window)| *window == old);
-    let places: Vec<usize> = places.map(|(at, _)| at).collect();
+    let finder = AhoCorasick::new([old]).unwrap();
+    let places: Vec<usize> = finder
+        .find_iter(&*bytes)
+        .map(|found| found.start())
+        .collect();
     for at in places {
         bytes[at..at + new.len()].copy_from_slice(new);
     }

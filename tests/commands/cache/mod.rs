@@ -64,14 +64,10 @@ fn what_one_machine_built_others_take_over() {
     // Nothing secret is in there.
     let secret = fs_err::read_to_string(team.small.join("home.secret")).unwrap();
     let secret = secret.lines().last().unwrap().trim();
+    let private = aho_corasick::AhoCorasick::new(["PRIVATE KEY", secret]).unwrap();
     for file in files_below(disk.path()) {
-        let bytes = fs_err::read(&file).unwrap();
-        for private in ["PRIVATE KEY", secret] {
-            let found = bytes
-                .windows(private.len())
-                .any(|at| at == private.as_bytes());
-            assert!(!found, "{} has {private}", file.display());
-        }
+        let found = private.find(&fs_err::read(&file).unwrap());
+        assert_eq!(found, None, "{}", file.display());
     }
 }
 
