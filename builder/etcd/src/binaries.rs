@@ -71,16 +71,28 @@ impl EtcdBinaries {
     /// which their packages' dependencies bring.
     pub fn new(
         arch: Arch,
-        mut programs: BTreeMap<String, Bytes>,
+        programs: BTreeMap<String, Bytes>,
+        origin: Origin,
+    ) -> Result<Self, BinariesError> {
+        let hashed = programs
+            .into_iter()
+            .map(|(name, bytes)| (name, Body::new(bytes)));
+        Self::from_hashed(arch, hashed.collect(), origin)
+    }
+
+    /// As [`Self::new`], for programs whose digests are known.
+    pub fn from_hashed(
+        arch: Arch,
+        mut programs: BTreeMap<String, Body>,
         origin: Origin,
     ) -> Result<Self, BinariesError> {
         let mut checked = BTreeMap::new();
         for program in PROGRAMS {
-            let bytes = programs
+            let body = programs
                 .remove(program)
                 .ok_or(BinariesError::Missing(program))?;
-            let found =
-                elf::inspect(&bytes).map_err(|source| BinariesError::Elf { program, source })?;
+            let found = elf::inspect(body.bytes())
+                .map_err(|source| BinariesError::Elf { program, source })?;
             if found.arch != arch {
                 return Err(BinariesError::Arch {
                     program,
@@ -91,7 +103,7 @@ impl EtcdBinaries {
             if !found.is_static && !matches!(origin, Origin::Debian { .. }) {
                 return Err(BinariesError::Dynamic(program));
             }
-            checked.insert(program, Body::new(bytes));
+            checked.insert(program, body);
         }
         Ok(Self {
             arch,

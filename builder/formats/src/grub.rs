@@ -156,7 +156,8 @@ fn put_size(image: &mut [u8], at: usize, size: usize) -> Result<(), GrubError> {
 /// The properties that the decompressor has built in; it keeps all it has unpacked, so that the
 /// dictionary's size is free.
 fn filters() -> Result<Filters, GrubError> {
-    let mut options = LzmaOptions::new_preset(9)?;
+    // Higher presets take several times as long to save a few kilobytes.
+    let mut options = LzmaOptions::new_preset(1)?;
     options
         .dict_size(1 << 16)
         .literal_context_bits(3)

@@ -118,7 +118,7 @@ impl<'a> Member<'a> {
             }
         };
         // Headers are read 512 bytes at a time; bodies pass the buffer by.
-        Ok(Box::new(BufReader::with_capacity(64 << 10, raw)))
+        Ok(Box::new(BufReader::new(raw)))
     }
 }
 

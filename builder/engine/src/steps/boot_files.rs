@@ -41,8 +41,8 @@ pub struct MakeBootFiles {
 impl Step for MakeBootFiles {
     const KIND: Kind = Kind {
         name: "boot",
-        // 2: with the digest of the files' tree. 3: kernel and initramfs are two files. 4: the initramfs is
-        // compressed less.
+        // 2: with the digest of the files' tree. 3: kernel and initramfs are two files. 4: the initramfs and
+        // GRUB are compressed less.
         version: 4,
         doing: ("building the boot files", "building the boot files for {}"),
         kept: ResultStorage::Store,

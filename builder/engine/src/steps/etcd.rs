@@ -6,7 +6,7 @@ use super::unpack::UnpackPackage;
 use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
-use imgbuild_base::{Arch, Digest, Tree};
+use imgbuild_base::{Arch, Body, Digest, Tree};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::{BuildLock, EtcdBinaries, PROGRAMS, ReleaseLock, debian};
@@ -214,11 +214,12 @@ impl Realisation {
         self.programs.get_or_make(step.key(), || {
             let programs = PROGRAMS.into_iter().map(|name| {
                 let object = self.object(step, name)?;
-                Ok((name.to_owned(), object.bytes().clone()))
+                let body = Body::known(object.bytes().clone(), object.digest());
+                Ok((name.to_owned(), body))
             });
             let programs = programs.collect::<Result<_, StepError>>()?;
             let origin = serde_json::from_slice(self.object(step, ORIGIN)?.bytes())?;
-            let binaries = EtcdBinaries::new(step.work().arch(), programs, origin)?;
+            let binaries = EtcdBinaries::from_hashed(step.work().arch(), programs, origin)?;
             Ok(Arc::new(binaries))
         })
     }

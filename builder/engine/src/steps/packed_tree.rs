@@ -43,18 +43,19 @@ pub enum PackError {
 /// The tree as bytes.
 pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
     let mut rows = Vec::new();
-    let mut bodies = Vec::new();
+    let (mut bodies, mut end) = (Vec::new(), 0);
     for (path, entry) in tree.iter() {
         let (body, link) = match &entry.kind {
             Kind::Directory => (None, None),
             Kind::Symlink(target) => (None, Some(target.clone())),
             Kind::File(body) => {
                 let window = Window {
-                    offset: bodies.len(),
+                    offset: end,
                     len: body.bytes().len(),
                     digest: body.digest(),
                 };
-                bodies.extend_from_slice(body.bytes());
+                end += window.len;
+                bodies.push(&body.bytes()[..]);
                 (Some(window), None)
             }
             other => return Err(PackError::Kind(path.clone(), other.describe())),
@@ -77,11 +78,10 @@ pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
         });
     }
     let index = serde_json::to_vec(&rows)?;
-    let mut object = Vec::with_capacity(8 + index.len() + bodies.len());
-    object.extend_from_slice(&(index.len() as u64).to_le_bytes());
-    object.extend_from_slice(&index);
-    object.extend_from_slice(&bodies);
-    Ok(object)
+    let length = (index.len() as u64).to_le_bytes();
+    let mut parts = vec![&length[..], &index];
+    parts.extend(bodies);
+    Ok(parts.concat())
 }
 
 /// The tree that [`encode`] made these bytes from; bodies are windows on them.

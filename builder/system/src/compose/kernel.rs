@@ -216,16 +216,15 @@ pub(super) fn put_modules(
 /// Takes everything below `dir` out of the tree; paths become relative to it.
 pub(super) fn take_folder(tree: &mut Tree, dir: &str) -> Tree {
     let mut taken = Tree::new();
-    let mut rest = Tree::new();
-    for (path, entry) in std::mem::take(tree) {
-        if !path.is_within(dir) {
-            rest.put(path, entry);
-        } else if let Some(below) = path.as_str().get(dir.len() + 1..)
+    tree.retain(|path, entry| {
+        let is_taken = path.is_within(dir);
+        if is_taken
+            && let Some(below) = path.as_str().get(dir.len() + 1..)
             && let Ok(below) = TreePath::new(below)
         {
-            taken.put(below, entry);
+            taken.put(below, entry.clone());
         }
-    }
-    *tree = rest;
+        !is_taken
+    });
     taken
 }
