@@ -2,14 +2,15 @@
 //! kernel, its layer, its boot loader and its signing key.
 //!
 //! The disk is judged after every write. A write to the boot partition or the LUKS header is also torn, and
-//! also overtakes all others since the last flush. One disk of each stage of the first start is then booted.
+//! also overtakes all others since the last flush. One disk of each stage of the first start is then booted,
+//! and one of each stage of a deploy.
 
 use super::boot::{Boot, First, Loader};
 use super::encrypted::{HEADER, Header, VolumeKey, kept_files};
 use super::repaired;
 use crate::support::inputs::{assert_says, first_nodes};
 use crate::support::power::SYSTEMD;
-use crate::support::secured::{NODE, SEALING, SecuredNode, secrets_on};
+use crate::support::secured::{NODE, PRIVATE, SEALING, SecuredNode, secrets_on};
 use crate::support::writes::{Event, Recorder};
 use crate::support::{boot_range, must, must_fail, run, turn};
 use imgbuild_base::Digest;
@@ -27,12 +28,7 @@ const LOADER: &str = "EFI/BOOT/BOOTX64.EFI";
 fn an_encrypted_node_starts_after_every_power_cut() {
     let _turn = turn::machine();
     let recorder = Recorder::of(NODE, "qemu-system-x86_64");
-    // A small partition is judged quickly.
-    let small = |text: String| {
-        first_nodes(&text, 1).replace("[image]\n", "[image]\nboot_reserve = \"24M\"\n")
-    };
-    let mut node = SecuredNode::start_with(recorder.imgbuild(), &["--disk-size", "384M"], small);
-    node.fill();
+    let mut node = recorded_node(&recorder);
     node.save("old-key");
     replace_signing_key(&mut node);
 
@@ -47,16 +43,88 @@ fn an_encrypted_node_starts_after_every_power_cut() {
     for (stage, count) in stages {
         eprintln!("booting {stage:?}, after {count} events");
         node.restore("old-key");
-        fs_err::copy(recorder.first(), node.disk()).unwrap();
-        for event in &events[..count] {
-            if let Event::Write(at, bytes) = event {
-                write_at(&node.disk(), *at, bytes);
-            }
-        }
+        replay_onto(&node.disk(), &recorder, &events[..count]);
         node.boot(SYSTEMD);
         assert_eq!(secrets_on(&node.disk()), [0; 0]);
     }
     node.cluster.quit();
+}
+
+#[test]
+fn a_deploy_that_loses_power_leaves_the_old_system_or_the_new_one() {
+    let _turn = turn::machine();
+    let recorder = Recorder::of(NODE, "qemu-system-x86_64");
+    let mut node = recorded_node(&recorder);
+    node.shell("printf '[kernel]\\nargs = [\"newer\"]\\n' >>recipes/secure-3node.toml");
+    must(&mut node.imgbuild("deploy --yes"));
+    node.switch_off();
+
+    let events = recorder.events_in(&(0..DISK));
+    let changes = changes_of_generation(&recorder, &events, &node.path(""));
+    let [offered, tried, confirmed] = changes[..] else {
+        panic!("{changes:?}")
+    };
+    // Nothing else that is written to the boot partition is so large.
+    let boot = boot_range(&recorder.first());
+    let is_kernel = |event: &Event| match event {
+        Event::Write(at, bytes) => boot.contains(&(*at as u64)) && bytes.len() > 128 << 10,
+        Event::Barrier => false,
+    };
+    let uploading = 1 + events[..offered].iter().position(is_kernel).unwrap();
+    for (count, generation) in [(uploading, 0), (offered, 1), (tried, 0), (confirmed, 1)] {
+        replay_onto(&node.disk(), &recorder, &events[..count]);
+        assert_says(
+            &node.boot(SYSTEMD),
+            &[&format!("/dev/vda1, generation {generation}")],
+        );
+        node.cluster.wait_healthy(&[NODE], 900);
+        assert_eq!(node.cluster.get(NODE, "private").as_deref(), Some(PRIVATE));
+        node.switch_off();
+    }
+    node.cluster.quit();
+}
+
+fn recorded_node(recorder: &Recorder) -> SecuredNode {
+    // A small partition is judged quickly.
+    let small = |text: String| {
+        first_nodes(&text, 1).replace("[image]\n", "[image]\nboot_reserve = \"24M\"\n")
+    };
+    let mut node = SecuredNode::start_with(recorder.imgbuild(), &["--disk-size", "384M"], small);
+    node.fill();
+    node
+}
+
+fn replay_onto(disk: &Path, recorder: &Recorder, events: &[Event]) {
+    fs_err::copy(recorder.first(), disk).unwrap();
+    for event in events {
+        if let Event::Write(at, bytes) = event {
+            write_at(disk, *at, bytes);
+        }
+    }
+}
+
+/// The numbers of events, each ending with a flush, after which the loader would choose a different generation.
+fn changes_of_generation(recorder: &Recorder, events: &[Event], dir: &Path) -> Vec<usize> {
+    let start = usize::try_from(boot_range(&recorder.first()).start).unwrap();
+    let mut volume = recorder.partition();
+    let (mut changes, mut chosen, mut is_dirty) = (Vec::new(), 0, false);
+    for (count, event) in (1..).zip(events) {
+        match event {
+            Event::Write(at, bytes) if (start..start + volume.len()).contains(at) => {
+                volume[at - start..][..bytes.len()].copy_from_slice(bytes);
+                is_dirty = true;
+            }
+            Event::Barrier if std::mem::take(&mut is_dirty) => {
+                let volume = repaired(&volume, dir).unwrap();
+                let (next, _) = Boot::read(&volume).unwrap().by_entries().unwrap();
+                if std::mem::replace(&mut chosen, next) != next {
+                    changes.push(count);
+                }
+            }
+            _ => {}
+        }
+    }
+    changes
 }
 
 fn replace_signing_key(node: &mut SecuredNode) {
