@@ -4,7 +4,7 @@
 use crate::support::archive::now;
 use crate::support::{etcd_binaries, run, scratch};
 use imgbuild_base::{Epoch, Kind, Tree};
-use imgbuild_cluster::{Composer, Issuance, LowerLayers, Sources};
+use imgbuild_cluster::{Composer, Issuance, LowerLayers, RecipeFiles};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::{self, Series};
@@ -33,7 +33,7 @@ pub(super) fn lay_out(recipe: &Recipe, secret: [u8; 32], epoch: u32, dir: &Path)
 /// The same with keys other than the first ones.
 pub(super) fn lay_out_with(recipe: &Recipe, secret: [u8; 32], issuance: Issuance, dir: &Path) {
     let secret = ClusterSecret::from_bytes(secret);
-    let sources = Sources::default();
+    let sources = RecipeFiles::default();
     let composer = Composer::new(recipe, &secret, issuance, &sources).unwrap();
     // A base layer in which etcd is root, as it is to be here.
     let mut base = Tree::new();

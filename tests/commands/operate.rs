@@ -7,7 +7,7 @@ use crate::support::{etcd_binaries, imgbuild, must, must_fail, run};
 use imgbuild_base::Events;
 use imgbuild_operate::access::Credentials;
 use imgbuild_operate::addresses::MemberAddress;
-use imgbuild_operate::api::{Client, Endpoint};
+use imgbuild_operate::api::{Endpoint, EtcdClient};
 use imgbuild_operate::maintenance_lock::MaintenanceLock;
 use serde_json::Value;
 use std::net::TcpListener;
@@ -113,7 +113,7 @@ impl Cluster {
     #[track_caller]
     fn is_locked_though_it_is_full(&self) {
         let credentials = Credentials::read(&self.dir.path().join("admin")).unwrap();
-        let client = Client::new(&credentials).unwrap();
+        let client = EtcdClient::new(&credentials).unwrap();
         let members = self.members[..3].iter();
         let places = members.map(|member| MemberAddress {
             node: Some(member.name.clone()),

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use fs_err as fs;
 use imgbuild_base::{Epoch, Meta, Tree, TreePath};
-use imgbuild_formats::squashfs::{self, Options};
+use imgbuild_formats::squashfs::{self, SquashOptions};
 use std::fmt::Write as _;
 use std::io::Cursor;
 use std::path::Path;
@@ -68,7 +68,7 @@ fn image() -> Vec<u8> {
     }
     tree.put_link(TreePath::new("bin").unwrap(), "usr/bin", meta.mtime);
     let mut image = Cursor::new(Vec::new());
-    let summary = squashfs::write(&tree, &Options::new(meta.mtime), &mut image).unwrap();
+    let summary = squashfs::write(&tree, &SquashOptions::new(meta.mtime), &mut image).unwrap();
     assert_eq!(summary.unprotected.get(), 0);
     image.into_inner()
 }

@@ -5,7 +5,7 @@ use super::inputs::{recipe_copy, secret};
 use super::messages::message;
 use super::{etcd_binaries, imgbuild, run, scratch};
 use imgbuild_base::{Epoch, Kind};
-use imgbuild_cluster::{Composer, Sources};
+use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_recipe::Recipe;
 use serde_json::Value;
 use std::net::TcpListener;
@@ -81,7 +81,7 @@ impl Cluster {
     /// The first node's certificates, which hold for 127.0.0.1: all members are there.
     fn certificates(&self, recipe: &str) {
         let recipe: Recipe = imgbuild_recipe::load(recipe, "vm-3node.toml").unwrap();
-        let (secret, sources) = (secret(), Sources::default());
+        let (secret, sources) = (secret(), RecipeFiles::default());
         let epoch = Epoch::try_from(self.epoch).unwrap();
         let composer = Composer::new(&recipe, &secret, epoch, &sources).unwrap();
         let node = composer.certificates(&recipe.nodes[0]).unwrap();

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub type Graph = BTreeMap<String, BTreeSet<String>>;
+pub type UseGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// One circle for every group of nodes that reach each other, as short as possible: each node
 /// uses the next one, and the last the first.
 #[must_use]
-pub fn circles(graph: &Graph) -> Vec<Vec<String>> {
+pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     let mut found = Vec::new();
     for start in graph.keys() {
@@ -23,7 +23,7 @@ pub fn circles(graph: &Graph) -> Vec<Vec<String>> {
 }
 
 /// The shortest way from a node back to itself.
-fn shortest(graph: &Graph, start: &str) -> Option<Vec<String>> {
+fn shortest(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
     let mut came_from: BTreeMap<&str, &str> = BTreeMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
     while let Some(node) = queue.pop_front() {
@@ -48,13 +48,13 @@ fn shortest(graph: &Graph, start: &str) -> Option<Vec<String>> {
 }
 
 /// The nodes that a node reaches and that reach it.
-fn group<'a>(graph: &'a Graph, start: &'a str) -> BTreeSet<&'a str> {
+fn group<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
     let reached = reach(graph, start);
     let back = |node: &&str| reach(graph, node).contains(start);
     reached.iter().copied().filter(back).collect()
 }
 
-fn reach<'a>(graph: &'a Graph, start: &'a str) -> BTreeSet<&'a str> {
+fn reach<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
     let mut reached = BTreeSet::new();
     let mut stack = vec![start];
     while let Some(node) = stack.pop() {
@@ -67,7 +67,7 @@ fn reach<'a>(graph: &'a Graph, start: &'a str) -> BTreeSet<&'a str> {
     reached
 }
 
-fn neighbours<'a>(graph: &'a Graph, node: &str) -> impl Iterator<Item = &'a str> {
+fn neighbours<'a>(graph: &'a UseGraph, node: &str) -> impl Iterator<Item = &'a str> {
     graph.get(node).into_iter().flatten().map(String::as_str)
 }
 
@@ -75,8 +75,8 @@ fn neighbours<'a>(graph: &'a Graph, node: &str) -> impl Iterator<Item = &'a str>
 mod tests {
     use super::*;
 
-    fn graph(arrows: &[(&str, &str)]) -> Graph {
-        let mut graph = Graph::new();
+    fn graph(arrows: &[(&str, &str)]) -> UseGraph {
+        let mut graph = UseGraph::new();
         for (from, to) in arrows {
             let to = (*to).to_owned();
             graph.entry((*from).to_owned()).or_default().insert(to);

@@ -14,7 +14,7 @@ const ROOT: &str = "imgbuild";
 
 /// A manifest that cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum ManifestError {
+pub enum CargoManifestError {
     #[error(transparent)]
     Read(#[from] io::Error),
     #[error("{file} is not a manifest")]
@@ -50,9 +50,9 @@ pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
 ///
 /// # Errors
 /// When the text is not a manifest.
-pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, ManifestError> {
+pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoManifestError> {
     let manifest: toml::Table =
-        toml::from_str(manifest).map_err(|source| ManifestError::Parse {
+        toml::from_str(manifest).map_err(|source| CargoManifestError::Parse {
             file: file.to_owned(),
             source: Box::new(source),
         })?;
@@ -78,7 +78,7 @@ fn short(name: &str) -> Option<String> {
 ///
 /// # Errors
 /// When a manifest cannot be read.
-pub fn wrong(workspace: &Path, undrawn: &[&str]) -> Result<Vec<String>, ManifestError> {
+pub fn wrong(workspace: &Path, undrawn: &[&str]) -> Result<Vec<String>, CargoManifestError> {
     let layers = drawing(&fs_err::read_to_string(workspace.join("Cargo.toml"))?);
     let mut wrong = Vec::new();
     let mut names: Vec<String> = Vec::new();

@@ -6,8 +6,8 @@
 //! an item counts as a use of it, unless it is `pub`; one of a module counts where a path goes
 //! through the module. Code for tests (`#[cfg(test)]`) does not count.
 
-use crate::circles::Graph;
-use crate::names::{AllNames, ModulePath, Names, name_of};
+use crate::circles::UseGraph;
+use crate::names::{AllNames, ModuleNames, ModulePath, name_of};
 use crate::paths::paths;
 use std::collections::BTreeMap;
 use std::io;
@@ -30,10 +30,10 @@ pub enum SourceError {
 ///
 /// # Errors
 /// When a file cannot be read.
-pub fn uses(root: &Path, entry: &str) -> Result<Graph, SourceError> {
-    let mut tree = Tree::default();
+pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
+    let mut tree = ModuleTree::default();
     tree.file(&root.join(entry), root, &Vec::new())?;
-    let mut graph = Graph::new();
+    let mut graph = UseGraph::new();
     for (module, body) in &tree.bodies {
         let own = relative(&body.file, root);
         let used = graph.entry(own.clone()).or_default();
@@ -62,18 +62,18 @@ fn relative(file: &Path, root: &Path) -> String {
 
 /// What is in a module.
 #[derive(Debug)]
-struct Body {
+struct ModuleBody {
     file: PathBuf,
     paths: Vec<Vec<String>>,
 }
 
 #[derive(Debug, Default)]
-struct Tree {
+struct ModuleTree {
     names: AllNames,
-    bodies: BTreeMap<ModulePath, Body>,
+    bodies: BTreeMap<ModulePath, ModuleBody>,
 }
 
-impl Tree {
+impl ModuleTree {
     /// Reads a file and those of its child modules, which are in `directory`.
     fn file(
         &mut self,
@@ -96,7 +96,7 @@ impl Tree {
         directory: &Path,
         module: &ModulePath,
     ) -> Result<(), SourceError> {
-        let mut names = Names::default();
+        let mut names = ModuleNames::default();
         let mut found = Vec::new();
         for item in items.iter().filter(|item| !is_for_tests(item)) {
             match item {
@@ -121,7 +121,7 @@ impl Tree {
                     }
                 }
                 Item::Use(item) => {
-                    let mut own = Names::default();
+                    let mut own = ModuleNames::default();
                     own.import(&[], &item.tree);
                     if matches!(item.vis, Visibility::Inherited) {
                         found.extend(own.imports.values().cloned());
@@ -136,7 +136,7 @@ impl Tree {
             }
         }
         self.names.0.insert(module.clone(), names);
-        let body = Body {
+        let body = ModuleBody {
             file: file.to_owned(),
             paths: found,
         };
@@ -174,7 +174,7 @@ mod tests {
     use crate::circles::circles;
 
     /// A crate of these files.
-    fn graph(files: &[(&str, &str)]) -> Graph {
+    fn graph(files: &[(&str, &str)]) -> UseGraph {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let file = dir.path().join(name);

@@ -8,7 +8,7 @@ pub(crate) type ModulePath = Vec<String>;
 
 /// What a module has names for.
 #[derive(Debug, Default)]
-pub(crate) struct Names {
+pub(crate) struct ModuleNames {
     pub(crate) children: BTreeSet<String>,
     pub(crate) items: BTreeSet<String>,
     /// What its `use` declarations bring in, by the name that it has here.
@@ -17,7 +17,7 @@ pub(crate) struct Names {
     pub(crate) globs: Vec<Vec<String>>,
 }
 
-impl Names {
+impl ModuleNames {
     /// Adds the names of a `use` declaration.
     pub(crate) fn import(&mut self, prefix: &[String], tree: &UseTree) {
         let with = |name: String| {
@@ -78,17 +78,17 @@ const DEPTH: usize = 16;
 
 /// The names of all modules of a crate.
 #[derive(Debug, Default)]
-pub(crate) struct AllNames(pub(crate) BTreeMap<ModulePath, Names>);
+pub(crate) struct AllNames(pub(crate) BTreeMap<ModulePath, ModuleNames>);
 
 impl AllNames {
     /// The module of this crate that has what a path means in the module `from`: the module
     /// where an item is declared, or the module that the path names. Nothing when it is in
     /// another crate.
-    pub(crate) fn home(&self, from: &ModulePath, path: &[String]) -> Option<Found> {
+    pub(crate) fn home(&self, from: &ModulePath, path: &[String]) -> Option<PathTarget> {
         self.home_within(from, path, DEPTH)
     }
 
-    fn home_within(&self, from: &ModulePath, path: &[String], depth: usize) -> Option<Found> {
+    fn home_within(&self, from: &ModulePath, path: &[String], depth: usize) -> Option<PathTarget> {
         let depth = depth.checked_sub(1)?;
         let mut module = from.clone();
         let mut rest = path;
@@ -115,7 +115,7 @@ impl AllNames {
                 continue;
             }
             if names.items.contains(first) {
-                return Some(Found::item(module));
+                return Some(PathTarget::item(module));
             }
             if let Some(target) = names.imports.get(first) {
                 // `use x;` names a crate.
@@ -139,17 +139,17 @@ impl AllNames {
             });
             return match through.next() {
                 Some(other) => self.home_within(&other, rest, depth),
-                None => rooted.then(|| Found::item(module.clone())),
+                None => rooted.then(|| PathTarget::item(module.clone())),
             };
         }
-        Some(Found {
+        Some(PathTarget {
             module,
             is_module: true,
         })
     }
 }
 
-impl Names {
+impl ModuleNames {
     fn declares(&self, name: &str) -> bool {
         self.items.contains(name) || self.children.contains(name) || self.imports.contains_key(name)
     }
@@ -157,13 +157,13 @@ impl Names {
 
 /// What a path leads to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Found {
+pub(crate) struct PathTarget {
     pub(crate) module: ModulePath,
     /// Whether it is the module itself, not something in it.
     pub(crate) is_module: bool,
 }
 
-impl Found {
+impl PathTarget {
     fn item(module: ModulePath) -> Self {
         Self {
             module,

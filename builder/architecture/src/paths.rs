@@ -5,19 +5,19 @@ use syn::visit::{self, Visit};
 
 /// A path as it is written, segment by segment; one that begins with `::` is another crate's and
 /// is left out.
-pub(crate) type Written = Vec<String>;
+pub(crate) type WrittenPath = Vec<String>;
 
 /// Every path in an item but its `use` declarations: of types, values, patterns and macros, and
 /// what looks like one in the arguments of macros.
-pub(crate) fn paths(item: &syn::Item) -> Vec<Written> {
-    let mut found = Found(Vec::new());
+pub(crate) fn paths(item: &syn::Item) -> Vec<WrittenPath> {
+    let mut found = PathCollector(Vec::new());
     found.visit_item(item);
     found.0
 }
 
-struct Found(Vec<Written>);
+struct PathCollector(Vec<WrittenPath>);
 
-impl<'ast> Visit<'ast> for Found {
+impl<'ast> Visit<'ast> for PathCollector {
     fn visit_path(&mut self, path: &'ast syn::Path) {
         if path.leading_colon.is_none() {
             let segments = path.segments.iter();
@@ -41,10 +41,10 @@ impl<'ast> Visit<'ast> for Found {
     }
 }
 
-impl Found {
+impl PathCollector {
     /// Sequences of identifiers with `::` between them.
     fn tokens(&mut self, tokens: TokenStream) {
-        let mut path: Written = Vec::new();
+        let mut path: WrittenPath = Vec::new();
         let mut colons = 0;
         for token in tokens {
             match token {
@@ -69,7 +69,7 @@ impl Found {
         self.end(&mut path);
     }
 
-    fn end(&mut self, path: &mut Written) {
+    fn end(&mut self, path: &mut WrittenPath) {
         if !path.is_empty() {
             self.0.push(std::mem::take(path));
         }

@@ -27,14 +27,14 @@ const BUILDER: &str = "https://imgbuild.invalid/builder";
 pub struct Statement {
     #[serde(rename = "_type")]
     kind: String,
-    subject: Vec<Subject>,
+    subject: Vec<StatementSubject>,
     predicate_type: String,
     predicate: Predicate,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Subject {
+struct StatementSubject {
     name: ReleasePath,
     digest: BTreeMap<String, Digest>,
 }
@@ -94,7 +94,7 @@ struct BuilderId {
 
 /// What a release was made from, and what came out.
 #[derive(Clone, Debug)]
-pub struct Origin<'a> {
+pub struct ReleaseOrigin<'a> {
     pub name: &'a str,
     pub builder: &'a Builder,
     /// The time that stands for "now".
@@ -124,7 +124,7 @@ pub enum StatementError {
 impl Statement {
     /// States how the outputs came about.
     #[must_use]
-    pub fn new(origin: &Origin<'_>) -> Self {
+    pub fn new(origin: &ReleaseOrigin<'_>) -> Self {
         let mut outputs = origin.outputs.to_vec();
         outputs.sort();
         let own = [origin.recipe, origin.lock].into_iter();
@@ -139,7 +139,7 @@ impl Statement {
             kind: STATEMENT.to_owned(),
             subject: outputs
                 .into_iter()
-                .map(|(name, sha256)| Subject {
+                .map(|(name, sha256)| StatementSubject {
                     name,
                     digest: digest("sha256", sha256),
                 })

@@ -16,7 +16,7 @@ use time::format_description::well_known::Rfc3339;
 
 /// What is in the images of an architecture.
 #[derive(Clone, Debug)]
-pub struct Content<'a> {
+pub struct ImageContent<'a> {
     pub name: &'a str,
     pub arch: Arch,
     /// The time that stands for "now".
@@ -53,24 +53,24 @@ pub struct Bom {
     spec_version: String,
     serial_number: String,
     version: u32,
-    metadata: Metadata,
-    components: Vec<Component>,
+    metadata: SbomMetadata,
+    components: Vec<SbomComponent>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Metadata {
+struct SbomMetadata {
     timestamp: String,
-    tools: Tools,
-    component: Component,
+    tools: SbomTools,
+    component: SbomComponent,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Tools {
-    components: Vec<Component>,
+struct SbomTools {
+    components: Vec<SbomComponent>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Component {
+struct SbomComponent {
     #[serde(rename = "type")]
     kind: String,
     #[serde(rename = "bom-ref", default, skip_serializing_if = "String::is_empty")]
@@ -85,7 +85,7 @@ struct Component {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     purl: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    components: Vec<Component>,
+    components: Vec<SbomComponent>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     properties: Vec<Property>,
 }
@@ -112,7 +112,7 @@ impl Bom {
     ///
     /// # Errors
     /// When the time is one that no calendar has, or the bill cannot be encoded.
-    pub fn new(content: &Content<'_>) -> Result<Self, BomError> {
+    pub fn new(content: &ImageContent<'_>) -> Result<Self, BomError> {
         let mut parts: Vec<&SbomItem> = content.parts.iter().collect();
         parts.sort_by(|a, b| a.material.cmp(&b.material));
         let builder = Builder::this();
@@ -121,21 +121,21 @@ impl Bom {
             spec_version: "1.6".to_owned(),
             serial_number: String::new(),
             version: 1,
-            metadata: Metadata {
+            metadata: SbomMetadata {
                 timestamp: timestamp(content.epoch)?,
-                tools: Tools {
-                    components: vec![Component {
+                tools: SbomTools {
+                    components: vec![SbomComponent {
                         kind: "application".to_owned(),
                         name: builder.name,
                         version: builder.version,
-                        ..Component::default()
+                        ..SbomComponent::default()
                     }],
                 },
-                component: Component {
+                component: SbomComponent {
                     kind: "operating-system".to_owned(),
                     reference: format!("{}-{}", content.name, content.arch),
                     name: content.name.to_owned(),
-                    ..Component::default()
+                    ..SbomComponent::default()
                 },
             },
             components: parts.into_iter().map(component).collect(),
@@ -196,7 +196,7 @@ pub enum BomError {
     Time(Epoch),
 }
 
-fn component(part: &SbomItem) -> Component {
+fn component(part: &SbomItem) -> SbomComponent {
     let material = &part.material;
     let property = |name: &str, value: &str| Property {
         name: format!("imgbuild:{name}"),
@@ -217,7 +217,7 @@ fn component(part: &SbomItem) -> Component {
         true => unknown.iter().collect(),
         false => known.collect(),
     };
-    Component {
+    SbomComponent {
         kind: match material.kind {
             MaterialKind::Package | MaterialKind::GoModule | MaterialKind::StandardLibrary => {
                 "library"
@@ -242,12 +242,12 @@ fn component(part: &SbomItem) -> Component {
     }
 }
 
-fn file((path, digest): (&String, &Digest)) -> Component {
-    Component {
+fn file((path, digest): (&String, &Digest)) -> SbomComponent {
+    SbomComponent {
         kind: "file".to_owned(),
         name: path.clone(),
         hashes: vec![sha256(*digest)],
-        ..Component::default()
+        ..SbomComponent::default()
     }
 }
 

@@ -33,9 +33,9 @@ const SIGNATURE_LENGTH: usize = 64;
 pub struct KeyId([u8; 8]);
 
 impl KeyId {
-    fn new(bytes: &[u8]) -> Result<Self, KeyError> {
+    fn new(bytes: &[u8]) -> Result<Self, SigningKeyError> {
         let number = bytes.try_into().map(Self);
-        number.map_err(|_| KeyError::Public("the key ID is not 8 bytes long".to_owned()))
+        number.map_err(|_| SigningKeyError::Public("the key ID is not 8 bytes long".to_owned()))
     }
 }
 
@@ -54,7 +54,7 @@ impl fmt::Debug for KeyId {
 
 /// Why a text is not a key that can be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum KeyError {
+pub enum SigningKeyError {
     #[error("the key is encrypted, and no passphrase was given")]
     Passphrase,
     #[error("not a minisign secret key, or the passphrase is wrong: {0}")]
@@ -86,13 +86,13 @@ impl fmt::Debug for SigningKey {
 
 impl SigningKey {
     /// Reads minisign's secret key file. Keys without a passphrase ignore the one given.
-    pub fn read(text: &str, passphrase: Option<&str>) -> Result<Self, KeyError> {
+    pub fn read(text: &str, passphrase: Option<&str>) -> Result<Self, SigningKeyError> {
         let line = text.lines().nth(1).unwrap_or_default().trim();
         let record = STANDARD.decode(line).map(Zeroizing::new);
         let record = record.map_err(|_| secret("its second line is not base64"))?;
         let record = match (record.get(KDF), passphrase) {
             (Some([0, 0]), _) => record,
-            (Some(b"Sc"), None) => return Err(KeyError::Passphrase),
+            (Some(b"Sc"), None) => return Err(SigningKeyError::Passphrase),
             (Some(b"Sc"), Some(passphrase)) => {
                 let key = minisign::SecretKeyBox::from_string(text);
                 let key = key.and_then(|key| key.into_secret_key(Some(passphrase.to_owned())));
@@ -156,8 +156,8 @@ fn unsigned_line(key: KeyId) -> String {
     format!("untrusted comment: signature by the minisign key {key}")
 }
 
-fn secret(error: impl fmt::Display) -> KeyError {
-    KeyError::Secret(error.to_string())
+fn secret(error: impl fmt::Display) -> SigningKeyError {
+    SigningKeyError::Secret(error.to_string())
 }
 
 /// A key that checks.
@@ -175,8 +175,8 @@ impl fmt::Debug for PublicKey {
 
 impl PublicKey {
     /// Reads a public key: the text of minisign's file, or its second line alone.
-    pub fn read(text: &str) -> Result<Self, KeyError> {
-        let error = |error: &dyn fmt::Display| KeyError::Public(error.to_string());
+    pub fn read(text: &str) -> Result<Self, SigningKeyError> {
+        let error = |error: &dyn fmt::Display| SigningKeyError::Public(error.to_string());
         let line = text.trim().lines().last().unwrap_or_default();
         let key = minisign::PublicKey::from_base64(line).map_err(|e| error(&e))?;
         let bytes = key.to_bytes();
@@ -307,11 +307,11 @@ mod tests {
         let text = pair.sk.to_box(None).unwrap().into_string();
         assert_eq!(
             SigningKey::read(&text, None).unwrap_err(),
-            KeyError::Passphrase
+            SigningKeyError::Passphrase
         );
         assert!(matches!(
             SigningKey::read(&text, Some("wrong")),
-            Err(KeyError::Secret(_))
+            Err(SigningKeyError::Secret(_))
         ));
         let key = SigningKey::read(&text, Some("word")).unwrap();
         let signature = key.sign(b"content", "comment");
@@ -330,15 +330,18 @@ mod tests {
         assert_eq!(key.public(), public);
         record[70] ^= 1;
         let damaged = SigningKey::read(&file(&record), None).unwrap_err();
-        assert_eq!(damaged, KeyError::Secret("it is damaged".to_owned()));
+        assert_eq!(damaged, SigningKeyError::Secret("it is damaged".to_owned()));
     }
 
     #[test]
     fn what_is_no_key_is_refused() {
         for text in ["", "x", "untrusted comment: x\nAAAA"] {
-            assert!(matches!(PublicKey::read(text), Err(KeyError::Public(_))));
+            assert!(matches!(
+                PublicKey::read(text),
+                Err(SigningKeyError::Public(_))
+            ));
             let error = SigningKey::read(text, None).unwrap_err();
-            assert!(matches!(error, KeyError::Secret(_)), "{error}");
+            assert!(matches!(error, SigningKeyError::Secret(_)), "{error}");
         }
     }
 

@@ -7,8 +7,8 @@
 
 use imgbuild_attest::licence::Licence;
 use imgbuild_attest::manifest::{Builder, Packing};
-use imgbuild_attest::provenance::{Origin, Statement, StatementError};
-use imgbuild_attest::sbom::{Bom, BomError, Content, SbomItem};
+use imgbuild_attest::provenance::{ReleaseOrigin, Statement, StatementError};
+use imgbuild_attest::sbom::{Bom, BomError, ImageContent, SbomItem};
 use imgbuild_attest::{FileRecord, Material, ReleasePath, json};
 use imgbuild_base::{Arch, Digest, Epoch};
 use prost_reflect::{DescriptorPool, DynamicMessage};
@@ -53,7 +53,7 @@ fn bom() -> Bom {
             material,
         })
         .collect();
-    let content = Content {
+    let content = ImageContent {
         name: "vm-3node",
         arch: Arch::Amd64,
         epoch: EPOCH,
@@ -163,7 +163,7 @@ fn statement() -> Statement {
     let outputs: Vec<(ReleasePath, Digest)> = ["manifest.json", "a.img.zst"]
         .map(|path| (path.parse().unwrap(), Digest::of(path.as_bytes())))
         .into();
-    Statement::new(&Origin {
+    Statement::new(&ReleaseOrigin {
         name: "vm-3node",
         builder: &Builder::this(),
         epoch: EPOCH,

@@ -1,4 +1,4 @@
-use crate::{ByteSize, Class, Classified, Failure};
+use crate::{ByteSize, Classified, ErrorClass, Failure};
 use std::io::{self, Read};
 
 /// More came than may be there: a bomb, a server without an end, or a limit set too low.
@@ -12,7 +12,7 @@ pub struct TooLarge {
 }
 
 impl Classified for TooLarge {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         Failure::Verify.into()
     }
 }

@@ -39,7 +39,7 @@ pub enum Event {
         what: String,
     },
     /// A step of a build was run. Steps whose results were found are not reported.
-    Ran(Span),
+    Ran(TimeSpan),
     Warning(String),
     /// Something worth a line when the user asked for detail.
     Note(String),
@@ -47,7 +47,7 @@ pub enum Event {
 
 /// When a step ran.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct TimeSpan {
     /// The step's kind, as the store names it: "unpack".
     pub kind: &'static str,
     /// What it was about: a package, or the file that was written.
@@ -58,7 +58,7 @@ pub struct Span {
     pub ended: Instant,
 }
 
-impl Span {
+impl TimeSpan {
     /// How long it took.
     pub fn took(&self) -> Duration {
         self.ended.saturating_duration_since(self.began)

@@ -33,8 +33,8 @@ impl Failure {
     /// This kind of failure, and what the user can do about it: an instruction that adds to the
     /// error's own text.
     #[must_use]
-    pub fn hint(self, text: impl Into<String>) -> Class {
-        Class {
+    pub fn hint(self, text: impl Into<String>) -> ErrorClass {
+        ErrorClass {
             failure: self,
             hint: Some(text.into()),
         }
@@ -44,7 +44,7 @@ impl Failure {
     /// an error of a type that is not classified.
     #[must_use]
     pub fn error(self, error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
-        AnyError::from(Message {
+        AnyError::from(TextError {
             error: error.into(),
             failure: self,
         })
@@ -53,12 +53,12 @@ impl Failure {
 
 /// What the command line makes of an error: an exit code, and the line after `help:`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Class {
+pub struct ErrorClass {
     pub failure: Failure,
     pub hint: Option<String>,
 }
 
-impl From<Failure> for Class {
+impl From<Failure> for ErrorClass {
     fn from(failure: Failure) -> Self {
         Self {
             failure,
@@ -74,7 +74,7 @@ impl From<Failure> for Class {
 /// are classified themselves:
 ///
 /// ```
-/// use imgbuild_base::{Class, Classified, Failure, TooLarge};
+/// use imgbuild_base::{Classified, ErrorClass, Failure, TooLarge};
 ///
 /// #[derive(Debug, thiserror::Error)]
 /// enum ReadError {
@@ -85,7 +85,7 @@ impl From<Failure> for Class {
 /// }
 ///
 /// impl Classified for ReadError {
-///     fn class(&self) -> Class {
+///     fn class(&self) -> ErrorClass {
 ///         match self {
 ///             Self::TooLarge(error) => error.class(),
 ///             Self::NotALock(_) => Failure::Lock.hint("lock the recipe again"),
@@ -96,12 +96,12 @@ impl From<Failure> for Class {
 /// assert_eq!(ReadError::NotALock("x".to_owned()).class().failure, Failure::Lock);
 /// ```
 pub trait Classified: Error + Send + Sync + 'static {
-    fn class(&self) -> Class;
+    fn class(&self) -> ErrorClass;
 }
 
 /// The error names its file where that was opened with `fs_err`.
 impl Classified for io::Error {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         Failure::Storage.into()
     }
 }
@@ -134,9 +134,9 @@ pub struct AnyError {
 
 impl AnyError {
     #[must_use]
-    pub fn class(&self) -> Class {
+    pub fn class(&self) -> ErrorClass {
         let class = self.error.class();
-        Class {
+        ErrorClass {
             hint: self.hint.clone().or(class.hint),
             failure: self.failure.unwrap_or(class.failure),
         }
@@ -163,7 +163,7 @@ impl AnyError {
     /// Adds what was being done, as a gerund with its object.
     #[must_use]
     pub fn while_doing(self, doing: impl Into<String>) -> Self {
-        Self::from(Context {
+        Self::from(ErrorContext {
             doing: doing.into(),
             cause: self,
         })
@@ -212,14 +212,14 @@ impl fmt::Debug for AnyError {
 /// See [`Failure::error`].
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
-struct Message {
+struct TextError {
     #[source]
     error: Box<dyn Error + Send + Sync>,
     failure: Failure,
 }
 
-impl Classified for Message {
-    fn class(&self) -> Class {
+impl Classified for TextError {
+    fn class(&self) -> ErrorClass {
         self.failure.into()
     }
 }
@@ -227,14 +227,14 @@ impl Classified for Message {
 /// See [`AnyError::while_doing`].
 #[derive(Debug, thiserror::Error)]
 #[error("{doing}")]
-struct Context {
+struct ErrorContext {
     doing: String,
     #[source]
     cause: AnyError,
 }
 
-impl Classified for Context {
-    fn class(&self) -> Class {
+impl Classified for ErrorContext {
+    fn class(&self) -> ErrorClass {
         self.cause.class()
     }
 }

@@ -39,7 +39,7 @@ pub use date::date;
 pub use digest::{Digest, DigestError, Hasher, SavedHasher};
 pub use epoch::{Epoch, EpochError};
 pub use event::{Event, Events};
-pub use failure::{AnyError, Class, Classified, Failure, is_full, with_causes};
+pub use failure::{AnyError, Classified, ErrorClass, Failure, is_full, with_causes};
 pub use hashed::Hashed;
 pub use name::{ClusterName, HostName, NameError, NodeName};
 pub use path::{PathError, TreePath};

@@ -10,7 +10,7 @@ use url::Url;
 /// The address of a cache: `https://…`, `http://…`, `s3://bucket/…`, `gs://bucket/…`,
 /// `az://container/…`, `file:///…`, or an absolute path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
+pub struct CacheAddress {
     pub(crate) url: Url,
     pub(crate) scheme: ObjectStoreScheme,
     /// The way from the storage's root to the cache.
@@ -27,7 +27,7 @@ pub struct AddressError {
     text: String,
 }
 
-impl FromStr for Address {
+impl FromStr for CacheAddress {
     type Err = AddressError;
 
     fn from_str(text: &str) -> Result<Self, AddressError> {
@@ -50,7 +50,7 @@ impl FromStr for Address {
     }
 }
 
-impl Address {
+impl CacheAddress {
     /// The directory that is the cache, where it is one.
     pub(crate) fn directory(&self) -> Option<PathBuf> {
         let is_file = self.url.scheme() == "file";
@@ -58,7 +58,7 @@ impl Address {
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for CacheAddress {
     /// Without what may be a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = self.url.clone();
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn addresses_name_a_storage_and_a_way_in_it() {
-        let parsed = |text: &str| text.parse::<Address>();
+        let parsed = |text: &str| text.parse::<CacheAddress>();
         let prefix = |text: &str| parsed(text).unwrap().prefix.to_string();
         assert_eq!(prefix("s3://bucket/team/cache/"), "team/cache");
         assert_eq!(prefix("https://example.org/cache"), "cache");

@@ -1,12 +1,12 @@
 //! Asking caches: what steps gave, and objects.
 
 use crate::storage::{Storage, StorageFault};
-use crate::{Address, CacheError, record};
+use crate::{CacheAddress, CacheError, record};
 use futures_util::{StreamExt as _, stream};
 use imgbuild_attest::PublicKey;
 use imgbuild_attest::sign::SigningKey;
 use imgbuild_base::{Events, with_causes};
-use imgbuild_store::{Expected, StepKey, StepResult, Store, VerifiedObject};
+use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, VerifiedObject};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Write as _;
@@ -25,7 +25,7 @@ const LARGEST: u64 = 1 << 30;
 #[derive(Debug, Default)]
 pub struct CacheOptions {
     /// Where they are, in the order in which they are asked.
-    pub addresses: Vec<Address>,
+    pub addresses: Vec<CacheAddress>,
     pub trusted: Vec<PublicKey>,
     /// Signs what is built here, which is then published in the first cache.
     pub signer: Option<SigningKey>,
@@ -181,8 +181,8 @@ impl Cache {
         SignedResult(result): &SignedResult,
     ) -> Result<bool, CacheError> {
         let outputs = result.outputs.values();
-        let expected: Vec<Expected<'_>> = outputs
-            .map(|output| Expected {
+        let expected: Vec<ExpectedObject<'_>> = outputs
+            .map(|output| ExpectedObject {
                 digest: output.digest,
                 len: Some(output.len),
                 what: &result.what,
@@ -205,10 +205,10 @@ impl Cache {
     pub fn objects(
         &self,
         store: &Store,
-        wanted: &[Expected<'_>],
+        wanted: &[ExpectedObject<'_>],
     ) -> Result<Vec<VerifiedObject>, CacheError> {
         let mut found = Vec::new();
-        let mut wanted: Vec<&Expected<'_>> = wanted.iter().collect();
+        let mut wanted: Vec<&ExpectedObject<'_>> = wanted.iter().collect();
         for place in self.open_places() {
             let objects = stream::iter(wanted)
                 .map(|one| async move { (one, self.object(store, place, one).await) })
@@ -229,7 +229,7 @@ impl Cache {
         &self,
         store: &Store,
         place: &Storage,
-        wanted: &Expected<'_>,
+        wanted: &ExpectedObject<'_>,
     ) -> Result<Option<VerifiedObject>, CacheError> {
         if !place.is_open() {
             return Ok(None);

@@ -1,7 +1,7 @@
 //! Why a cache ends a run.
 
-use crate::Address;
-use imgbuild_base::{Class, Classified, Failure};
+use crate::CacheAddress;
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_store::StoreError;
 use std::io;
 
@@ -14,7 +14,7 @@ pub enum CacheError {
     #[error("no cache is set")]
     NoCache,
     #[error("the cache {0} does not exist")]
-    Missing(Box<Address>),
+    Missing(Box<CacheAddress>),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("writing results from a cache to the store")]
@@ -22,13 +22,13 @@ pub enum CacheError {
     /// A cache does not do what it is for, and that is not to be overlooked.
     #[error("the cache {address}: {problem}")]
     Faulty {
-        address: Box<Address>,
+        address: Box<CacheAddress>,
         problem: String,
     },
 }
 
 impl Classified for CacheError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Setup(_) => Failure::Other.into(),
             Self::NoCache => Failure::Usage.hint("set one with --cache URL or IMGBUILD_CACHE"),

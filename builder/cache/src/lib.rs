@@ -9,7 +9,7 @@
 //! ac/<kind>-<step key>.<signer>     what a step gave: one signed record for each signer
 //! ```
 //!
-//! - An [`Address`] is where a cache is; [`Cache::open`] opens any number of them, which are asked in
+//! - An [`CacheAddress`] is where a cache is; [`Cache::open`] opens any number of them, which are asked in
 //!   order.
 //! - [`Cache::results`] tells what steps gave elsewhere, [`Cache::objects`] gets bytes into the store,
 //!   [`Cache::publish`] adds what was built here.
@@ -40,7 +40,7 @@ mod publish;
 mod record;
 mod storage;
 
-pub use address::{Address, AddressError};
+pub use address::{AddressError, CacheAddress};
 pub use cache::{Cache, CacheOptions, SignedResult};
 pub use error::CacheError;
-pub use maintenance::{GcReport, Usage, VerifyReport};
+pub use maintenance::{CacheContents, CacheGcReport, CacheVerifyReport};

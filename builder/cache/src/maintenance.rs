@@ -14,7 +14,7 @@ const YOUNG: Duration = Duration::from_secs(24 * 3600);
 
 /// What a cache holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Usage {
+pub struct CacheContents {
     /// Records of what steps gave.
     pub records: usize,
     pub objects: usize,
@@ -23,21 +23,21 @@ pub struct Usage {
 
 /// What was found in a cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct VerifyReport {
+pub struct CacheVerifyReport {
     /// All that was looked at.
-    pub usage: Usage,
+    pub usage: CacheContents,
     /// Files with content that does not match their names, each with the reason.
     pub wrong: Vec<String>,
 }
 
 /// What was removed from a cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GcReport {
-    pub removed: Usage,
-    pub kept: Usage,
+pub struct CacheGcReport {
+    pub removed: CacheContents,
+    pub kept: CacheContents,
 }
 
-struct File {
+struct CacheFile {
     name: String,
     size: u64,
     changed: SystemTime,
@@ -45,7 +45,7 @@ struct File {
 
 impl Cache {
     /// What the first cache holds.
-    pub fn usage(&self) -> Result<Usage, CacheError> {
+    pub fn usage(&self) -> Result<CacheContents, CacheError> {
         self.with_first(async |place| {
             let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
             Ok(usage(&records, &objects))
@@ -54,7 +54,7 @@ impl Cache {
 
     /// Reads every file of the first cache: objects against their names, records of trusted keys against
     /// their signatures.
-    pub fn check(&self) -> Result<VerifyReport, CacheError> {
+    pub fn check(&self) -> Result<CacheVerifyReport, CacheError> {
         self.with_first(async |place| {
             let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
             let mut wrong = Vec::new();
@@ -74,7 +74,7 @@ impl Cache {
                     ));
                 }
             }
-            Ok(VerifyReport {
+            Ok(CacheVerifyReport {
                 usage: usage(&records, &objects),
                 wrong,
             })
@@ -83,9 +83,9 @@ impl Cache {
 
     /// Removes from the first cache what is older than `age`: first records, then objects that no record
     /// names. Builds that run meanwhile come to no harm: what is gone counts as absent.
-    pub fn collect(&self, age: Duration, dry_run: bool) -> Result<GcReport, CacheError> {
+    pub fn collect(&self, age: Duration, dry_run: bool) -> Result<CacheGcReport, CacheError> {
         let now = SystemTime::now();
-        let is_older = |file: &File, age: Duration| {
+        let is_older = |file: &CacheFile, age: Duration| {
             now.duration_since(file.changed).is_ok_and(|old| old >= age)
         };
         self.with_first(async |place| {
@@ -114,7 +114,7 @@ impl Cache {
                     place.remove(&format!("cas/{}", file.name)).await?;
                 }
             }
-            Ok(GcReport {
+            Ok(CacheGcReport {
                 removed: usage(&old, &unnamed),
                 kept: usage(&records, &objects),
             })
@@ -170,17 +170,17 @@ fn parts(name: &str) -> Option<(StepKey, &str)> {
     Some((StepKey::new(kind, digest.parse().ok()?), signer))
 }
 
-fn usage(records: &[File], objects: &[File]) -> Usage {
-    Usage {
+fn usage(records: &[CacheFile], objects: &[CacheFile]) -> CacheContents {
+    CacheContents {
         records: records.len(),
         objects: objects.len(),
         bytes: records.iter().chain(objects).map(|file| file.size).sum(),
     }
 }
 
-async fn list(place: &Storage, directory: &str) -> Result<Vec<File>, StorageFault> {
+async fn list(place: &Storage, directory: &str) -> Result<Vec<CacheFile>, StorageFault> {
     let files = place.list(directory).await?.into_iter();
-    let files = files.map(|(name, file)| File {
+    let files = files.map(|(name, file)| CacheFile {
         name,
         size: file.size,
         changed: file.last_modified.into(),
@@ -188,7 +188,7 @@ async fn list(place: &Storage, directory: &str) -> Result<Vec<File>, StorageFaul
     Ok(files.collect())
 }
 
-async fn digest(place: &Storage, file: &File) -> Result<Digest, StorageFault> {
+async fn digest(place: &Storage, file: &CacheFile) -> Result<Digest, StorageFault> {
     let mut hasher = Hasher::new();
     let name = format!("cas/{}", file.name);
     let take = |part: &[u8]| {

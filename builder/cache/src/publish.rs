@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use imgbuild_attest::sign::SigningKey;
 use imgbuild_base::event::Unit;
 use imgbuild_base::with_causes;
-use imgbuild_store::{Expected, StepKey, StepResult, Store, VerifiedObject};
+use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, VerifiedObject};
 
 /// The file that says which layout a cache has.
 const MARK: &str = "imgbuild-cache";
@@ -25,7 +25,7 @@ impl Cache {
         &self,
         store: &Store,
         results: &[(StepKey, StepResult)],
-        inputs: &[Expected<'_>],
+        inputs: &[ExpectedObject<'_>],
     ) -> Result<(), CacheError> {
         let (Some(key), Some(place)) = (&self.signer, self.open_places().next()) else {
             return Ok(());

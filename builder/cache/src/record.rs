@@ -14,7 +14,7 @@ pub(crate) const LARGEST: u64 = 1 << 20;
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Record {
+struct CacheRecord {
     #[serde(rename = "imgbuild-cache")]
     format: u32,
     /// For which step: a record under another step's name is of no use.
@@ -45,7 +45,7 @@ pub(crate) fn write(
     result: &StepResult,
     key: &SigningKey,
 ) -> Result<String, RecordError> {
-    let record = Record {
+    let record = CacheRecord {
         format: FORMAT,
         step: step.to_string(),
         result: StepResult {
@@ -67,7 +67,7 @@ pub(crate) fn read(
     let text = std::str::from_utf8(text).map_err(|_| RecordError::Format)?;
     let (line, signature) = text.split_once('\n').ok_or(RecordError::Format)?;
     key.check(line.as_bytes(), signature)?;
-    let record: Record = serde_json::from_str(line).map_err(|_| RecordError::Format)?;
+    let record: CacheRecord = serde_json::from_str(line).map_err(|_| RecordError::Format)?;
     if record.format != FORMAT {
         return Err(RecordError::Format);
     }
@@ -83,7 +83,7 @@ pub(crate) fn read(
 /// The objects that a record names, regardless of its signer.
 pub(crate) fn names(text: &[u8]) -> Vec<String> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    let record = serde_json::from_slice::<Record>(line);
+    let record = serde_json::from_slice::<CacheRecord>(line);
     let outputs = record
         .map(|record| record.result.outputs)
         .unwrap_or_default();
@@ -95,7 +95,7 @@ pub(crate) fn names(text: &[u8]) -> Vec<String> {
 mod tests {
     use super::*;
     use imgbuild_base::Digest;
-    use imgbuild_store::{Output, StepKind};
+    use imgbuild_store::{StepKind, StepOutput};
     use proptest::prelude::*;
 
     fn key() -> SigningKey {
@@ -108,7 +108,7 @@ mod tests {
     }
 
     fn result() -> StepResult {
-        let output = Output {
+        let output = StepOutput {
             digest: Digest::of(b"layer"),
             len: 5,
         };

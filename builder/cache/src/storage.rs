@@ -1,6 +1,6 @@
 //! The storage of one cache: named files, with limits on size and time.
 
-use crate::Address;
+use crate::CacheAddress;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::aws::AmazonS3Builder;
@@ -46,7 +46,7 @@ pub(crate) enum StorageFault {
 /// A cache that was opened.
 #[derive(Debug)]
 pub(crate) struct Storage {
-    pub(crate) address: Address,
+    pub(crate) address: CacheAddress,
     reader: Box<dyn ObjectStore>,
     writer: Box<dyn ObjectStore>,
     /// It failed, and is not asked again.
@@ -54,7 +54,7 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    pub(crate) fn open(address: &Address) -> Result<Self, object_store::Error> {
+    pub(crate) fn open(address: &CacheAddress) -> Result<Self, object_store::Error> {
         Ok(Self {
             address: address.clone(),
             reader: storage(address, STALL)?,
@@ -170,7 +170,7 @@ impl Storage {
 /// The storage at an address. Credentials come from the variables that the storage's own tools
 /// read: `AWS_…`, `GOOGLE_…`, `AZURE_…`.
 fn storage(
-    address: &Address,
+    address: &CacheAddress,
     silence: Duration,
 ) -> Result<Box<dyn ObjectStore>, object_store::Error> {
     let url = address.url.as_str();

@@ -1,11 +1,11 @@
 //! Logging in: over ssh with keys, on the console with or without a password.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
-use imgbuild_recipe::resolved::{Board, Console, Image, Node, Ssh};
+use imgbuild_recipe::resolved::{Board, ConsoleAccess, ImageSpec, Node, Ssh};
 use imgbuild_recipe::values::PasswordHash;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,12 +15,12 @@ const SHADOW: &str = "etc/shadow";
 
 /// Adds the files to a node's layer.
 pub(crate) fn add(
-    layer: &mut Layer,
-    image: &Image,
+    layer: &mut LayerTree,
+    image: &ImageSpec,
     node: &Node,
     secret: &ClusterSecret,
     below: &LowerLayers,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     match &node.access.ssh {
         Some(ssh) => add_ssh(layer, node, secret, ssh)?,
         // A recipe that names openssh-server itself sets it up itself; only its keys are made here.
@@ -31,12 +31,12 @@ pub(crate) fn add(
     }
     add_passwords(layer, node, below)?;
     match &node.access.console {
-        Console::Log => Ok(()),
-        Console::Shell => consoles(image, node).into_iter().try_for_each(|port| {
+        ConsoleAccess::Log => Ok(()),
+        ConsoleAccess::Shell => consoles(image, node).into_iter().try_for_each(|port| {
             let unit = "/etc/systemd/system/imgbuild-shell@.service";
             on(layer, port, "imgbuild-shell", unit)
         }),
-        Console::Login { .. } => {
+        ConsoleAccess::Login { .. } => {
             consoles(image, node).into_iter().try_for_each(|port| {
                 // A screen gets its characters from the kernel's own terminal.
                 let getty = if port == SCREEN {
@@ -55,7 +55,7 @@ pub(crate) fn add(
 const SCREEN: &str = "tty1";
 
 /// Every port of a machine that is a console: the screen, serial ports, and those that the recipe names.
-fn consoles<'a>(image: &Image, node: &'a Node) -> BTreeSet<&'a str> {
+fn consoles<'a>(image: &ImageSpec, node: &'a Node) -> BTreeSet<&'a str> {
     let named = node.system.kernel.args.iter().filter_map(|word| {
         let port = word.as_str().strip_prefix("console=")?.split(',').next()?;
         let is_plain = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -73,7 +73,7 @@ fn consoles<'a>(image: &Image, node: &'a Node) -> BTreeSet<&'a str> {
 /// whichever of its UARTs the pins lead to (the mini UART, ttyS1, where the other serves Bluetooth), and on a
 /// Pi 5 a plug of its own (ttyAMA10). A port that a board lacks does no harm.
 #[must_use]
-pub fn serial_ports(image: &Image) -> &'static [&'static str] {
+pub fn serial_ports(image: &ImageSpec) -> &'static [&'static str] {
     match (image.board, image.arch) {
         (Board::Vm, Arch::Amd64) => &["ttyS0", "hvc0"],
         (Board::Vm, Arch::Arm64 | Arch::Armhf) => &["ttyAMA0", "hvc0"],
@@ -84,7 +84,12 @@ pub fn serial_ports(image: &Image) -> &'static [&'static str] {
 
 /// Starts an instance of a template when its port appears: a board that lacks the port waits
 /// for nothing.
-fn on(layer: &mut Layer, port: &str, template: &str, unit: &str) -> Result<(), ComposeError> {
+fn on(
+    layer: &mut LayerTree,
+    port: &str,
+    template: &str,
+    unit: &str,
+) -> Result<(), ComposeNodeError> {
     let dir = format!("etc/systemd/system/dev-{port}.device.wants");
     layer.link(&format!("{dir}/{template}@{port}.service"), unit)
 }
@@ -99,19 +104,23 @@ fn passwords(node: &Node) -> BTreeMap<&str, &str> {
         (account.name.as_str(), hash.unwrap_or(NO_PASSWORD))
     });
     let root = match &node.access.console {
-        Console::Login { root_password } => Some(("root", root_password.expose())),
-        Console::Log | Console::Shell => None,
+        ConsoleAccess::Login { root_password } => Some(("root", root_password.expose())),
+        ConsoleAccess::Log | ConsoleAccess::Shell => None,
     };
     accounts.chain(root).collect()
 }
 
 /// The shadow(5) of the layers below with these passwords in it.
-fn add_passwords(layer: &mut Layer, node: &Node, below: &LowerLayers) -> Result<(), ComposeError> {
+fn add_passwords(
+    layer: &mut LayerTree,
+    node: &Node,
+    below: &LowerLayers,
+) -> Result<(), ComposeNodeError> {
     let mut hashes = passwords(node);
     let Some(first) = hashes.keys().next().map(|&name| name.to_owned()) else {
         return Ok(());
     };
-    let unknown = |name: &str| ComposeError::User(name.to_owned(), String::new());
+    let unknown = |name: &str| ComposeNodeError::User(name.to_owned(), String::new());
     let text = below.text(SHADOW).ok_or_else(|| unknown(&first))?;
     let meta = below.meta(&TreePath::new(SHADOW)?);
     let meta = meta.ok_or_else(|| unknown(&first))?;
@@ -137,11 +146,11 @@ fn add_passwords(layer: &mut Layer, node: &Node, below: &LowerLayers) -> Result<
 /// The ssh host key of a node.
 ///
 /// # Errors
-/// [`ComposeError::HostKey`] when it cannot be encoded.
-pub fn host_key(secret: &ClusterSecret, node: &Node) -> Result<HostKey, ComposeError> {
+/// [`ComposeNodeError::HostKey`] when it cannot be encoded.
+pub fn host_key(secret: &ClusterSecret, node: &Node) -> Result<HostKey, ComposeNodeError> {
     let label = KeyLabel::new(["ssh-host", node.name.as_str()]);
     HostKey::derive(secret, &label, &format!("root@{}", node.hostname))
-        .map_err(|error| ComposeError::HostKey(node.name.to_string(), error))
+        .map_err(|error| ComposeNodeError::HostKey(node.name.to_string(), error))
 }
 
 /// What the deploy key may run.
@@ -150,17 +159,17 @@ const AGENT: &str = "/usr/lib/imgbuild/agent";
 /// The key with which `imgbuild deploy` and its like reach the nodes.
 ///
 /// # Errors
-/// [`ComposeError::DeployKey`] when it cannot be encoded.
-pub fn deploy_key(secret: &ClusterSecret) -> Result<HostKey, ComposeError> {
+/// [`ComposeNodeError::DeployKey`] when it cannot be encoded.
+pub fn deploy_key(secret: &ClusterSecret) -> Result<HostKey, ComposeNodeError> {
     let label = KeyLabel::new(["deploy"]);
-    HostKey::derive(secret, &label, "imgbuild deploy").map_err(ComposeError::DeployKey)
+    HostKey::derive(secret, &label, "imgbuild deploy").map_err(ComposeNodeError::DeployKey)
 }
 
 fn add_host_key(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     secret: &ClusterSecret,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let key = host_key(secret, node)?;
     layer.key("etc/ssh/ssh_host_ed25519_key", Owner::ROOT, key.private())?;
     layer.text(
@@ -170,11 +179,11 @@ fn add_host_key(
 }
 
 fn add_ssh(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     secret: &ClusterSecret,
     ssh: &Ssh,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     add_host_key(layer, node, secret)?;
     layer.text("etc/ssh/sshd_config", SSHD.to_owned())?;
     layer.directory("root", 0o700, Owner::ROOT)?;

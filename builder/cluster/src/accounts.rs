@@ -3,8 +3,8 @@
 //! The accounts themselves are made from lines of sysusers.d(5), before the node's layer is: its files may
 //! belong to them.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::{Account, Node};
@@ -20,7 +20,7 @@ pub(crate) fn lines(
     node: &Node,
     below: &LowerLayers,
     others: &str,
-) -> Result<String, ComposeError> {
+) -> Result<String, ComposeNodeError> {
     let accounts = &node.system.accounts;
     let made = |group: &str| {
         let by_file = others.lines().any(|line| {
@@ -34,11 +34,11 @@ pub(crate) fn lines(
     for account in accounts {
         let Account { name, uid, .. } = account;
         if below.users().contains_key(name.as_str()) || below.groups().contains_key(name.as_str()) {
-            return Err(ComposeError::UserExists(name.clone()));
+            return Err(ComposeNodeError::UserExists(name.clone()));
         }
         let mut taken = below.users().iter().chain(below.groups());
         if let Some((other, _)) = taken.find(|(_, id)| *id == uid) {
-            return Err(ComposeError::UidTaken {
+            return Err(ComposeNodeError::UidTaken {
                 user: name.clone(),
                 uid: *uid,
                 other: other.clone(),
@@ -50,7 +50,7 @@ pub(crate) fn lines(
         for group in &account.groups {
             if !below.groups().contains_key(group.as_str()) && !made(group.as_str()) {
                 let known: Vec<&str> = below.groups().keys().map(String::as_str).collect();
-                return Err(ComposeError::Group(group.to_string(), known.join(", ")));
+                return Err(ComposeNodeError::Group(group.to_string(), known.join(", ")));
             }
             let _ = writeln!(lines, "m {name} {group}");
         }
@@ -59,8 +59,8 @@ pub(crate) fn lines(
 }
 
 /// What runs when a user logs in. It must be there.
-fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, ComposeError> {
-    let exists = |path: &TreePath| -> Result<bool, ComposeError> {
+fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, ComposeNodeError> {
+    let exists = |path: &TreePath| -> Result<bool, ComposeNodeError> {
         // /bin and /sbin are links to the same in /usr.
         let merged = TreePath::new(&format!("usr/{path}"))?;
         let mut files = node.system.files.iter();
@@ -69,7 +69,7 @@ fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, 
     };
     match &account.shell {
         Some(shell) if exists(shell)? => Ok(shell.absolute()),
-        Some(shell) => Err(ComposeError::NoShell {
+        Some(shell) => Err(ComposeNodeError::NoShell {
             user: account.name.clone(),
             shell: shell.clone(),
         }),
@@ -82,7 +82,7 @@ fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, 
 }
 
 /// Adds what the users have to a node's layer, but for their passwords.
-pub(crate) fn add(layer: &mut Layer, accounts: &[Account]) -> Result<(), ComposeError> {
+pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), ComposeNodeError> {
     if accounts.is_empty() {
         return Ok(());
     }

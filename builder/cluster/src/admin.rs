@@ -6,16 +6,16 @@
 mod copies;
 mod kubeadm;
 
-pub use copies::{Copies, copies};
+pub use copies::{ClientCopies, copies};
 
 use crate::config;
-use crate::layer::{Layer, Owner};
-use crate::layout::{IssueContext, Subject};
+use crate::layer::{LayerTree, Owner};
+use crate::layout::{CertificateHolder, IssueContext};
 use crate::template::{Template, overlay};
-use crate::{ComposeError, Quorum, access};
+use crate::{ComposeNodeError, Quorum, access};
 use imgbuild_pki::{Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ClientAccess, MemberNode, Part, ROOT};
+use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, ROOT};
 use minijinja::{Value, context};
 
 const ENV: Template = overlay!("node/admin/env");
@@ -33,17 +33,17 @@ pub const USER: &str = ROOT;
 pub(crate) fn administrator(
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
-) -> Result<Issued, ComposeError> {
+) -> Result<Issued, ComposeNodeError> {
     let label = KeyLabel::new(["admin", USER]);
-    issuing.issue(Subject::client(label, USER), recipe.pki.leaf)
+    issuing.issue(CertificateHolder::client(label, USER), recipe.pki.leaf)
 }
 
 /// Adds the bundle's files, at the root of its tree.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let client = administrator(recipe, issuing)?;
     layer.certificates("ca.crt", issuing.trusted)?;
     layer.text("client.crt", client.pem())?;
@@ -101,12 +101,12 @@ fn copies_rows(recipe: &Recipe) -> Vec<Value> {
 
 /// Adds what clients of etcd need; `first` is the first member.
 fn add_etcd(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
     first: MemberNode<'_>,
     clients: Vec<Value>,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
     let cluster = recipe.cluster.name.as_str();
     layer.text(
@@ -138,10 +138,10 @@ fn add_etcd(
 
 /// Adds what ssh and Ansible need.
 fn add_ssh(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let mut lines = String::new();
     let mut groups: Vec<(&str, Vec<Value>)> = match recipe.members().next() {
         Some(_) => vec![("etcd", Vec::new()), ("clients", Vec::new())],
@@ -153,8 +153,8 @@ fn add_ssh(
         let names: Vec<String> = names.chain([node.address.to_string()]).collect();
         lines.push_str(&key.known_hosts_line(&names));
         let group = match node.part {
-            Part::Client { .. } => groups.last_mut(),
-            Part::Member(_) | Part::None {} => groups.first_mut(),
+            ClusterRole::Client { .. } => groups.last_mut(),
+            ClusterRole::Member(_) | ClusterRole::None {} => groups.first_mut(),
         };
         if let Some((_, nodes)) = group {
             nodes
@@ -180,10 +180,10 @@ fn add_ssh(
 
 /// Adds a configuration of Prometheus with which it watches the members, and what it is to warn of.
 fn add_prometheus(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let urls = recipe.members().filter_map(config::http_url);
     let targets: Vec<String> = urls
         .map(|url| url.trim_start_matches("https://").to_owned())

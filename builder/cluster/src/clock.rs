@@ -1,4 +1,4 @@
-use crate::{ComposeError, LowerLayers};
+use crate::{ComposeNodeError, LowerLayers};
 use imgbuild_base::{Epoch, Kind, Tree, TreePath};
 use imgbuild_pki::{Certificate, CertificateError, day};
 use imgbuild_recipe::resolved::Node;
@@ -44,7 +44,7 @@ pub enum ClockError {
 const ZONES: &str = "usr/share/zoneinfo";
 
 /// A node whose clock shows a time zone must have it.
-pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), ComposeError> {
+pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), ComposeNodeError> {
     let Some(zone) = &node.system.base.timezone else {
         return Ok(());
     };
@@ -56,7 +56,7 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
     }
     let places = below.names(&TreePath::new(&format!("{ZONES}/{}", zone.area()))?);
     let near = zone.nearest(places.iter().map(String::as_str));
-    Err(ComposeError::NoTimeZone {
+    Err(ComposeNodeError::NoTimeZone {
         zone: zone.clone(),
         near: near.map(str::to_owned),
     })

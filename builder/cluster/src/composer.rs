@@ -1,18 +1,18 @@
 use crate::config::JoinMode;
-use crate::layer::Layer;
-use crate::layout::{self, IssueContext, Subject};
-use crate::lower_layers::Owners;
+use crate::layer::LayerTree;
+use crate::layout::{self, CertificateHolder, IssueContext};
+use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
 use crate::pod::Pod;
 use crate::{
-    CLOCK_FLOOR, ComposeError, Issuance, LowerLayers, Quorum, Sources, SystemIds, access, accounts,
-    admin, clock, config, etcdctl, files, first_start, identity, kernel, network, overlay, reload,
-    rights, snapshots, trust, unit, units, updates,
+    CLOCK_FLOOR, ComposeNodeError, Issuance, LowerLayers, Quorum, RecipeFiles, SystemIds, access,
+    accounts, admin, clock, config, etcdctl, files, first_start, identity, kernel, network,
+    overlay, reload, rights, snapshots, trust, unit, units, updates,
 };
 use imgbuild_base::{Digest, Epoch, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{LeafPki, MemberNode, Node, Part, Run};
+use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, RunMode};
 
 /// Makes the node layers and the admin bundle of one cluster.
 ///
@@ -28,7 +28,7 @@ pub struct Composer<'a> {
     /// The same and those above them, for clients.
     bundle: Vec<Certificate>,
     issuance: Issuance,
-    sources: &'a Sources,
+    sources: &'a RecipeFiles,
     passphrases: Passphrases,
     origin: JoinMode,
 }
@@ -71,20 +71,20 @@ impl<'a> Composer<'a> {
     /// files next to the recipe that it names.
     ///
     /// # Errors
-    /// [`ComposeError`] when the recipe's validities lead beyond 2106.
+    /// [`ComposeNodeError`] when the recipe's validities lead beyond 2106.
     pub fn new(
         recipe: &'a Recipe,
         secret: &'a ClusterSecret,
         issuance: impl Into<Issuance>,
-        sources: &'a Sources,
-    ) -> Result<Self, ComposeError> {
+        sources: &'a RecipeFiles,
+    ) -> Result<Self, ComposeNodeError> {
         let issuance = issuance.into();
         let authority = |generation| layout::authority(recipe, secret, issuance.from, generation);
         let trusted = issuance.keys.trusted().map(|generation| {
             let trusted = authority(generation)?;
             Ok(trusted.certificate().clone())
         });
-        let trusted = trusted.collect::<Result<Vec<_>, ComposeError>>()?;
+        let trusted = trusted.collect::<Result<Vec<_>, ComposeNodeError>>()?;
         let signing = authority(issuance.keys.authority)?;
         let (members, clients) = (issuance.keys.authority, issuance.keys.for_clients());
         let for_clients = (clients != members).then(|| authority(clients));
@@ -102,7 +102,7 @@ impl<'a> Composer<'a> {
         recipe: &'a Recipe,
         secret: &'a ClusterSecret,
         issuance: Issuance,
-        sources: &'a Sources,
+        sources: &'a RecipeFiles,
         authority: Authority,
     ) -> Self {
         let own = authority.certificate();
@@ -165,11 +165,11 @@ impl<'a> Composer<'a> {
     /// nothing).
     ///
     /// # Errors
-    /// [`ComposeError`] when a path or name of the recipe cannot be used.
-    pub fn node(&self, node: &Node, below: &LowerLayers) -> Result<Tree, ComposeError> {
+    /// [`ComposeNodeError`] when a path or name of the recipe cannot be used.
+    pub fn node(&self, node: &Node, below: &LowerLayers) -> Result<Tree, ComposeNodeError> {
         files::check_named(self.recipe, node, below)?;
         clock::check_zone(node, below)?;
-        let mut layer = Layer::new(self.issuance.from);
+        let mut layer = LayerTree::new(self.issuance.from);
         identity::add(&mut layer, self.recipe, node, self.secret)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
         access::add(&mut layer, &self.recipe.image, node, self.secret, below)?;
@@ -177,11 +177,11 @@ impl<'a> Composer<'a> {
         match node.member() {
             Some(member) => {
                 let run = member.etcd.run;
-                self.member(&mut layer, member, Owners::Users(below), run)?;
+                self.member(&mut layer, member, KeyOwners::Users(below), run)?;
                 // podman makes no directories for another user, and StateDirectory= reaches only below
                 // /var/lib.
                 let made: String = crate::data_dir::directories(member.etcd)
-                    .filter(|dir| run == Run::StaticPod || !dir.is_within("var/lib"))
+                    .filter(|dir| run == RunMode::StaticPod || !dir.is_within("var/lib"))
                     .map(|dir| format!("d {} 0700 etcd etcd\n", dir.absolute()))
                     .collect();
                 if !made.is_empty() {
@@ -189,7 +189,7 @@ impl<'a> Composer<'a> {
                 }
             }
             None => {
-                let owners = Owners::Users(below);
+                let owners = KeyOwners::Users(below);
                 layout::add(&mut layer, self.recipe, node, &self.issuing(), owners)?;
                 self.add_etcdctl(&mut layer, node, &layout::files(&node.pki)?)?;
             }
@@ -225,9 +225,9 @@ impl<'a> Composer<'a> {
     /// sysusers.d(5).
     ///
     /// # Errors
-    /// [`ComposeError`] when a file next to the recipe was not read, or a user does not go together with
+    /// [`ComposeNodeError`] when a file next to the recipe was not read, or a user does not go together with
     /// the layers `below`.
-    pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeError> {
+    pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeNodeError> {
         let mut lines = String::new();
         for file in &node.system.files {
             if file.path.is_within("etc/sysusers.d") || file.path.is_within("usr/lib/sysusers.d") {
@@ -244,11 +244,11 @@ impl<'a> Composer<'a> {
     /// configuration, unit or pod, and tools.
     fn member(
         &self,
-        layer: &mut Layer,
+        layer: &mut LayerTree,
         node: MemberNode<'_>,
-        owners: Owners<'_>,
-        run: Run,
-    ) -> Result<(), ComposeError> {
+        owners: KeyOwners<'_>,
+        run: RunMode,
+    ) -> Result<(), ComposeNodeError> {
         let mut files = layout::files(&node.pki)?;
         if let Some(rights) = &self.recipe.rights {
             (files.client_cert, files.client_key) = layout::administrator(&node.pki)?;
@@ -258,7 +258,7 @@ impl<'a> Composer<'a> {
         let rendered = config::render(node.etcd, &settings)?;
         layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
         match (run, node.etcd.container_image()) {
-            (Run::StaticPod, Some(image)) => {
+            (RunMode::StaticPod, Some(image)) => {
                 let pod = Pod {
                     recipe: self.recipe,
                     node,
@@ -288,10 +288,10 @@ impl<'a> Composer<'a> {
     /// Adds root's etcdctl, where there is one.
     fn add_etcdctl(
         &self,
-        layer: &mut Layer,
+        layer: &mut LayerTree,
         node: &Node,
-        files: &layout::Files,
-    ) -> Result<(), ComposeError> {
+        files: &layout::CertificatePaths,
+    ) -> Result<(), ComposeNodeError> {
         let Some((_, bin_dir)) = node.programs() else {
             return Ok(());
         };
@@ -303,22 +303,27 @@ impl<'a> Composer<'a> {
     /// [`overlay`](crate::overlay). As secret as the layer is.
     ///
     /// # Errors
-    /// [`ComposeError`] as [`Composer::node`].
-    pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeError> {
-        let mut layer = Layer::new(self.issuance.from);
+    /// [`ComposeNodeError`] as [`Composer::node`].
+    pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
         // A pod would need podman there, and the number of etcd's user.
-        self.member(&mut layer, node, Owners::Etcd(overlay::IDS), Run::Service)?;
+        self.member(
+            &mut layer,
+            node,
+            KeyOwners::Etcd(overlay::IDS),
+            RunMode::Service,
+        )?;
         overlay::finish(layer, node.etcd, self.issuance.from)
     }
 
     /// A node's certificates and keys, at the paths where its layer has them; who owns them is
     /// not settled.
-    pub fn certificates(&self, node: &Node) -> Result<Tree, ComposeError> {
-        let mut layer = Layer::new(self.issuance.from);
+    pub fn certificates(&self, node: &Node) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
         let ids = SystemIds {
             etcd: crate::Owner::ROOT,
         };
-        let owners = Owners::Etcd(ids);
+        let owners = KeyOwners::Etcd(ids);
         layout::add(&mut layer, self.recipe, node, &self.issuing(), owners)?;
         Ok(layer.into_tree())
     }
@@ -326,9 +331,9 @@ impl<'a> Composer<'a> {
     /// The admin bundle; its files are at the root of the tree.
     ///
     /// # Errors
-    /// [`ComposeError`] as [`Composer::node`].
-    pub fn admin(&self) -> Result<Tree, ComposeError> {
-        let mut layer = Layer::new(self.issuance.from);
+    /// [`ComposeNodeError`] as [`Composer::node`].
+    pub fn admin(&self) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
         admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
         Ok(layer.into_tree())
     }
@@ -338,8 +343,8 @@ impl<'a> Composer<'a> {
     /// generation knows no other.
     ///
     /// # Errors
-    /// [`ComposeError`] as [`Composer::node`].
-    pub fn administrator(&self) -> Result<Issued, ComposeError> {
+    /// [`ComposeNodeError`] as [`Composer::node`].
+    pub fn administrator(&self) -> Result<Issued, ComposeNodeError> {
         admin::administrator(self.recipe, &self.issuing())
     }
 
@@ -360,15 +365,15 @@ impl<'a> Composer<'a> {
     }
 
     /// When the first of a node's certificates ends.
-    fn until(&self, node: &Node) -> Result<Epoch, ComposeError> {
+    fn until(&self, node: &Node) -> Result<Epoch, ComposeNodeError> {
         let mut until = self.authority.certificate().validity().not_after();
         let clients = self.recipe.pki.clients.iter().filter(|client| {
             let place = client.place.as_ref();
             place.is_some_and(|place| place.nodes.contains(&node.name))
         });
         let own: Vec<LeafPki> = match node.part {
-            Part::None {} => clients.map(|client| client.leaf).collect(),
-            Part::Member(_) | Part::Client { .. } => vec![node.pki.leaf],
+            ClusterRole::None {} => clients.map(|client| client.leaf).collect(),
+            ClusterRole::Member(_) | ClusterRole::Client { .. } => vec![node.pki.leaf],
         };
         let services = self.recipe.pki.servers_of(&node.name);
         for leaf in own.into_iter().chain(services.map(|server| server.leaf)) {
@@ -387,11 +392,11 @@ impl<'a> Composer<'a> {
     /// common name alone, so that it can be issued again.
     ///
     /// # Errors
-    /// [`ComposeError`] when it cannot be made.
-    pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeError> {
-        let subject = Subject {
+    /// [`ComposeNodeError`] when it cannot be made.
+    pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeNodeError> {
+        let subject = CertificateHolder {
             organisation: wanted.organisation,
-            ..Subject::client(
+            ..CertificateHolder::client(
                 KeyLabel::new(["issued-client", wanted.common_name]),
                 wanted.common_name,
             )
@@ -404,8 +409,8 @@ impl<'a> Composer<'a> {
     /// What a summary says.
     ///
     /// # Errors
-    /// [`ComposeError::Validity`] when a validity leads beyond 2106.
-    pub fn facts(&self) -> Result<ClusterSummary, ComposeError> {
+    /// [`ComposeNodeError::Validity`] when a validity leads beyond 2106.
+    pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
         let recipe = self.recipe;
         let issuing = self.issuing();
         let leaves = std::iter::once(recipe.pki.leaf)

@@ -6,14 +6,14 @@
 //! in etcd is secure by default, so authentication by certificate is asked for on both sides.
 //! What is set without being asked for is known to 3.5, 3.6 and 3.7.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::data_dir;
 use crate::layer::plain;
-use crate::layout::Files;
+use crate::layout::CertificatePaths;
 use crate::quote;
 use imgbuild_base::NodeName;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::etcd_options::{self, FileKey, Kind, OptionValue};
+use imgbuild_recipe::etcd_options::{self, ConfigFileKey, OptionKind, OptionValue};
 use imgbuild_recipe::resolved::{ConfigStyle, Etcd, MemberNode, Node};
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, ListenAddress};
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ pub const UNIT: &str = "etc/systemd/system/etcd.service";
 
 /// The value of a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Value {
+pub enum SettingValue {
     Text(String),
     Number(u64),
     Flag(bool),
@@ -43,7 +43,7 @@ pub enum Value {
     List(Vec<String>),
 }
 
-impl From<&OptionValue> for Value {
+impl From<&OptionValue> for SettingValue {
     fn from(value: &OptionValue) -> Self {
         match value {
             OptionValue::Flag(flag) => Self::Flag(*flag),
@@ -58,7 +58,7 @@ impl From<&OptionValue> for Value {
     }
 }
 
-impl Value {
+impl SettingValue {
     /// As a flag or a variable has it.
     #[must_use]
     pub fn plain(&self) -> String {
@@ -73,10 +73,10 @@ impl Value {
 
 /// One setting under the name of its flag, without dashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Setting {
+pub struct EtcdSetting {
     /// As in `--name=…`.
     pub name: &'static str,
-    pub value: Value,
+    pub value: SettingValue,
 }
 
 /// The files of a node's layer that etcd alone reads, and only when it starts: its unit, and its
@@ -109,24 +109,24 @@ impl JoinMode {
 /// The settings of `node`, whose certificates are in `files`.
 ///
 /// # Errors
-/// [`ComposeError::Path`] when the data directory would need quoting.
+/// [`ComposeNodeError::Path`] when the data directory would need quoting.
 pub fn settings(
     recipe: &Recipe,
     node: MemberNode<'_>,
-    files: &Files,
+    files: &CertificatePaths,
     origin: &JoinMode,
-) -> Result<Vec<Setting>, ComposeError> {
-    let text = |name, value: &str| Setting {
+) -> Result<Vec<EtcdSetting>, ComposeNodeError> {
+    let text = |name, value: &str| EtcdSetting {
         name,
-        value: Value::Text(value.to_owned()),
+        value: SettingValue::Text(value.to_owned()),
     };
-    let number = |name, value| Setting {
+    let number = |name, value| EtcdSetting {
         name,
-        value: Value::Number(value),
+        value: SettingValue::Number(value),
     };
-    let yes = |name| Setting {
+    let yes = |name| EtcdSetting {
         name,
-        value: Value::Flag(true),
+        value: SettingValue::Flag(true),
     };
     let members: Vec<String> = recipe
         .members()
@@ -191,10 +191,10 @@ pub fn settings(
         settings.push(text("wal-dir", &log));
     }
     for (&name, value) in &tuning.options {
-        let value = Value::from(value);
+        let value = SettingValue::from(value);
         match settings.iter_mut().find(|setting| setting.name == name) {
             Some(setting) => setting.value = value,
-            None => settings.push(Setting { name, value }),
+            None => settings.push(EtcdSetting { name, value }),
         }
     }
     Ok(settings)
@@ -297,8 +297,8 @@ pub struct Rendered {
 /// Writes `settings` as `etcd` says.
 ///
 /// # Errors
-/// [`ComposeError::Path`] when the file's path would need quoting.
-pub fn render(etcd: &Etcd, settings: &[Setting]) -> Result<Rendered, ComposeError> {
+/// [`ComposeNodeError::Path`] when the file's path would need quoting.
+pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, ComposeNodeError> {
     let (text, path) = match (etcd.config, &etcd.config_path) {
         (ConfigStyle::Flags, _) | (_, None) => {
             return Ok(Rendered {
@@ -322,15 +322,15 @@ pub fn render(etcd: &Etcd, settings: &[Setting]) -> Result<Rendered, ComposeErro
     })
 }
 
-fn flag(setting: &Setting) -> String {
+fn flag(setting: &EtcdSetting) -> String {
     match &setting.value {
-        Value::Flag(true) => format!("--{}", setting.name),
+        SettingValue::Flag(true) => format!("--{}", setting.name),
         value => format!("--{}={}", setting.name, value.plain()),
     }
 }
 
 /// `ETCD_*` variables, one a line.
-fn environment(settings: &[Setting]) -> String {
+fn environment(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     for setting in settings {
         let name = setting.name.to_ascii_uppercase().replace('-', "_");
@@ -344,15 +344,15 @@ fn environment(settings: &[Setting]) -> String {
 /// Where the YAML file has a setting: in a section under another name, or as its flag.
 fn place(name: &'static str) -> (Option<&'static str>, &'static str) {
     match etcd_options::find(name).map(|option| option.place) {
-        Some(FileKey::In(section, inner)) => (Some(section), inner),
-        Some(FileKey::Named(other)) => (None, other),
-        Some(FileKey::Top | FileKey::Nowhere) | None => (None, name),
+        Some(ConfigFileKey::In(section, inner)) => (Some(section), inner),
+        Some(ConfigFileKey::Named(other)) => (None, other),
+        Some(ConfigFileKey::Top | ConfigFileKey::Nowhere) | None => (None, name),
     }
 }
 
 /// YAML with every text quoted, so that a member may be called `1e3` or `null`. A section
 /// stands where its first setting does, and holds all of them.
-fn yaml(settings: &[Setting]) -> String {
+fn yaml(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     let mut done: Vec<&str> = Vec::new();
     for setting in settings {
@@ -378,18 +378,19 @@ fn yaml(settings: &[Setting]) -> String {
 
 /// One setting of the YAML file: lengths of time in nanoseconds, and lists as sequences where
 /// etcd does not split them itself.
-fn line(out: &mut String, indent: &str, name: &str, setting: &Setting) {
-    let sequence = etcd_options::find(setting.name).is_some_and(|known| known.kind == Kind::List);
+fn line(out: &mut String, indent: &str, name: &str, setting: &EtcdSetting) {
+    let sequence =
+        etcd_options::find(setting.name).is_some_and(|known| known.kind == OptionKind::List);
     let value = match &setting.value {
-        Value::Text(text) => quote::yaml(text),
-        Value::Number(number) => number.to_string(),
-        Value::Flag(flag) => flag.to_string(),
-        Value::Duration { text, nanoseconds } => format!("{nanoseconds} # {text}"),
-        Value::List(texts) if sequence => {
+        SettingValue::Text(text) => quote::yaml(text),
+        SettingValue::Number(number) => number.to_string(),
+        SettingValue::Flag(flag) => flag.to_string(),
+        SettingValue::Duration { text, nanoseconds } => format!("{nanoseconds} # {text}"),
+        SettingValue::List(texts) if sequence => {
             let texts: Vec<String> = texts.iter().map(|text| quote::yaml(text)).collect();
             format!("[{}]", texts.join(", "))
         }
-        Value::List(texts) => quote::yaml(&texts.join(",")),
+        SettingValue::List(texts) => quote::yaml(&texts.join(",")),
     };
     let _ = writeln!(out, "{indent}{name}: {value}");
 }

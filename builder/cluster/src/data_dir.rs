@@ -1,6 +1,6 @@
 //! The directories of etcd's data, all on the state partition.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::layer::plain;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::Etcd;
@@ -29,11 +29,11 @@ pub fn log_dir(etcd: &Etcd) -> Option<String> {
 /// A directory of etcd's data as the running system sees it, which is on the state partition.
 ///
 /// # Errors
-/// [`ComposeError::DataDirectory`] when it is not, [`ComposeError::Path`] when it would need
+/// [`ComposeNodeError::DataDirectory`] when it is not, [`ComposeNodeError::Path`] when it would need
 /// quoting.
-pub(crate) fn kept(dir: &TreePath) -> Result<String, ComposeError> {
+pub(crate) fn kept(dir: &TreePath) -> Result<String, ComposeNodeError> {
     if !dir.is_within("var") || dir.as_str() == "var" {
-        return Err(ComposeError::DataDirectory(dir.clone()));
+        return Err(ComposeNodeError::DataDirectory(dir.clone()));
     }
     plain(dir, "a directory of etcd's data")
 }

@@ -1,12 +1,12 @@
 use imgbuild_base::tree::Collision;
-use imgbuild_base::{Class, Classified, Failure, NodeName, PathError, TreePath};
-use imgbuild_pki::{IssueError, KeyError, ValidityError};
+use imgbuild_base::{Classified, ErrorClass, Failure, NodeName, PathError, TreePath};
+use imgbuild_pki::{IssueError, PrivateKeyError, ValidityError};
 use imgbuild_recipe::content::ContentProblem;
 use imgbuild_recipe::values::{AccountName, SourcePath, TimeZone, UnitName};
 use imgbuild_systemd::EnableError;
 
 #[derive(Debug, thiserror::Error)]
-pub enum ComposeError {
+pub enum ComposeNodeError {
     /// A directory of the recipe has characters that would need quoting in a unit, an
     /// environment file or a shell script.
     #[error(
@@ -35,9 +35,9 @@ pub enum ComposeError {
     #[error(transparent)]
     Issue(#[from] IssueError),
     #[error("the ssh host key of {0}: {1}")]
-    HostKey(String, KeyError),
+    HostKey(String, PrivateKeyError),
     #[error("the key of `imgbuild deploy`")]
-    DeployKey(#[source] KeyError),
+    DeployKey(#[source] PrivateKeyError),
     #[error("{0} is on a wireless network, but its passphrase was not given")]
     NoPassphrase(NodeName),
     /// A user that the base layer does not have; and those that it has.
@@ -130,9 +130,9 @@ pub enum ComposeError {
     Template(&'static str, minijinja::Error),
 }
 
-impl Classified for ComposeError {
+impl Classified for ComposeNodeError {
     /// Whatever the recipe says can be said otherwise; the rest is a fault of ours.
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Issue(error) => error.class(),
             Self::TreePath(_) | Self::HostKey(..) | Self::DeployKey(_) | Self::Template(..) => {

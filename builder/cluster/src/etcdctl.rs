@@ -6,10 +6,10 @@
 //! `ssh root@node etcdctl …` nor a timer), and etcdctl exits when a flag is given while its
 //! variable is set.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::config::{CLIENT_PORT, client_urls};
 use crate::layer::plain;
-use crate::layout::Files;
+use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
 use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
@@ -24,16 +24,16 @@ pub const WRAPPER: &str = "usr/local/sbin/etcdctl";
 /// The wrapper for `node`, whose programs of etcd are in `bin_dir`.
 ///
 /// # Errors
-/// [`ComposeError::BinDirectory`] when the wrapper would replace etcdctl itself.
+/// [`ComposeNodeError::BinDirectory`] when the wrapper would replace etcdctl itself.
 pub fn wrapper(
     recipe: &Recipe,
     node: &Node,
     bin_dir: &TreePath,
-    files: &Files,
-) -> Result<String, ComposeError> {
+    files: &CertificatePaths,
+) -> Result<String, ComposeNodeError> {
     let program = bin_dir.join("etcdctl")?;
     if program.as_str() == WRAPPER {
-        return Err(ComposeError::BinDirectory(bin_dir.clone()));
+        return Err(ComposeNodeError::BinDirectory(bin_dir.clone()));
     }
     let endpoint = match node.member() {
         Some(_) => node.https(CLIENT_PORT),

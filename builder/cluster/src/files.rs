@@ -1,22 +1,22 @@
 //! The files of the recipe's `[[file]]` sections, and the content that sections take from files
 //! next to the recipe.
 
-use crate::ComposeError;
-use crate::layer::Layer;
+use crate::ComposeNodeError;
+use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
 use bytes::Bytes;
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::content::{check, is_open_key};
-use imgbuild_recipe::resolved::{Content, File, Node};
+use imgbuild_recipe::resolved::{ContentSource, Node, UserFile};
 use imgbuild_recipe::values::SourcePath;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The content of the files next to the recipe that it names.
 #[derive(Clone, Debug, Default)]
-pub struct Sources(BTreeMap<SourcePath, Bytes>);
+pub struct RecipeFiles(BTreeMap<SourcePath, Bytes>);
 
-impl Sources {
+impl RecipeFiles {
     /// Those that were read.
     #[must_use]
     pub const fn new(read: BTreeMap<SourcePath, Bytes>) -> Self {
@@ -42,12 +42,12 @@ impl Sources {
     }
 
     /// What a section has for content.
-    pub(crate) fn content(&self, content: &Content) -> Result<Bytes, ComposeError> {
+    pub(crate) fn content(&self, content: &ContentSource) -> Result<Bytes, ComposeNodeError> {
         match content {
-            Content::Text(text) => Ok(Bytes::from(text.clone())),
-            Content::Source(path) => {
+            ContentSource::Text(text) => Ok(Bytes::from(text.clone())),
+            ContentSource::Source(path) => {
                 let read = self.get(path).cloned();
-                read.ok_or_else(|| ComposeError::Source(path.clone()))
+                read.ok_or_else(|| ComposeNodeError::Source(path.clone()))
             }
         }
     }
@@ -55,11 +55,11 @@ impl Sources {
 
 /// Adds files to a node's layer, after all that the builder has for it.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     below: &LowerLayers,
-    sources: &Sources,
-) -> Result<(), ComposeError> {
+    sources: &RecipeFiles,
+) -> Result<(), ComposeNodeError> {
     for file in &node.system.files {
         check_place(layer, node, file, below)?;
         // A directory of a layer hides owner and mode of the one below it: they are repeated.
@@ -73,7 +73,7 @@ pub(crate) fn add(
         // The recipe's own text was checked when the recipe was read.
         if let Some(source) = file.content.source() {
             check(&file.path, file.mode, &content).map_err(|problem| {
-                ComposeError::FileContent {
+                ComposeNodeError::FileContent {
                     path: file.path.clone(),
                     file: source.clone(),
                     problem,
@@ -91,7 +91,7 @@ pub(crate) fn check_named(
     recipe: &Recipe,
     node: &Node,
     below: &LowerLayers,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let dir = node.pki.layout.dir();
     let pairs = node.certificates().into_iter();
     let certificates = pairs.flat_map(|pair| [&pair.cert, &pair.key]);
@@ -114,7 +114,7 @@ pub(crate) fn check_named(
     for path in paths {
         check_way(&path, below)?;
         if below.kind(&path).is_some() {
-            return Err(ComposeError::Taken(path, "a certificate's file"));
+            return Err(ComposeNodeError::Taken(path, "a certificate's file"));
         }
     }
     let member = node.member();
@@ -122,42 +122,45 @@ pub(crate) fn check_named(
         check_way(path, below)?;
         // Debian's package of etcd has this one to be written again.
         if path.as_str() != "etc/default/etcd" && below.kind(path).is_some() {
-            return Err(ComposeError::Taken(path.clone(), "etcd's configuration"));
+            return Err(ComposeNodeError::Taken(
+                path.clone(),
+                "etcd's configuration",
+            ));
         }
     }
     Ok(())
 }
 
 /// What is above a file must be directories.
-fn check_way(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeError> {
+fn check_way(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeNodeError> {
     let through = path.ancestors().find_map(|dir| match below.kind(&dir)? {
         Kind::Directory => None,
         other => Some((dir, other.describe())),
     });
     match through {
         None => Ok(()),
-        Some((dir, kind)) => Err(ComposeError::Through(path.clone(), dir, kind)),
+        Some((dir, kind)) => Err(ComposeNodeError::Through(path.clone(), dir, kind)),
     }
 }
 
 fn check_place(
-    layer: &Layer,
+    layer: &LayerTree,
     node: &Node,
-    file: &File,
+    file: &UserFile,
     below: &LowerLayers,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let path = &file.path;
     let bin = node.programs().map(|(_, bin_dir)| bin_dir);
     let program = bin.is_some_and(|bin| path.parent().as_ref() == Some(bin))
         && matches!(path.name(), "etcd" | "etcdctl" | "etcdutl");
     if program || layer.has(path) {
-        return Err(ComposeError::BuildersFile(path.clone()));
+        return Err(ComposeNodeError::BuildersFile(path.clone()));
     }
     check_way(path, below)?;
     match below.kind(path) {
         None => Ok(()),
-        Some(Kind::Directory) => Err(ComposeError::IsDirectory(path.clone())),
+        Some(Kind::Directory) => Err(ComposeNodeError::IsDirectory(path.clone())),
         Some(_) if file.replace => Ok(()),
-        Some(_) => Err(ComposeError::Exists(path.clone())),
+        Some(_) => Err(ComposeNodeError::Exists(path.clone())),
     }
 }

@@ -1,7 +1,7 @@
 //! A node's identity: host name, machine-id, the names of its peers. Templates in `overlays/node`.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use imgbuild_base::NodeName;
 use imgbuild_pki::{ClusterSecret, KeyLabel, state_key};
@@ -28,11 +28,11 @@ pub fn json(cluster: &str, node: &str) -> String {
 
 /// Adds the identity's files to a node's layer.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     node: &Node,
     secret: &ClusterSecret,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     layer.text("etc/hostname", format!("{}\n", node.hostname))?;
     layer.text("etc/hosts", hosts(recipe, node)?)?;
     layer.text(
@@ -52,7 +52,7 @@ pub(crate) fn add(
 }
 
 /// `/etc/hosts` with every node of the cluster, by its full name first where it has one.
-fn hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeError> {
+fn hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError> {
     let nodes: Vec<_> = recipe
         .nodes
         .iter()

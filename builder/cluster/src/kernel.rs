@@ -1,9 +1,9 @@
 //! Settings of the running kernel: modules to load, modules never to load, sysctls. Its
 //! command line is not here: it is on the boot partition.
 
-use crate::ComposeError;
-use crate::layer::Layer;
-use imgbuild_recipe::resolved::Kernel;
+use crate::ComposeNodeError;
+use crate::layer::LayerTree;
+use imgbuild_recipe::resolved::KernelSettings;
 
 /// The settings, behind all of Debian's and the builder's (sysctl.d(5)).
 const SETTINGS: &str = "etc/sysctl.d/90-recipe.conf";
@@ -13,7 +13,7 @@ const LOAD: &str = "etc/modules-load.d/recipe.conf";
 const NEVER: &str = "etc/modprobe.d/recipe.conf";
 
 /// Adds the files to a node's layer.
-pub(crate) fn add(layer: &mut Layer, kernel: &Kernel) -> Result<(), ComposeError> {
+pub(crate) fn add(layer: &mut LayerTree, kernel: &KernelSettings) -> Result<(), ComposeNodeError> {
     let settings = kernel.sysctl.iter();
     put(
         layer,
@@ -35,10 +35,10 @@ pub(crate) fn add(layer: &mut Layer, kernel: &Kernel) -> Result<(), ComposeError
 }
 
 fn put(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     path: &str,
     lines: impl Iterator<Item = String>,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let text: String = lines.collect();
     if text.is_empty() {
         return Ok(());

@@ -1,4 +1,4 @@
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Certificate, PrivateText};
 
@@ -21,12 +21,12 @@ pub struct SystemIds {
 }
 
 /// A tree under construction: every entry gets the time from which certificates hold.
-pub(crate) struct Layer {
+pub(crate) struct LayerTree {
     tree: Tree,
     epoch: Epoch,
 }
 
-impl Layer {
+impl LayerTree {
     pub(crate) fn new(epoch: Epoch) -> Self {
         Self {
             tree: Tree::new(),
@@ -43,7 +43,7 @@ impl Layer {
     }
 
     /// Adds what must not be there yet: [`Tree::put`] alone would replace.
-    fn add(&mut self, put: impl FnOnce(&mut Tree)) -> Result<(), ComposeError> {
+    fn add(&mut self, put: impl FnOnce(&mut Tree)) -> Result<(), ComposeNodeError> {
         let mut one = Tree::new();
         put(&mut one);
         // Directories made on the way must not undo the mode of those that are there.
@@ -63,13 +63,13 @@ impl Layer {
         mode: u16,
         owner: Owner,
         text: impl Into<bytes::Bytes>,
-    ) -> Result<(), ComposeError> {
+    ) -> Result<(), ComposeNodeError> {
         let (path, meta, text) = (TreePath::new(path)?, self.meta(mode, owner), text.into());
         self.add(|tree| tree.put_file(path, meta, text))
     }
 
     /// A file of root's that everyone may read.
-    pub(crate) fn text(&mut self, path: &str, text: String) -> Result<(), ComposeError> {
+    pub(crate) fn text(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
         self.file(path, 0o644, Owner::ROOT, text)
     }
 
@@ -78,7 +78,7 @@ impl Layer {
         &mut self,
         path: &str,
         certificates: &[Certificate],
-    ) -> Result<(), ComposeError> {
+    ) -> Result<(), ComposeNodeError> {
         self.text(path, certificates.iter().map(Certificate::pem).collect())
     }
 
@@ -88,7 +88,7 @@ impl Layer {
         path: &str,
         owner: Owner,
         key: &PrivateText,
-    ) -> Result<(), ComposeError> {
+    ) -> Result<(), ComposeNodeError> {
         self.file(path, 0o600, owner, key.expose().to_owned())
     }
 
@@ -98,7 +98,7 @@ impl Layer {
         path: &str,
         mode: u16,
         owner: Owner,
-    ) -> Result<(), ComposeError> {
+    ) -> Result<(), ComposeNodeError> {
         let (path, meta) = (TreePath::new(path)?, self.meta(mode, owner));
         self.tree.put_dir(path, meta);
         Ok(())
@@ -133,19 +133,19 @@ impl Layer {
         self.kind(path).is_some()
     }
 
-    pub(crate) fn link(&mut self, path: &str, target: &str) -> Result<(), ComposeError> {
+    pub(crate) fn link(&mut self, path: &str, target: &str) -> Result<(), ComposeNodeError> {
         let (path, epoch) = (TreePath::new(path)?, self.epoch);
         self.add(|tree| tree.put_link(path, target, epoch))
     }
 
     /// An empty file whose time is `instant`.
-    pub(crate) fn stamp(&mut self, path: &str, instant: Epoch) -> Result<(), ComposeError> {
+    pub(crate) fn stamp(&mut self, path: &str, instant: Epoch) -> Result<(), ComposeNodeError> {
         let path = TreePath::new(path)?;
         self.add(|tree| tree.put_file(path, Meta::root(0o644, instant), ""))
     }
 
     /// A unit of `/etc` or of Debian's that starts with the system.
-    pub(crate) fn enable(&mut self, unit: &str, dir: &str) -> Result<(), ComposeError> {
+    pub(crate) fn enable(&mut self, unit: &str, dir: &str) -> Result<(), ComposeNodeError> {
         let link = format!("etc/systemd/system/multi-user.target.wants/{unit}");
         self.link(&link, &format!("{dir}/{unit}"))
     }
@@ -161,14 +161,14 @@ pub(crate) fn names(tree: &Tree, dir: &TreePath) -> Vec<String> {
 }
 
 /// `path` as the running system sees it, if it needs no quoting anywhere it is written.
-pub(crate) fn plain(path: &TreePath, what: &'static str) -> Result<String, ComposeError> {
+pub(crate) fn plain(path: &TreePath, what: &'static str) -> Result<String, ComposeNodeError> {
     let allowed = |byte: u8| {
         byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-' | b'+' | b'@' | b'/')
     };
     if path.as_str().bytes().all(allowed) {
         Ok(path.absolute())
     } else {
-        Err(ComposeError::Path(path.clone(), what))
+        Err(ComposeNodeError::Path(path.clone(), what))
     }
 }
 
@@ -178,16 +178,16 @@ mod tests {
 
     #[test]
     fn nothing_is_replaced_unseen() {
-        let mut layer = Layer::new(Epoch::ZERO);
+        let mut layer = LayerTree::new(Epoch::ZERO);
         layer.directory("root", 0o700, Owner::ROOT).unwrap();
         layer.text("root/a", "x".into()).unwrap();
         assert!(matches!(
             layer.text("root/a", "y".into()),
-            Err(ComposeError::Collision(_))
+            Err(ComposeNodeError::Collision(_))
         ));
         assert!(matches!(
             layer.text("root/a/b", "y".into()),
-            Err(ComposeError::Collision(_))
+            Err(ComposeNodeError::Collision(_))
         ));
         let tree = layer.into_tree();
         assert_eq!(tree.at("root").unwrap().meta.mode, 0o700);
@@ -199,7 +199,7 @@ mod tests {
         assert_eq!(plain("usr/local/bin").unwrap(), "/usr/local/bin");
         for bad in ["a b", "a%b", "a$b", "a\"b", "ä"] {
             assert!(
-                matches!(plain(bad), Err(ComposeError::Path(_, "x"))),
+                matches!(plain(bad), Err(ComposeNodeError::Path(_, "x"))),
                 "{bad}"
             );
         }

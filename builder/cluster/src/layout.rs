@@ -14,25 +14,25 @@
 //! names, organisations and usages are those kubeadm writes, and those of the walkthroughs
 //! that use one pair for everything.
 
-use crate::layer::{Layer, Owner, SystemIds, plain};
-use crate::lower_layers::Owners;
-use crate::{ComposeError, Issuance};
+use crate::layer::{LayerTree, Owner, SystemIds, plain};
+use crate::lower_layers::KeyOwners;
+use crate::{ComposeNodeError, Issuance};
 use imgbuild_base::{Epoch, TreePath};
 use imgbuild_pki::{
-    AltName, Authority, AuthoritySpec, Certificate, ClusterSecret, Issued, KeyLabel, LeafSpec,
-    Usage, Validity,
+    AltName, Authority, AuthoritySpec, Certificate, CertificateUsage, ClusterSecret, Issued,
+    KeyLabel, LeafSpec, Validity,
 };
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
-    API_SERVER, FilePair, HEALTHCHECK, KeyKind, LeafPki, Node, NodePki, Part, PkiAuthority,
+    API_SERVER, ClusterRole, FilePair, HEALTHCHECK, KeyKind, LeafPki, Node, NodePki, PkiAuthority,
     PkiClient, PkiLayout, PkiServer, ROOT,
 };
-use imgbuild_recipe::values::{FileName, San, SubjectName};
+use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Where a node finds its certificates, as absolute paths.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Files {
+pub struct CertificatePaths {
     /// The authority's certificate, trusted for clients and peers.
     pub ca: String,
     /// etcd's server certificate, for clients.
@@ -48,12 +48,12 @@ pub struct Files {
 /// Where a node's certificates are.
 ///
 /// # Errors
-/// [`ComposeError::Path`] when the directory would need quoting.
-pub fn files(pki: &NodePki) -> Result<Files, ComposeError> {
+/// [`ComposeNodeError::Path`] when the directory would need quoting.
+pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
     let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
-    let at = |name: &FileName| format!("{dir}/{name}");
+    let at = |name: &PkiFileName| format!("{dir}/{name}");
     let names = &pki.files;
-    Ok(Files {
+    Ok(CertificatePaths {
         ca: at(&names.ca),
         server_cert: at(&names.server.cert),
         server_key: at(&names.server.key),
@@ -66,7 +66,7 @@ pub fn files(pki: &NodePki) -> Result<Files, ComposeError> {
 
 /// Where a node has the administrator's certificate and key, once etcd has users: no other client of a
 /// layout is one of them.
-pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeError> {
+pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNodeError> {
     let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
     Ok((
         format!("{dir}/{ADMINISTRATOR}.crt"),
@@ -84,14 +84,14 @@ pub(crate) fn authority(
     secret: &ClusterSecret,
     epoch: Epoch,
     generation: u32,
-) -> Result<Authority, ComposeError> {
+) -> Result<Authority, ComposeNodeError> {
     let PkiAuthority::Derived {
         common_name,
         key,
         days,
     } = &recipe.pki.authority
     else {
-        return Err(ComposeError::OwnAuthority);
+        return Err(ComposeNodeError::OwnAuthority);
     };
     let spec = AuthoritySpec {
         label: KeyLabel::new(["ca", "etcd"]),
@@ -123,15 +123,15 @@ pub(crate) struct IssueContext<'a> {
 }
 
 /// Whom a certificate is for.
-pub(crate) struct Subject<'a> {
+pub(crate) struct CertificateHolder<'a> {
     pub(crate) label: KeyLabel,
     pub(crate) common_name: &'a str,
     pub(crate) organisation: Option<&'a str>,
     pub(crate) names: Vec<AltName>,
-    pub(crate) usage: Usage,
+    pub(crate) usage: CertificateUsage,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> CertificateHolder<'a> {
     /// A client without names.
     pub(crate) const fn client(label: KeyLabel, common_name: &'a str) -> Self {
         Self {
@@ -139,7 +139,7 @@ impl<'a> Subject<'a> {
             common_name,
             organisation: None,
             names: Vec::new(),
-            usage: Usage::Client,
+            usage: CertificateUsage::Client,
         }
     }
 }
@@ -147,9 +147,9 @@ impl<'a> Subject<'a> {
 impl IssueContext<'_> {
     pub(crate) fn issue(
         &self,
-        subject: Subject<'_>,
+        subject: CertificateHolder<'_>,
         leaf: LeafPki,
-    ) -> Result<Issued, ComposeError> {
+    ) -> Result<Issued, ComposeNodeError> {
         let spec = LeafSpec {
             label: subject.label,
             common_name: subject.common_name.to_owned(),
@@ -164,23 +164,27 @@ impl IssueContext<'_> {
     }
 
     /// When a certificate holds.
-    pub(crate) fn validity(&self, leaf: LeafPki) -> Result<Validity, ComposeError> {
+    pub(crate) fn validity(&self, leaf: LeafPki) -> Result<Validity, ComposeNodeError> {
         let wanted = Validity::starting(self.issuance.from, leaf.days)?;
         Ok(wanted.not_before_that_of(self.authority.certificate().validity()))
     }
 
     /// Issues a client certificate of the recipe's. It is the same wherever it is.
-    pub(crate) fn client(&self, client: &PkiClient) -> Result<Issued, ComposeError> {
+    pub(crate) fn client(&self, client: &PkiClient) -> Result<Issued, ComposeNodeError> {
         let label = KeyLabel::new(["client", client.name.as_str()]);
-        let subject = Subject {
+        let subject = CertificateHolder {
             organisation: client.organisation.as_ref().map(SubjectName::as_str),
-            ..Subject::client(label, client.common_name.as_str())
+            ..CertificateHolder::client(label, client.common_name.as_str())
         };
         self.issue(subject, client.leaf)
     }
 
     /// Issues the certificate of a service on a node. It is not valid for clients: etcd trusts the same CA.
-    pub(crate) fn server(&self, server: &PkiServer, node: &Node) -> Result<Issued, ComposeError> {
+    pub(crate) fn server(
+        &self,
+        server: &PkiServer,
+        node: &Node,
+    ) -> Result<Issued, ComposeNodeError> {
         let common_name = server.common_name.as_ref().map(SubjectName::as_str);
         let further = node.network.addresses.iter().map(|own| San::Ip(own.addr()));
         let mut names = alt_names([node]);
@@ -190,12 +194,12 @@ impl IssueContext<'_> {
                 names.push(name);
             }
         }
-        let subject = Subject {
+        let subject = CertificateHolder {
             label: KeyLabel::new(["server", server.name.as_str(), node.name.as_str()]),
             common_name: common_name.unwrap_or(node.name.as_str()),
             organisation: server.organisation.as_ref().map(SubjectName::as_str),
             names,
-            usage: Usage::Server,
+            usage: CertificateUsage::Server,
         };
         self.issue(subject, server.leaf)
     }
@@ -203,41 +207,41 @@ impl IssueContext<'_> {
 
 /// Adds a node's certificates and keys to its layer.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     node: &Node,
     issuing: &IssueContext<'_>,
-    owners: Owners<'_>,
-) -> Result<(), ComposeError> {
+    owners: KeyOwners<'_>,
+) -> Result<(), ComposeNodeError> {
     let ids = owners.ids();
     let (dir, files) = (node.pki.layout.dir(), &node.pki.files);
     let ca = format!("{dir}/{}", files.ca);
     layer.certificates(&ca, issuing.trusted)?;
     match (&node.pki.layout, &node.part) {
-        (_, Part::None {}) => {}
+        (_, ClusterRole::None {}) => {}
         (PkiLayout::Kubeadm { .. }, _) => add_kubeadm(layer, node, issuing, ids)?,
-        (PkiLayout::Shared { .. }, Part::Member(_)) => {
+        (PkiLayout::Shared { .. }, ClusterRole::Member(_)) => {
             let sharing = recipe.members().map(|member| member.node);
-            let subject = Subject {
+            let subject = CertificateHolder {
                 label: KeyLabel::new(["shared", "kubernetes"]),
                 common_name: "kubernetes",
                 organisation: Some("Kubernetes"),
                 names: alt_names(sharing.filter(|node| shares(node))),
-                usage: Usage::ServerAndClient,
+                usage: CertificateUsage::ServerAndClient,
             };
             let issued = issuing.issue(subject, recipe.pki.leaf)?;
             pair(layer, dir, &files.server, ids.etcd, &issued)?;
         }
-        (PkiLayout::Shared { .. }, Part::Client { .. }) => {
+        (PkiLayout::Shared { .. }, ClusterRole::Client { .. }) => {
             let label = KeyLabel::new(["shared", "client", node.name.as_str()]);
-            let subject = Subject::client(label, node.pki.layout.client_name());
+            let subject = CertificateHolder::client(label, node.pki.layout.client_name());
             let issued = issuing.issue(subject, node.pki.leaf)?;
             pair(layer, dir, &files.server, Owner::ROOT, &issued)?;
         }
     }
     if recipe.rights.is_some() && node.member().is_some() {
         let label = KeyLabel::new(["node-administrator", node.name.as_str()]);
-        let issued = issuing.issue(Subject::client(label, ROOT), node.pki.leaf)?;
+        let issued = issuing.issue(CertificateHolder::client(label, ROOT), node.pki.leaf)?;
         layer.text(&format!("{dir}/{ADMINISTRATOR}.crt"), issued.pem())?;
         layer.key(
             &format!("{dir}/{ADMINISTRATOR}.key"),
@@ -269,12 +273,12 @@ pub(crate) fn add(
 }
 
 fn pair(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     dir: &TreePath,
     names: &FilePair,
     owner: Owner,
     issued: &Issued,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     layer.text(&format!("{dir}/{}", names.cert), issued.pem())?;
     layer.key(&format!("{dir}/{}", names.key), owner, &issued.key)
 }
@@ -285,16 +289,16 @@ fn shares(node: &Node) -> bool {
 }
 
 fn add_kubeadm(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     issuing: &IssueContext<'_>,
     ids: SystemIds,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let name = node.name.as_str();
     let names = || alt_names([node]);
-    let both = Usage::ServerAndClient;
+    let both = CertificateUsage::ServerAndClient;
     let files = &node.pki.files;
-    let client = Usage::Client;
+    let client = CertificateUsage::Client;
     // The label is kubeadm's name of the file, whatever the recipe calls it.
     let mut pairs = Vec::new();
     if node.member().is_some() {
@@ -314,7 +318,7 @@ fn add_kubeadm(
         pairs.push((label, API_SERVER, Vec::new(), client, Owner::ROOT, files));
     }
     for (label, common_name, names, usage, owner, files) in pairs {
-        let subject = Subject {
+        let subject = CertificateHolder {
             label: KeyLabel::new(["kubeadm", label, name]),
             common_name,
             organisation: None,

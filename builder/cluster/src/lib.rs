@@ -12,7 +12,7 @@
 //! - [`config`]: etcd's settings, as flags, environment file or configuration file.
 //! - [`unit`](mod@unit) or [`pod`]: what runs etcd; [`first_start`]: what goes before it.
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. What the
-//!   recipe itself brings comes last: users, files ([`Sources`]), units, what the kernel is told; it is
+//!   recipe itself brings comes last: users, files ([`RecipeFiles`]), units, what the kernel is told; it is
 //!   held against what is in the layers [`LowerLayers`].
 //! - [`overlay`]: what of a node goes onto a machine that has an operating system already.
 //! - [`check_clock`]: proves that a node's clock cannot start before its certificates hold.
@@ -55,8 +55,8 @@ mod updates;
 pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
 pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary, Composer};
 pub use data_dir::{directories, log_dir};
-pub use error::ComposeError;
-pub use files::Sources;
+pub use error::ComposeNodeError;
+pub use files::RecipeFiles;
 pub use issuance::{BootKeyGeneration, Exchange, Issuance, KeyGenerations};
 pub use layer::{Owner, SystemIds};
 pub use lower_layers::{LowerLayers, users};

@@ -1,4 +1,4 @@
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::layer::{Owner, SystemIds, names};
 use imgbuild_base::{Kind, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
@@ -20,11 +20,11 @@ impl LowerLayers {
     /// the units. What else it lacks counts as not there.
     ///
     /// # Errors
-    /// [`ComposeError::User`] when there is no user `etcd`.
-    pub fn new(tree: Tree) -> Result<Self, ComposeError> {
+    /// [`ComposeNodeError::User`] when there is no user `etcd`.
+    pub fn new(tree: Tree) -> Result<Self, ComposeNodeError> {
         let (users, groups) = (ids(&tree, "etc/passwd"), ids(&tree, "etc/group"));
         let id = |of: &BTreeMap<String, u32>| {
-            let missing = || ComposeError::User("etcd".to_owned(), String::new());
+            let missing = || ComposeNodeError::User("etcd".to_owned(), String::new());
             of.get("etcd").copied().ok_or_else(missing)
         };
         let etcd = Owner {
@@ -79,32 +79,33 @@ impl LowerLayers {
     }
 
     /// User and group by name.
-    pub(crate) fn owner(&self, user: &str, group: &str) -> Result<Owner, ComposeError> {
+    pub(crate) fn owner(&self, user: &str, group: &str) -> Result<Owner, ComposeNodeError> {
         let uid = self.users.get(user).copied();
         let gid = self.groups.get(group).copied();
         Ok(Owner {
-            uid: uid.ok_or_else(|| ComposeError::User(user.to_owned(), known(&self.users)))?,
-            gid: gid.ok_or_else(|| ComposeError::Group(group.to_owned(), known(&self.groups)))?,
+            uid: uid.ok_or_else(|| ComposeNodeError::User(user.to_owned(), known(&self.users)))?,
+            gid: gid
+                .ok_or_else(|| ComposeNodeError::Group(group.to_owned(), known(&self.groups)))?,
         })
     }
 
     /// A user with its own group.
-    pub(crate) fn login(&self, user: &str) -> Result<Owner, ComposeError> {
-        let unknown = || ComposeError::User(user.to_owned(), known(&self.users));
+    pub(crate) fn login(&self, user: &str) -> Result<Owner, ComposeNodeError> {
+        let unknown = || ComposeNodeError::User(user.to_owned(), known(&self.users));
         self.logins.get(user).copied().ok_or_else(unknown)
     }
 }
 
 /// The owners of the keys in a node layer, by user name.
 #[derive(Clone, Copy)]
-pub(crate) enum Owners<'a> {
+pub(crate) enum KeyOwners<'a> {
     /// Users of the layers below.
     Users(&'a LowerLayers),
     /// Only etcd's user is known: what would belong to others is root's.
     Etcd(SystemIds),
 }
 
-impl Owners<'_> {
+impl KeyOwners<'_> {
     pub(crate) const fn ids(self) -> SystemIds {
         match self {
             Self::Users(below) => below.ids(),
@@ -112,7 +113,7 @@ impl Owners<'_> {
         }
     }
 
-    pub(crate) fn of(self, user: &str) -> Result<Owner, ComposeError> {
+    pub(crate) fn of(self, user: &str) -> Result<Owner, ComposeNodeError> {
         match (user, self) {
             ("root", _) => Ok(Owner::ROOT),
             ("etcd", _) => Ok(self.ids().etcd),

@@ -9,8 +9,8 @@ mod wifi;
 pub use firewall::ruleset;
 pub use wifi::{Passphrase, PassphraseError, Passphrases};
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::template::{Template, overlay};
 use imgbuild_base::TreePath;
@@ -28,12 +28,12 @@ const RESOLV_PATH: &str = include_str!("../../../overlays/node/resolv.path");
 
 /// Adds the network's files to a node's layer.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     node: &Node,
     passphrases: &Passphrases,
     below: &LowerLayers,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let network = &node.network;
     let files = links::files(recipe, node)?.into_iter();
     for (name, text) in files.chain(bundles::files(network)?) {
@@ -65,7 +65,7 @@ pub(crate) fn add(
 }
 
 /// `/etc/resolv.conf`: from the recipe where it names servers, else from the DHCP server.
-fn add_resolver(layer: &mut Layer, network: &Network) -> Result<(), ComposeError> {
+fn add_resolver(layer: &mut LayerTree, network: &Network) -> Result<(), ComposeNodeError> {
     if network.addressing == Addressing::Dhcp && network.dns.is_empty() {
         layer.file("usr/lib/imgbuild/resolv", 0o755, Owner::ROOT, RESOLV)?;
         let units = "etc/systemd/system";

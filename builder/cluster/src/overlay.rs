@@ -6,9 +6,9 @@
 //! root, which keeps keys private wherever they are unpacked, and a unit that goes before etcd
 //! makes etcd's user and hands over to it what is its own. Templates in `overlays/etcd`.
 
-use crate::layer::{Layer, Owner, SystemIds, plain};
+use crate::layer::{LayerTree, Owner, SystemIds, plain};
 use crate::template::{Template, overlay};
-use crate::{ComposeError, data_dir};
+use crate::{ComposeNodeError, data_dir};
 use imgbuild_base::{Epoch, Kind, Tree, TreePath};
 use imgbuild_recipe::resolved::Etcd;
 use minijinja::context;
@@ -61,7 +61,11 @@ pub fn leave_out_common(tree: &mut Tree) {
 }
 
 /// Makes the overlay of a layer in which [`IDS`] own what etcd's user is to own.
-pub(crate) fn finish(mut layer: Layer, etcd: &Etcd, epoch: Epoch) -> Result<Tree, ComposeError> {
+pub(crate) fn finish(
+    mut layer: LayerTree,
+    etcd: &Etcd,
+    epoch: Epoch,
+) -> Result<Tree, ComposeNodeError> {
     for dir in data_dir::directories(etcd) {
         layer.directory(dir.as_str(), 0o700, IDS.etcd)?;
     }
@@ -77,7 +81,7 @@ pub(crate) fn finish(mut layer: Layer, etcd: &Etcd, epoch: Epoch) -> Result<Tree
         (entry.meta.uid, entry.meta.gid) = (Owner::ROOT.uid, Owner::ROOT.gid);
         owners.push_str(&line(path, &entry.kind, entry.meta.mode)?);
     }
-    let mut own = Layer::new(epoch);
+    let mut own = LayerTree::new(epoch);
     own.text(OWNERS, owners)?;
     let data = plain(&etcd.data_dir, "the data directory")?;
     let dirs = data_dir::directories(etcd)
@@ -103,7 +107,7 @@ pub(crate) fn finish(mut layer: Layer, etcd: &Etcd, epoch: Epoch) -> Result<Tree
 }
 
 /// A line of tmpfiles.d(5): a directory is made where it is missing, a file only handed over.
-fn line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeError> {
+fn line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeNodeError> {
     let letter = match kind {
         Kind::Directory => 'd',
         Kind::File(_) | Kind::Symlink(_) | Kind::CharDevice { .. } => 'z',

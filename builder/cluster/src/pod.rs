@@ -8,10 +8,10 @@
 //! the image has not got; systemd starts the pod again when it ends.
 
 use crate::config::Rendered;
-use crate::layer::{Layer, SystemIds};
-use crate::layout::Files;
+use crate::layer::{LayerTree, SystemIds};
+use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
-use crate::{ComposeError, first_start, quote};
+use crate::{ComposeNodeError, first_start, quote};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
@@ -33,13 +33,13 @@ pub(crate) struct Pod<'a> {
     pub(crate) node: MemberNode<'a>,
     pub(crate) image: &'a str,
     pub(crate) config: &'a Rendered,
-    pub(crate) files: &'a Files,
+    pub(crate) files: &'a CertificatePaths,
     pub(crate) ids: SystemIds,
 }
 
 impl Pod<'_> {
     /// Adds the pod to its node's layer.
-    pub(crate) fn add(&self, layer: &mut Layer) -> Result<(), ComposeError> {
+    pub(crate) fn add(&self, layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
         layer.text(MANIFEST_PATH, self.manifest()?)?;
         let kube = KUBE.render(context! {
             name => self.node.name.as_str(),
@@ -52,7 +52,7 @@ impl Pod<'_> {
         layer.text("etc/containers/containers.conf", CONTAINERS.to_owned())
     }
 
-    fn manifest(&self) -> Result<String, ComposeError> {
+    fn manifest(&self) -> Result<String, ComposeNodeError> {
         let arguments = self.config.arguments.iter();
         let arguments: Vec<String> = arguments.map(|text| quote::yaml(text)).collect();
         let mut volumes = Vec::new();
@@ -82,7 +82,7 @@ impl Pod<'_> {
 }
 
 /// The directory of what etcd itself uses, which is the CA certificate's in every layout.
-fn certificates(files: &Files) -> Result<String, ComposeError> {
+fn certificates(files: &CertificatePaths) -> Result<String, ComposeNodeError> {
     let ca = TreePath::new(files.ca.trim_start_matches('/'))?;
     let dir = ca.parent().unwrap_or_else(|| ca.clone());
     Ok(dir.absolute())

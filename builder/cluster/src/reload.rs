@@ -1,8 +1,8 @@
 //! What reloads services when their certificates are replaced on a running node: units from
 //! `overlays/node/reload.*`.
 
-use crate::ComposeError;
-use crate::layer::Layer;
+use crate::ComposeNodeError;
+use crate::layer::LayerTree;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, PkiServer};
@@ -24,7 +24,11 @@ pub(crate) fn units<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Ite
 }
 
 /// Adds the units to a node's layer.
-pub(crate) fn add(layer: &mut Layer, recipe: &Recipe, node: &Node) -> Result<(), ComposeError> {
+pub(crate) fn add(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    node: &Node,
+) -> Result<(), ComposeNodeError> {
     for server in reloading(recipe, node) {
         let (name, dir) = (server.name.as_str(), server.place.dir.absolute());
         let units: Vec<&str> = server.reload.iter().map(UnitName::as_str).collect();

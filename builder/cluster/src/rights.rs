@@ -4,9 +4,9 @@
 //! Users are part of etcd's data, so it takes a running cluster to make them. Every node does it, for
 //! the others as well: whichever comes first.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::data_dir::kept;
-use crate::layer::{Layer, Owner};
+use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use imgbuild_recipe::resolved::{API_SERVER, Etcd, EtcdAccess, Permission, ROOT};
 use imgbuild_recipe::values::KeyPattern;
@@ -25,7 +25,11 @@ const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-users";
 pub const ETCD_USERS: &str = "usr/local/lib/imgbuild/etcd-users.txt";
 
 /// Adds them to a node's layer.
-pub(crate) fn add(layer: &mut Layer, rights: &EtcdAccess, etcd: &Etcd) -> Result<(), ComposeError> {
+pub(crate) fn add(
+    layer: &mut LayerTree,
+    rights: &EtcdAccess,
+    etcd: &Etcd,
+) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     layer.text(ETCD_USERS, wished(rights))?;
     let values = context! {

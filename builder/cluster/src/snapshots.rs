@@ -1,9 +1,9 @@
 //! Snapshots that a node makes by itself: a timer, its service, and the script that runs, from
 //! `overlays/etcd/snapshot*`.
 
-use crate::ComposeError;
-use crate::files::Sources;
-use crate::layer::{Layer, Owner, plain};
+use crate::ComposeNodeError;
+use crate::files::RecipeFiles;
+use crate::layer::{LayerTree, Owner, plain};
 use crate::quote;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::resolved::{Node, Snapshots, Upload};
@@ -21,11 +21,11 @@ const CREDENTIALS: &str = "usr/local/lib/imgbuild/s3";
 
 /// Adds them to a node's layer.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     snapshots: &Snapshots,
-    sources: &Sources,
-) -> Result<(), ComposeError> {
+    sources: &RecipeFiles,
+) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     let mut url = String::new();
     if let Some(upload) = &snapshots.upload {
@@ -58,10 +58,10 @@ pub(crate) fn add(
 }
 
 /// How curl signs its requests (AWS Signature Version 4).
-fn credentials(upload: &Upload, sources: &Sources) -> Result<String, ComposeError> {
+fn credentials(upload: &Upload, sources: &RecipeFiles) -> Result<String, ComposeNodeError> {
     let path = &upload.credentials;
     let read = sources.get(path);
-    let read = read.ok_or_else(|| ComposeError::Source(path.clone()))?;
+    let read = read.ok_or_else(|| ComposeNodeError::Source(path.clone()))?;
     let text = std::str::from_utf8(read).unwrap_or_default().trim_end();
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
     match text.split_once(':') {
@@ -71,6 +71,6 @@ fn credentials(upload: &Upload, sources: &Sources) -> Result<String, ComposeErro
                 "user = \"{text}\"\naws-sigv4 = \"aws:amz:{region}:s3\"\n"
             ))
         }
-        _ => Err(ComposeError::Credentials(path.clone())),
+        _ => Err(ComposeNodeError::Credentials(path.clone())),
     }
 }

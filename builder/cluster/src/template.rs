@@ -1,4 +1,4 @@
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use minijinja::{Environment, UndefinedBehavior, Value};
 
 /// A file of `overlays/` with `{{ … }}` in it, compiled in. Unknown names are errors.
@@ -25,12 +25,12 @@ pub(crate) use overlay;
 
 impl Template {
     /// The file's text with `values` filled in.
-    pub(crate) fn render(&self, values: Value) -> Result<String, ComposeError> {
+    pub(crate) fn render(&self, values: Value) -> Result<String, ComposeNodeError> {
         let mut environment = Environment::new();
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
         environment.set_keep_trailing_newline(true);
         environment
             .render_str(self.text, values)
-            .map_err(|error| ComposeError::Template(self.name, error))
+            .map_err(|error| ComposeNodeError::Template(self.name, error))
     }
 }

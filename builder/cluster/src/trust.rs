@@ -1,15 +1,15 @@
 //! Records which CAs a node trusts, as one empty file per CA, named after its key, so that `deploy`
 //! need not read certificates.
 
-use crate::ComposeError;
-use crate::layer::Layer;
+use crate::ComposeNodeError;
+use crate::layer::LayerTree;
 use imgbuild_base::Tree;
 use imgbuild_pki::Certificate;
 use std::collections::BTreeSet;
 
 pub const DIR: &str = "usr/lib/imgbuild/trusted";
 
-pub(crate) fn add(layer: &mut Layer, trusted: &[Certificate]) -> Result<(), ComposeError> {
+pub(crate) fn add(layer: &mut LayerTree, trusted: &[Certificate]) -> Result<(), ComposeNodeError> {
     for certificate in trusted {
         let key = certificate.key().short();
         layer.text(&format!("{DIR}/{key}"), String::new())?;

@@ -1,6 +1,6 @@
 //! `etcd.service`, from the template `overlays/etcd/etcd.service`.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::config::Rendered;
 use crate::data_dir::{directories, kept};
 use crate::first_start;
@@ -19,13 +19,13 @@ const TEMPLATE: Template = overlay!("etcd/etcd.service");
 /// On 32-bit ARM it sets `ETCD_UNSUPPORTED_ARCH=arm`, without which upstream's etcd exits.
 ///
 /// # Errors
-/// [`ComposeError::Path`] when a path would need quoting, [`ComposeError::DataDirectory`]
+/// [`ComposeNodeError::Path`] when a path would need quoting, [`ComposeNodeError::DataDirectory`]
 /// when the data directory is not on the state partition.
 pub fn unit(
     recipe: &Recipe,
     node: MemberNode<'_>,
     config: &Rendered,
-) -> Result<String, ComposeError> {
+) -> Result<String, ComposeNodeError> {
     let mut environment = Vec::new();
     if recipe.image.arch == Arch::Armhf {
         environment.push("Environment=ETCD_UNSUPPORTED_ARCH=arm".to_owned());

@@ -1,25 +1,25 @@
 //! The units of the recipe's `[[unit]]` sections: written, changed by drop-ins, started, masked.
 
-use crate::ComposeError;
-use crate::files::Sources;
-use crate::layer::Layer;
+use crate::ComposeNodeError;
+use crate::files::RecipeFiles;
+use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, TreePath};
-use imgbuild_recipe::resolved::{Content, Start, Unit, UnitAction};
+use imgbuild_recipe::resolved::{ContentSource, Start, UnitAction, UnitChange};
 use imgbuild_recipe::values::UnitName;
 use imgbuild_systemd::{
-    ADMIN_DIR, Definition, EnableError, EnableLink, FindError, Install, UnitEntry, UnitFiles,
+    ADMIN_DIR, AliasLoopError, Definition, EnableError, EnableLink, Install, UnitEntry, UnitFiles,
     check, enable, find, is_starting_dir, links, refusal,
 };
 use std::collections::BTreeSet;
 
 /// Adds what the sections say to a node's layer, after all that the builder has for it.
 pub(crate) fn add(
-    layer: &mut Layer,
-    units: &[Unit],
+    layer: &mut LayerTree,
+    units: &[UnitChange],
     below: &LowerLayers,
-    sources: &Sources,
-) -> Result<(), ComposeError> {
+    sources: &RecipeFiles,
+) -> Result<(), ComposeNodeError> {
     let mut units_of = NodeUnits {
         layer,
         below,
@@ -46,7 +46,7 @@ pub(crate) fn add(
                 units_of.wanted(&unit.name)?;
                 let path = format!("{}/{}", ADMIN_DIR, unit.name);
                 if units_of.layer.has(&TreePath::new(&path)?) {
-                    return Err(ComposeError::BuildersFile(TreePath::new(&path)?));
+                    return Err(ComposeNodeError::BuildersFile(TreePath::new(&path)?));
                 }
                 units_of.layer.link(&path, "/dev/null")?;
             }
@@ -67,11 +67,11 @@ pub(crate) fn add(
 
 /// Refuses units that do not exist, though something else of the recipe's names them.
 pub(crate) fn check_named<'a>(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     named: impl IntoIterator<Item = &'a UnitName>,
     below: &LowerLayers,
-    sources: &Sources,
-) -> Result<(), ComposeError> {
+    sources: &RecipeFiles,
+) -> Result<(), ComposeNodeError> {
     let units = NodeUnits {
         layer,
         below,
@@ -81,9 +81,9 @@ pub(crate) fn check_named<'a>(
 }
 
 struct NodeUnits<'a> {
-    layer: &'a mut Layer,
+    layer: &'a mut LayerTree,
     below: &'a LowerLayers,
-    sources: &'a Sources,
+    sources: &'a RecipeFiles,
 }
 
 /// Those of the node's own layer over those of the layers below.
@@ -112,9 +112,14 @@ impl UnitFiles for NodeUnits<'_> {
 }
 
 impl NodeUnits<'_> {
-    fn text(&self, name: &UnitName, from: &Content, whole: bool) -> Result<String, ComposeError> {
+    fn text(
+        &self,
+        name: &UnitName,
+        from: &ContentSource,
+        whole: bool,
+    ) -> Result<String, ComposeNodeError> {
         let bytes = self.sources.content(from)?;
-        let wrong = |problem: String| ComposeError::UnitText {
+        let wrong = |problem: String| ComposeNodeError::UnitText {
             unit: name.clone(),
             file: from.source().map(ToString::to_string),
             problem,
@@ -131,27 +136,27 @@ impl NodeUnits<'_> {
     fn write(
         &mut self,
         name: &UnitName,
-        content: &Content,
+        content: &ContentSource,
         replace: bool,
-    ) -> Result<(), ComposeError> {
+    ) -> Result<(), ComposeNodeError> {
         if find(self, name.as_str())?.is_some_and(|there| is_of(&there, name)) && !replace {
-            return Err(ComposeError::UnitExists(name.clone()));
+            return Err(ComposeNodeError::UnitExists(name.clone()));
         }
         let text = self.text(name, content, true)?;
         self.layer.text(&format!("{}/{name}", ADMIN_DIR), text)
     }
 
     /// The unit must be there.
-    fn wanted(&self, name: &UnitName) -> Result<(), ComposeError> {
+    fn wanted(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         match find(self, name.as_str())? {
             Some(_) => Ok(()),
             None if self.is_init_script(name)? => Ok(()),
-            None => Err(ComposeError::NoUnit(name.to_string())),
+            None => Err(ComposeNodeError::NoUnit(name.to_string())),
         }
     }
 
     /// Whether the node makes the unit of an init script (systemd-sysv-generator(8)).
-    fn is_init_script(&self, name: &UnitName) -> Result<bool, ComposeError> {
+    fn is_init_script(&self, name: &UnitName) -> Result<bool, ComposeNodeError> {
         let Some(script) = name.as_str().strip_suffix(".service") else {
             return Ok(false);
         };
@@ -161,7 +166,7 @@ impl NodeUnits<'_> {
 
     /// Takes back what the layers below enable. Their links cannot be removed, but one to
     /// /dev/null in their place is none (systemd.unit(5)).
-    fn disable(&mut self, name: &UnitName) -> Result<(), ComposeError> {
+    fn disable(&mut self, name: &UnitName) -> Result<(), ComposeNodeError> {
         self.wanted(name)?;
         if find(self, name.as_str())?.is_none() {
             // No unit is made of a script whose unit is masked.
@@ -185,12 +190,12 @@ impl NodeUnits<'_> {
     }
 
     /// With all that the recipe says of it, a service must still be one that systemd loads.
-    fn loads(&self, name: &UnitName) -> Result<(), ComposeError> {
+    fn loads(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         let definition = find(self, name.as_str())?;
         match definition {
             Some(Definition::Unit { file, .. }) => {
                 refusal(name.as_str(), &file).map_or(Ok(()), |problem| {
-                    Err(ComposeError::UnitText {
+                    Err(ComposeNodeError::UnitText {
                         unit: name.clone(),
                         file: None,
                         problem: format!("systemd would refuse to load it: {problem}"),
@@ -201,7 +206,7 @@ impl NodeUnits<'_> {
         }
     }
 
-    fn start(&mut self, name: &UnitName, start: &Start) -> Result<(), ComposeError> {
+    fn start(&mut self, name: &UnitName, start: &Start) -> Result<(), ComposeNodeError> {
         let made: Vec<EnableLink> = match start {
             Start::Never => return Ok(()),
             Start::WantedBy(by) => links(self, name.as_str(), &Install::wanted_by(by))?,
@@ -222,13 +227,13 @@ fn is_of(there: &Definition, name: &UnitName) -> bool {
     }
 }
 
-impl From<FindError> for ComposeError {
-    fn from(why: FindError) -> Self {
+impl From<AliasLoopError> for ComposeNodeError {
+    fn from(why: AliasLoopError) -> Self {
         Self::Enable(why.into())
     }
 }
 
-impl From<EnableError> for ComposeError {
+impl From<EnableError> for ComposeNodeError {
     fn from(why: EnableError) -> Self {
         match why {
             EnableError::Missing(unit) => Self::NoUnit(unit),

@@ -1,11 +1,11 @@
 //! Releases that a node fetches by itself: a timer, its service, one that judges what was started, and
 //! the script that both run, from `overlays/updates`.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Node, Updates};
+use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
 
 const SCRIPT: &str = include_str!("../../../overlays/updates/update");
@@ -23,11 +23,11 @@ const SPREAD: u16 = 8;
 
 /// Adds them to a node's layer.
 pub(crate) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     node: &Node,
-    updates: &Updates,
-) -> Result<(), ComposeError> {
+    updates: &UpdateSettings,
+) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     let settings = format!(
         "node {}\ncluster {}\nurl {}\nkey {}\n",

@@ -67,7 +67,7 @@ impl<'a> StanzaRef<'a> {
     /// Its fields in order: the name as written, and the value without surrounding blanks.
     /// A value of several lines keeps its line breaks and leading blanks.
     pub fn fields(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-        Fields(self.text)
+        ControlFields(self.text)
     }
 
     /// The value of a field; names are compared without regard to case (Policy 5.1).
@@ -88,9 +88,9 @@ impl<'a> StanzaRef<'a> {
 }
 
 /// The fields of a text whose form was checked.
-struct Fields<'a>(&'a str);
+struct ControlFields<'a>(&'a str);
 
-impl<'a> Iterator for Fields<'a> {
+impl<'a> Iterator for ControlFields<'a> {
     type Item = (&'a str, &'a str);
 
     fn next(&mut self) -> Option<Self::Item> {

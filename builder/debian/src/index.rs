@@ -7,7 +7,7 @@ use imgbuild_base::{ByteSize, Digest};
 use std::io::{self, Read};
 
 #[derive(Debug, thiserror::Error)]
-pub enum IndexError {
+pub enum PackageIndexError {
     #[error(
         "{path} does not match the release: expected {expected_size} bytes with \
          SHA-256 {expected}, got {found_size} with {found}; the mirror may be updating, try again"
@@ -46,11 +46,11 @@ impl IndexRef {
     /// Checks downloaded bytes against size and hash, and decompresses them.
     ///
     /// # Errors
-    /// [`IndexError::Mismatch`] when they are others, [`IndexError`] when they are not text.
-    pub fn verify(&self, compressed: &[u8]) -> Result<VerifiedIndex, IndexError> {
+    /// [`PackageIndexError::Mismatch`] when they are others, [`PackageIndexError`] when they are not text.
+    pub fn verify(&self, compressed: &[u8]) -> Result<VerifiedIndex, PackageIndexError> {
         let found = Digest::of(compressed);
         if found != self.sha256 || u64::try_from(compressed.len()).ok() != Some(self.size.get()) {
-            return Err(IndexError::Mismatch {
+            return Err(PackageIndexError::Mismatch {
                 path: format!("{}/{}", self.suite, self.path),
                 expected: self.sha256,
                 expected_size: self.size.get(),
@@ -66,11 +66,11 @@ impl IndexRef {
             }
             Compression::Plain => io::copy(&mut &*compressed, &mut bytes).map(|_| bytes.len()),
         };
-        read.map_err(|source| IndexError::Compressed {
+        read.map_err(|source| PackageIndexError::Compressed {
             path: self.path.clone(),
             source,
         })?;
-        let text = String::from_utf8(bytes).map_err(|error| IndexError::Control {
+        let text = String::from_utf8(bytes).map_err(|error| PackageIndexError::Control {
             path: self.path.clone(),
             source: match control::text(error.as_bytes()) {
                 Err(source) => source,
@@ -113,7 +113,7 @@ impl Priority {
 /// One package of an index. Texts are windows on the index; relations are as written
 /// ([`crate::relation::parse_list`] reads them), an absent field is empty.
 #[derive(Clone, Copy, Debug)]
-pub struct Record<'a> {
+pub struct IndexRecord<'a> {
     /// `Package`.
     pub name: &'a str,
     /// `Version`.
@@ -148,9 +148,9 @@ pub struct Record<'a> {
     pub sha256: Digest,
 }
 
-impl<'a> Record<'a> {
+impl<'a> IndexRecord<'a> {
     /// Reads one stanza in one pass over its fields.
-    fn read(stanza: StanzaRef<'a>, path: &str) -> Result<Self, IndexError> {
+    fn read(stanza: StanzaRef<'a>, path: &str) -> Result<Self, PackageIndexError> {
         let mut record = Self {
             name: "",
             version: "",
@@ -169,7 +169,7 @@ impl<'a> Record<'a> {
             size: ByteSize::bytes(0),
             sha256: Digest::from_bytes([0; 32]),
         };
-        let bad = |field, value: &str| IndexError::Field {
+        let bad = |field, value: &str| PackageIndexError::Field {
             path: path.to_owned(),
             line: stanza.line(),
             field,
@@ -226,7 +226,7 @@ pub struct Index<'a> {
     /// Whether its packages are chosen only when nothing else will do, or they are pinned.
     pub not_automatic: bool,
     /// The packages, in the index's order.
-    pub records: Vec<Record<'a>>,
+    pub records: Vec<IndexRecord<'a>>,
 }
 
 impl VerifiedIndex {
@@ -239,16 +239,16 @@ impl VerifiedIndex {
     /// Reads every stanza. Nothing is copied: the records borrow from this index.
     ///
     /// # Errors
-    /// [`IndexError`] names the line of the first malformed stanza.
-    pub fn parse(&self) -> Result<Index<'_>, IndexError> {
+    /// [`PackageIndexError`] names the line of the first malformed stanza.
+    pub fn parse(&self) -> Result<Index<'_>, PackageIndexError> {
         let path = &self.source.path;
         let records = control::stanzas(&self.text)
             .map(|stanza| {
-                let stanza = stanza.map_err(|source| IndexError::Control {
+                let stanza = stanza.map_err(|source| PackageIndexError::Control {
                     path: path.clone(),
                     source,
                 })?;
-                Record::read(stanza, path)
+                IndexRecord::read(stanza, path)
             })
             .collect::<Result<_, _>>()?;
         Ok(Index {

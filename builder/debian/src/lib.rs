@@ -4,9 +4,9 @@
 //! From a mirror's bytes to chosen packages, each step giving a type that only it can make:
 //!
 //! 1. [`release::verify_inrelease`]: signed bytes and a [`release::Keyring`] become a
-//!    [`release::Release`], which names indexes by hash ([`release::IndexRef`]).
+//!    [`release::DebianRelease`], which names indexes by hash ([`release::IndexRef`]).
 //! 2. [`release::IndexRef::verify`]: downloaded bytes become an [`index::VerifiedIndex`], read
-//!    into [`index::Record`]s that borrow from it.
+//!    into [`index::IndexRecord`]s that borrow from it.
 //! 3. [`resolve::resolve`]: indexes and wanted packages become [`lock::LockedPackage`]s: what
 //!    a lock remembers.
 //!

@@ -11,7 +11,7 @@ use std::str::FromStr;
 /// Why a text is not a name used in locks.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not {what}: expected a-z 0-9 and - . _ / inside")]
-pub struct LockError {
+pub struct LockNameError {
     pub text: String,
     pub what: &'static str,
 }
@@ -32,20 +32,20 @@ macro_rules! archive_name {
         }
 
         impl FromStr for $name {
-            type Err = LockError;
+            type Err = LockNameError;
 
-            fn from_str(text: &str) -> Result<Self, LockError> {
+            fn from_str(text: &str) -> Result<Self, LockNameError> {
                 if is_archive_name(text) {
                     return Ok(Self(text.to_owned()));
                 }
-                Err(LockError { text: text.to_owned(), what: $what })
+                Err(LockNameError { text: text.to_owned(), what: $what })
             }
         }
 
         impl TryFrom<String> for $name {
-            type Error = LockError;
+            type Error = LockNameError;
 
-            fn try_from(text: String) -> Result<Self, LockError> {
+            fn try_from(text: String) -> Result<Self, LockNameError> {
                 text.parse()
             }
         }
@@ -96,13 +96,13 @@ pub enum PackageArch {
 }
 
 impl FromStr for PackageArch {
-    type Err = LockError;
+    type Err = LockNameError;
 
-    fn from_str(text: &str) -> Result<Self, LockError> {
+    fn from_str(text: &str) -> Result<Self, LockNameError> {
         if text == "all" {
             return Ok(Self::All);
         }
-        text.parse().map(Self::Only).map_err(|_| LockError {
+        text.parse().map(Self::Only).map_err(|_| LockNameError {
             text: text.to_owned(),
             what: "the architecture of a package",
         })
@@ -110,9 +110,9 @@ impl FromStr for PackageArch {
 }
 
 impl TryFrom<String> for PackageArch {
-    type Error = LockError;
+    type Error = LockNameError;
 
-    fn try_from(text: String) -> Result<Self, LockError> {
+    fn try_from(text: String) -> Result<Self, LockNameError> {
         text.parse()
     }
 }

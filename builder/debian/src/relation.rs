@@ -93,7 +93,7 @@ pub enum RelationError {
 
 /// How a version must compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
+pub enum VersionOperator {
     /// `<<`
     Earlier,
     /// `<=`
@@ -106,7 +106,7 @@ pub enum Comparison {
     Later,
 }
 
-impl Comparison {
+impl VersionOperator {
     /// Whether `version` compares so with `bound`.
     #[must_use]
     pub fn holds(self, version: &Version, bound: &Version) -> bool {
@@ -144,7 +144,7 @@ pub struct Relation {
     pub name: PackageName,
     /// The architecture after the colon, as in `perl:any`.
     pub qualifier: Option<String>,
-    pub version: Option<(Comparison, Version)>,
+    pub version: Option<(VersionOperator, Version)>,
     /// On which architectures it applies: names, or all of them negated with `!`; empty: all.
     pub architectures: Vec<String>,
 }
@@ -246,13 +246,13 @@ impl FromStr for Relation {
 }
 
 /// What stands in the parentheses.
-fn constraint(inner: &str, relation: &str) -> Result<(Comparison, Version), RelationError> {
+fn constraint(inner: &str, relation: &str) -> Result<(VersionOperator, Version), RelationError> {
     let symbols = [
-        ("<<", Comparison::Earlier),
-        ("<=", Comparison::AtMost),
-        (">>", Comparison::Later),
-        (">=", Comparison::AtLeast),
-        ("=", Comparison::Exactly),
+        ("<<", VersionOperator::Earlier),
+        ("<=", VersionOperator::AtMost),
+        (">>", VersionOperator::Later),
+        (">=", VersionOperator::AtLeast),
+        ("=", VersionOperator::Exactly),
     ];
     let (comparison, version) = symbols
         .iter()

@@ -1,6 +1,6 @@
 //! A finished build and its files.
 
-use crate::output::names::Names;
+use crate::output::names::OutputNames;
 use crate::realise::StepCount;
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_cluster::ClusterSummary;
@@ -14,7 +14,7 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct BuiltImage {
     /// Whose it is, if it is one node's.
-    pub owner: Option<Owner>,
+    pub owner: Option<OwningNode>,
     pub format: Format,
     /// The file's name in the output directory.
     pub name: String,
@@ -33,7 +33,7 @@ pub struct BuiltImage {
 
 /// The node that a file is for.
 #[derive(Clone, Debug)]
-pub struct Owner {
+pub struct OwningNode {
     pub node: NodeName,
     pub address: IpAddr,
 }
@@ -49,7 +49,7 @@ pub struct Built {
     pub name: String,
     pub recipe: Recipe,
     pub out: PathBuf,
-    pub names: Names,
+    pub names: OutputNames,
     /// The images and other files: by format, in the order of the recipe.
     pub images: Vec<BuiltImage>,
     pub admin: PathBuf,

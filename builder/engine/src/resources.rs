@@ -6,7 +6,7 @@ use imgbuild_etcd::Locations;
 use imgbuild_fetch::mirrors::{self, AptSources, Archive, Mirror, MirrorConfig, MirrorError};
 use imgbuild_fetch::{FetchOptions, Fetcher, Location, LocationError};
 use imgbuild_recipe::Recipe;
-use imgbuild_store::{Expected, Store, StoreError, VerifiedObject};
+use imgbuild_store::{ExpectedObject, Store, StoreError, VerifiedObject};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -116,7 +116,7 @@ impl Resources {
     /// damaged there is not available.
     pub(crate) fn copy_of_input(
         &self,
-        expected: &Expected<'_>,
+        expected: &ExpectedObject<'_>,
     ) -> Result<Option<VerifiedObject>, StoreError> {
         let Some(inputs) = &self.inputs else {
             return Ok(None);

@@ -18,7 +18,7 @@ pub const NOTE: &str = "usr/share/doc/imgbuild/etcd-origin.json";
 /// What binaries were made from. It holds nothing that differs between two builds of one lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "source", rename_all = "lowercase")]
-pub enum Origin {
+pub enum BinaryOrigin {
     Release {
         version: EtcdVersion,
         archive: String,
@@ -44,7 +44,7 @@ pub enum Origin {
 pub struct EtcdBinaries {
     arch: Arch,
     programs: BTreeMap<&'static str, Body>,
-    origin: Origin,
+    origin: BinaryOrigin,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -72,7 +72,7 @@ impl EtcdBinaries {
     pub fn new(
         arch: Arch,
         programs: BTreeMap<String, Bytes>,
-        origin: Origin,
+        origin: BinaryOrigin,
     ) -> Result<Self, BinariesError> {
         let hashed = programs
             .into_iter()
@@ -84,7 +84,7 @@ impl EtcdBinaries {
     pub fn from_hashed(
         arch: Arch,
         mut programs: BTreeMap<String, Body>,
-        origin: Origin,
+        origin: BinaryOrigin,
     ) -> Result<Self, BinariesError> {
         let mut checked = BTreeMap::new();
         for program in PROGRAMS {
@@ -100,7 +100,7 @@ impl EtcdBinaries {
                     found: found.arch,
                 });
             }
-            if !found.is_static && !matches!(origin, Origin::Debian { .. }) {
+            if !found.is_static && !matches!(origin, BinaryOrigin::Debian { .. }) {
                 return Err(BinariesError::Dynamic(program));
             }
             checked.insert(program, body);
@@ -120,7 +120,7 @@ impl EtcdBinaries {
 
     /// What they were made from.
     #[must_use]
-    pub const fn origin(&self) -> &Origin {
+    pub const fn origin(&self) -> &BinaryOrigin {
         &self.origin
     }
 
@@ -147,7 +147,7 @@ impl EtcdBinaries {
         #[derive(Serialize)]
         struct Note<'a> {
             arch: Arch,
-            origin: &'a Origin,
+            origin: &'a BinaryOrigin,
             programs: BTreeMap<&'a str, Digest>,
         }
         let note = Note {
@@ -187,8 +187,8 @@ mod tests {
     use super::*;
     use crate::elf::tests::program;
 
-    fn origin() -> Origin {
-        Origin::Release {
+    fn origin() -> BinaryOrigin {
+        BinaryOrigin::Release {
             version: EtcdVersion::DEFAULT,
             archive: "etcd-v3.6.16-linux-arm64.tar.gz".to_owned(),
             sha256: Digest::of(b"archive"),
@@ -248,7 +248,7 @@ mod tests {
             }
         );
 
-        let debian = Origin::Debian {
+        let debian = BinaryOrigin::Debian {
             packages: BTreeMap::new(),
         };
         assert!(EtcdBinaries::new(found, dynamic, debian).is_ok());

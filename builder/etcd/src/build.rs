@@ -6,7 +6,7 @@
 //! adds at link time is not part of a module, so it stays at the text the code itself has for that
 //! case.
 
-use crate::binaries::{BinariesError, EtcdBinaries, Origin};
+use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries};
 use crate::version::EtcdVersion;
 use imgbuild_base::Arch;
 use imgbuild_golang::{Compiled, GoLock, ResolveRequest};
@@ -59,8 +59,8 @@ pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
 impl BuildLock {
     /// Where binaries made from this lock come from.
     #[must_use]
-    pub fn origin(&self) -> Origin {
-        Origin::Build {
+    pub fn origin(&self) -> BinaryOrigin {
+        BinaryOrigin::Build {
             version: self.version,
             go: self.go.toolchain.version,
             modules: self.go.modules,

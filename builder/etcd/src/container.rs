@@ -8,7 +8,7 @@ use crate::binaries::EtcdBinaries;
 use crate::elf::{self, ElfError};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, PathError, Tree, TreePath};
-use imgbuild_formats::oci::{self, Image, OciError, Reference, ReferenceError};
+use imgbuild_formats::oci::{self, ImageReference, OciError, OciImage, ReferenceError};
 
 /// The directory of images that come with the system, as distributions have it; storage.conf
 /// names it.
@@ -55,7 +55,7 @@ pub enum ContainerError {
 pub fn store(
     binaries: &EtcdBinaries,
     pause: &Bytes,
-    name: Reference,
+    name: ImageReference,
     epoch: Epoch,
 ) -> Result<Tree, ContainerError> {
     let arch = binaries.arch();
@@ -69,7 +69,7 @@ pub fn store(
     let mut waiting = Tree::new();
     let path = TreePath::new("pause")?;
     waiting.put_file(path, Meta::root(0o755, epoch), pause.clone());
-    let image = |name, root, entrypoint: &[&str]| Image {
+    let image = |name, root, entrypoint: &[&str]| OciImage {
         name,
         arch,
         created: epoch,
@@ -104,7 +104,7 @@ fn standalone(program: &str, bytes: &Bytes, expected: Arch) -> Result<(), Contai
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::binaries::{Origin, PROGRAMS};
+    use crate::binaries::{BinaryOrigin, PROGRAMS};
     use crate::elf::tests::program;
     use std::collections::BTreeMap;
 
@@ -114,7 +114,7 @@ mod tests {
             .map(|name| (name.to_owned(), program(Arch::Arm64, is_static).into()))
             .collect();
         let packages = BTreeMap::new();
-        EtcdBinaries::new(Arch::Arm64, programs, Origin::Debian { packages }).unwrap()
+        EtcdBinaries::new(Arch::Arm64, programs, BinaryOrigin::Debian { packages }).unwrap()
     }
 
     fn made(is_static: bool, pause: Arch) -> Result<Tree, ContainerError> {

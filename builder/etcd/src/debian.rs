@@ -1,7 +1,7 @@
 //! Debian's packages of etcd: `etcd-server` has etcd and (from Debian 13 on) etcdutl,
 //! `etcd-client` has etcdctl, all in `/usr/bin` and linked against the system's libc.
 
-use crate::binaries::{BinariesError, EtcdBinaries, Origin, PROGRAMS};
+use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
 use imgbuild_base::{Arch, Digest, Tree};
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub fn binaries(
             Some((name.to_owned(), bytes.clone()))
         })
         .collect();
-    EtcdBinaries::new(arch, programs, Origin::Debian { packages })
+    EtcdBinaries::new(arch, programs, BinaryOrigin::Debian { packages })
 }
 
 #[cfg(test)]

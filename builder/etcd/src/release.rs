@@ -4,7 +4,7 @@
 //! all archives. They are not signed: when locking, the sum is taken from `SHA256SUMS` over
 //! TLS; from then on only the digest in the lock counts, and any location will do.
 
-use crate::binaries::{BinariesError, EtcdBinaries, Origin, PROGRAMS};
+use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
 use crate::version::EtcdVersion;
 use bytes::Bytes;
 use imgbuild_base::{Arch, Digest, TreePath, with_causes};
@@ -37,7 +37,7 @@ pub struct PinnedArchive {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum ReleaseError {
+pub enum EtcdReleaseError {
     #[error(
         "upstream releases no {0} (32-bit ARM) binaries of etcd: use source = \"build\", which \
          compiles them, or source = \"debian\""
@@ -96,11 +96,11 @@ impl Locations {
 /// The file name of the archive for an architecture.
 ///
 /// # Errors
-/// [`ReleaseError::NoArchive`] for 32-bit ARM.
-pub fn archive_name(version: EtcdVersion, arch: Arch) -> Result<String, ReleaseError> {
+/// [`EtcdReleaseError::NoArchive`] for 32-bit ARM.
+pub fn archive_name(version: EtcdVersion, arch: Arch) -> Result<String, EtcdReleaseError> {
     match arch {
         Arch::Amd64 | Arch::Arm64 => Ok(format!("etcd-v{version}-linux-{}.tar.gz", arch.goarch())),
-        Arch::Armhf => Err(ReleaseError::NoArchive(arch)),
+        Arch::Armhf => Err(EtcdReleaseError::NoArchive(arch)),
     }
 }
 
@@ -112,11 +112,11 @@ pub fn resolve(
     locations: &Locations,
     fetch: Fetch<'_>,
     scratch: &Path,
-) -> Result<ReleaseLock, ReleaseError> {
+) -> Result<ReleaseLock, EtcdReleaseError> {
     let names = arches
         .iter()
         .map(|arch| Ok((*arch, archive_name(version, *arch)?)))
-        .collect::<Result<Vec<_>, ReleaseError>>()?;
+        .collect::<Result<Vec<_>, EtcdReleaseError>>()?;
     let to = scratch.join("SHA256SUMS");
     let mut tried = Vec::new();
     for url in locations.urls(version, "SHA256SUMS") {
@@ -128,7 +128,7 @@ pub fn resolve(
                     .iter()
                     .map(|(arch, name)| match sums.get(name) {
                         Some(digest) => Ok((*arch, *digest)),
-                        None => Err(ReleaseError::Sums {
+                        None => Err(EtcdReleaseError::Sums {
                             version,
                             why: format!("{name} is not listed"),
                         }),
@@ -139,17 +139,20 @@ pub fn resolve(
             Err(error) => tried.push(with_causes(&*error)),
         }
     }
-    Err(ReleaseError::Unreachable {
+    Err(EtcdReleaseError::Unreachable {
         version,
         tried: tried.join("; "),
     })
 }
 
 /// Reads the output of sha256sum: 64 digits, two spaces (or a space and `*`), a name.
-fn parse_sums(version: EtcdVersion, text: &str) -> Result<BTreeMap<String, Digest>, ReleaseError> {
+fn parse_sums(
+    version: EtcdVersion,
+    text: &str,
+) -> Result<BTreeMap<String, Digest>, EtcdReleaseError> {
     let mut sums = BTreeMap::new();
     for (at, line) in text.lines().enumerate() {
-        let sums_error = |why: String| ReleaseError::Sums {
+        let sums_error = |why: String| EtcdReleaseError::Sums {
             version,
             why: format!("line {}: {why}", at + 1),
         };
@@ -179,32 +182,32 @@ impl ReleaseLock {
     /// The archive for an architecture.
     ///
     /// # Errors
-    /// [`ReleaseError`] when there is none.
-    pub fn archive(&self, arch: Arch) -> Result<PinnedArchive, ReleaseError> {
+    /// [`EtcdReleaseError`] when there is none.
+    pub fn archive(&self, arch: Arch) -> Result<PinnedArchive, EtcdReleaseError> {
         let version = self.version;
         let name = archive_name(version, arch)?;
         let sha256 = self.archives.get(&arch).copied();
-        let sha256 = sha256.ok_or(ReleaseError::Unpinned { version, arch })?;
+        let sha256 = sha256.ok_or(EtcdReleaseError::Unpinned { version, arch })?;
         Ok(PinnedArchive { name, sha256 })
     }
 
     /// Checks an archive and takes the programs out of it. Documentation is passed over;
     /// anything else in it is refused.
-    pub fn unpack(&self, arch: Arch, bytes: &[u8]) -> Result<EtcdBinaries, ReleaseError> {
+    pub fn unpack(&self, arch: Arch, bytes: &[u8]) -> Result<EtcdBinaries, EtcdReleaseError> {
         let PinnedArchive {
             name: archive,
             sha256: expected,
         } = self.archive(arch)?;
         let found = Digest::of(bytes);
         if found != expected {
-            return Err(ReleaseError::Digest {
+            return Err(EtcdReleaseError::Digest {
                 archive,
                 expected,
                 found,
             });
         }
         let programs = programs(&archive, bytes)?;
-        let origin = Origin::Release {
+        let origin = BinaryOrigin::Release {
             version: self.version,
             archive,
             sha256: found,
@@ -214,8 +217,8 @@ impl ReleaseLock {
 }
 
 /// The programs in an archive whose one directory is named as the archive is.
-fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, ReleaseError> {
-    let refuse = |why: String| ReleaseError::Archive {
+fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, EtcdReleaseError> {
+    let refuse = |why: String| EtcdReleaseError::Archive {
         archive: archive.to_owned(),
         why,
     };
@@ -314,7 +317,7 @@ mod tests {
         let bytes = archive(&[]);
         let binaries = lock(&bytes).unpack(Arch::Arm64, &bytes).unwrap();
         assert_eq!(binaries.iter().count(), 3);
-        assert!(matches!(binaries.origin(), Origin::Release { .. }));
+        assert!(matches!(binaries.origin(), BinaryOrigin::Release { .. }));
     }
 
     #[test]
@@ -331,7 +334,7 @@ mod tests {
             let bytes = archive(&[(name, kind)]);
             let result = lock(&bytes).unpack(Arch::Arm64, &bytes).map(|_| ());
             assert!(
-                matches!(result, Err(ReleaseError::Archive { .. })),
+                matches!(result, Err(EtcdReleaseError::Archive { .. })),
                 "{name}: {result:?}"
             );
         }
@@ -344,18 +347,21 @@ mod tests {
             .unpack(Arch::Arm64, &bytes)
             .map(|_| ())
             .unwrap_err();
-        assert!(matches!(error, ReleaseError::Digest { .. }), "{error}");
+        assert!(matches!(error, EtcdReleaseError::Digest { .. }), "{error}");
         let error = lock(&bytes)
             .unpack(Arch::Amd64, &bytes)
             .map(|_| ())
             .unwrap_err();
-        assert!(matches!(error, ReleaseError::Unpinned { .. }), "{error}");
+        assert!(
+            matches!(error, EtcdReleaseError::Unpinned { .. }),
+            "{error}"
+        );
         let error = lock(&bytes)
             .unpack(Arch::Armhf, &bytes)
             .map(|_| ())
             .unwrap_err();
         assert!(
-            matches!(error, ReleaseError::NoArchive(Arch::Armhf)),
+            matches!(error, EtcdReleaseError::NoArchive(Arch::Armhf)),
             "{error}"
         );
         assert!(error.to_string().contains("source = \"build\""));
@@ -381,9 +387,9 @@ mod tests {
         assert_eq!(found.archives, [(Arch::Arm64, digest)].into());
 
         let error = get(&[Arch::Amd64], &upstream).unwrap_err();
-        assert!(matches!(error, ReleaseError::Sums { .. }), "{error}");
+        assert!(matches!(error, EtcdReleaseError::Sums { .. }), "{error}");
         let error = get(&[Arch::Armhf], &upstream).unwrap_err();
-        assert!(matches!(error, ReleaseError::NoArchive(_)), "{error}");
+        assert!(matches!(error, EtcdReleaseError::NoArchive(_)), "{error}");
         let error = get(&[Arch::Arm64], &Locations::at(["http://[::1]/"])).unwrap_err();
         let text = error.to_string();
         assert!(

@@ -12,7 +12,7 @@ pub struct EtcdVersion {
 
 /// Why a text is not a version that can be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum VersionError {
+pub enum EtcdVersionError {
     #[error("{0:?} is not a released etcd version: expected three numbers, as in 3.6.16")]
     Form(String),
     /// Too old or too new for what imgbuild knows of flags and tools.
@@ -63,9 +63,9 @@ impl fmt::Display for EtcdVersion {
 }
 
 impl FromStr for EtcdVersion {
-    type Err = VersionError;
+    type Err = EtcdVersionError;
 
-    fn from_str(text: &str) -> Result<Self, VersionError> {
+    fn from_str(text: &str) -> Result<Self, EtcdVersionError> {
         let number = |part: &str| {
             part.parse::<u16>()
                 .ok()
@@ -78,16 +78,16 @@ impl FromStr for EtcdVersion {
             {
                 Ok(Self { minor, patch })
             }
-            [Some(_), Some(_), Some(_)] => Err(VersionError::Unsupported(text.to_owned())),
-            _ => Err(VersionError::Form(text.to_owned())),
+            [Some(_), Some(_), Some(_)] => Err(EtcdVersionError::Unsupported(text.to_owned())),
+            _ => Err(EtcdVersionError::Form(text.to_owned())),
         }
     }
 }
 
 impl TryFrom<String> for EtcdVersion {
-    type Error = VersionError;
+    type Error = EtcdVersionError;
 
-    fn try_from(text: String) -> Result<Self, VersionError> {
+    fn try_from(text: String) -> Result<Self, EtcdVersionError> {
         text.parse()
     }
 }
@@ -117,10 +117,13 @@ mod tests {
             "3.6.1.1",
             "3.+6.1",
         ] {
-            assert_eq!(version(bad), Err(VersionError::Form(bad.to_owned())));
+            assert_eq!(version(bad), Err(EtcdVersionError::Form(bad.to_owned())));
         }
         for bad in ["3.4.23", "3.8.0", "2.6.1"] {
-            assert_eq!(version(bad), Err(VersionError::Unsupported(bad.to_owned())));
+            assert_eq!(
+                version(bad),
+                Err(EtcdVersionError::Unsupported(bad.to_owned()))
+            );
         }
         assert_eq!(
             version("3.8.0").unwrap_err().to_string(),

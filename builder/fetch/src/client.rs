@@ -1,7 +1,7 @@
 //! The HTTP client, made when the network is first needed: reading the machine's CA certificates
 //! takes longer than all the rest of a build that finds everything in the store.
 
-use crate::error::Fault;
+use crate::error::MirrorFault;
 use crate::options::FetchOptions;
 use imgbuild_base::Events;
 use reqwest::Client;
@@ -13,9 +13,15 @@ use std::time::Duration;
 pub(crate) struct LazyClient(OnceLock<Result<Client, String>>);
 
 impl LazyClient {
-    pub(crate) fn get(&self, options: &FetchOptions, events: &Events) -> Result<&Client, Fault> {
+    pub(crate) fn get(
+        &self,
+        options: &FetchOptions,
+        events: &Events,
+    ) -> Result<&Client, MirrorFault> {
         let built = self.0.get_or_init(|| build(options, events));
-        built.as_ref().map_err(|why| Fault::Connect(why.clone()))
+        built
+            .as_ref()
+            .map_err(|why| MirrorFault::Connect(why.clone()))
     }
 }
 

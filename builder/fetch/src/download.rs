@@ -2,13 +2,13 @@
 
 use crate::attempt::AttemptError;
 use crate::client::LazyClient;
-use crate::error::{Attempt, Fault, ItemError};
+use crate::error::{Attempt, ItemError, MirrorFault};
 use crate::fault_log::FaultLog;
-use crate::item::Item;
+use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
-use crate::sink::Target;
+use crate::sink::PartialFile;
 use crate::{http, local};
 use backon::BackoffBuilder as _;
 use imgbuild_base::event::{Events, Task, Unit};
@@ -20,7 +20,7 @@ use std::time::Instant;
 const RESUMES: u32 = 20;
 
 /// What every download shares.
-pub(crate) struct Context {
+pub(crate) struct DownloadContext {
     pub(crate) client: LazyClient,
     pub(crate) options: FetchOptions,
     pub(crate) events: Events,
@@ -39,8 +39,8 @@ impl Unreachable {
     }
 
     /// Whether the place may have the file later, after this fault.
-    fn may_recover(&self, place: &Location, fault: &Fault) -> bool {
-        let is_known = matches!(fault, Fault::Connect(_))
+    fn may_recover(&self, place: &Location, fault: &MirrorFault) -> bool {
+        let is_known = matches!(fault, MirrorFault::Connect(_))
             && place
                 .server()
                 .is_some_and(|server| self.servers().contains(&server));
@@ -49,7 +49,7 @@ impl Unreachable {
 }
 
 /// A file that is looked for.
-pub(crate) struct Request<'a> {
+pub(crate) struct DownloadRequest<'a> {
     pub(crate) what: &'a str,
     pub(crate) places: &'a [Location],
     pub(crate) length: Length,
@@ -58,9 +58,9 @@ pub(crate) struct Request<'a> {
 }
 
 /// What is known of the places of one file.
-struct History(Vec<(Location, u32, Option<Fault>)>);
+struct MirrorHistory(Vec<(Location, u32, Option<MirrorFault>)>);
 
-impl History {
+impl MirrorHistory {
     fn new(places: &[Location]) -> Self {
         Self(
             places
@@ -74,7 +74,7 @@ impl History {
     fn unreached(&self) -> impl Iterator<Item = String> {
         let places = self.0.iter();
         places
-            .filter(|(_, _, fault)| matches!(fault, Some(Fault::Connect(_))))
+            .filter(|(_, _, fault)| matches!(fault, Some(MirrorFault::Connect(_))))
             .filter_map(|(place, _, _)| place.server())
     }
 
@@ -83,7 +83,7 @@ impl History {
         let tries = self.0.into_iter().map(|(location, times, fault)| Attempt {
             location,
             times,
-            fault: fault.unwrap_or(Fault::Offline),
+            fault: fault.unwrap_or(MirrorFault::Offline),
         });
         let tries = tries.collect();
         if offline {
@@ -94,11 +94,11 @@ impl History {
     }
 }
 
-impl Context {
+impl DownloadContext {
     /// Fetches a pinned file.
-    pub(crate) async fn item<T: Target>(
+    pub(crate) async fn item<T: PartialFile>(
         &self,
-        item: &Item,
+        item: &FetchItem,
         mut target: T,
     ) -> Result<T::Done, ItemError> {
         let sink = |source| ItemError::Sink {
@@ -112,13 +112,13 @@ impl Context {
             }
             let len = target.len();
             target.restart().map_err(AttemptError::Sink)?;
-            Err(AttemptError::Fault(Fault::WrongBytes {
+            Err(AttemptError::Fault(MirrorFault::WrongBytes {
                 expected: item.digest,
                 found,
                 len,
             }))
         };
-        let wanted = Request {
+        let wanted = DownloadRequest {
             what: &item.what,
             places: &item.candidates,
             length: item.length,
@@ -138,9 +138,9 @@ impl Context {
     }
 
     /// Fills `target` from the first place that satisfies `check`; says which.
-    pub(crate) async fn rounds<T: Target>(
+    pub(crate) async fn rounds<T: PartialFile>(
         &self,
-        wanted: &Request<'_>,
+        wanted: &DownloadRequest<'_>,
         target: &mut T,
         check: impl Fn(&mut T) -> Result<(), AttemptError>,
     ) -> Result<Location, ItemError> {
@@ -149,7 +149,7 @@ impl Context {
             .events
             .start(format!("fetching {what}"), total, Unit::Bytes);
         task.advance(target.len());
-        let mut history = History::new(wanted.places);
+        let mut history = MirrorHistory::new(wanted.places);
         let mut round = 1;
         let mut pauses = backon::ExponentialBuilder::default()
             .with_min_delay(self.options.pause)
@@ -170,7 +170,7 @@ impl Context {
                         task.done();
                         for (place, _, fault) in &history.0 {
                             // That the same server has it under another name only is usual.
-                            let usual = |fault: &Fault| {
+                            let usual = |fault: &MirrorFault| {
                                 fault.is_missing() && place.server() == from.server()
                             };
                             if let Some(fault) = fault.as_ref().filter(|fault| !usual(fault)) {
@@ -205,9 +205,9 @@ impl Context {
     }
 
     /// Asks one place, again at once while that brings more of the file.
-    async fn place<T: Target>(
+    async fn place<T: PartialFile>(
         &self,
-        wanted: &Request<'_>,
+        wanted: &DownloadRequest<'_>,
         place: &Location,
         times: &mut u32,
         target: &mut T,
@@ -230,25 +230,29 @@ impl Context {
                 (None, Some(path)) => {
                     tokio::task::block_in_place(|| local::copy(path, target, length, task))
                 }
-                (None, None) => Err(AttemptError::Fault(Fault::Offline)),
+                (None, None) => Err(AttemptError::Fault(MirrorFault::Offline)),
             };
             // Not until the file is complete is there a word on whether what an earlier
             // attempt left, perhaps from another place, was right.
             let tried = tried.and_then(|()| check(target));
             match tried {
-                Err(AttemptError::Fault(Fault::Cut { .. } | Fault::Stalled { .. }))
+                Err(AttemptError::Fault(MirrorFault::Cut { .. } | MirrorFault::Stalled { .. }))
                     if self.is_progress(target.len(), before, begun) && resumes < RESUMES =>
                 {
                     resumes += 1;
                 }
                 Err(AttemptError::Fault(
-                    Fault::WrongBytes { .. } | Fault::WrongPart | Fault::TooLong { .. },
+                    MirrorFault::WrongBytes { .. }
+                    | MirrorFault::WrongPart
+                    | MirrorFault::TooLong { .. },
                 )) if before > 0 && resumes < RESUMES => {
                     target.restart().map_err(AttemptError::Sink)?;
                     resumes = RESUMES;
                 }
                 Err(AttemptError::Fault(
-                    fault @ (Fault::WrongBytes { .. } | Fault::WrongPart | Fault::TooLong { .. }),
+                    fault @ (MirrorFault::WrongBytes { .. }
+                    | MirrorFault::WrongPart
+                    | MirrorFault::TooLong { .. }),
                 )) => {
                     target.restart().map_err(AttemptError::Sink)?;
                     return Err(AttemptError::Fault(fault));

@@ -1,12 +1,12 @@
 use crate::location::Location;
-use imgbuild_base::{ByteSize, Class, Classified, Digest, Failure};
+use imgbuild_base::{ByteSize, Classified, Digest, ErrorClass, Failure};
 use std::fmt;
 use std::io;
 use std::time::Duration;
 
 /// What went wrong at one place.
 #[derive(Debug, thiserror::Error)]
-pub enum Fault {
+pub enum MirrorFault {
     #[error("the server answered {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
     Status {
         /// The status (RFC 9110, section 15).
@@ -61,7 +61,7 @@ pub enum Fault {
     Offline,
 }
 
-impl Fault {
+impl MirrorFault {
     /// The same word for faults that differ only in which file they are about.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
@@ -129,7 +129,7 @@ pub struct Attempt {
     pub location: Location,
     pub times: u32,
     /// Its last fault.
-    pub fault: Fault,
+    pub fault: MirrorFault,
 }
 
 impl fmt::Display for Attempt {
@@ -179,7 +179,7 @@ pub enum ItemError {
 
 impl Classified for ItemError {
     /// Bytes that are not what was asked for are another matter than none at all.
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         let failure = match self {
             Self::Sink { .. } => Failure::Storage,
             Self::Failed { tries, .. } | Self::Offline { tries, .. } => {
@@ -200,7 +200,7 @@ impl ItemError {
         match self {
             Self::Failed { what, tries } | Self::Offline { what, tries } => {
                 let server = |one: &Attempt| {
-                    one.fault.is_of_the_server() || matches!(one.fault, Fault::Local(_))
+                    one.fault.is_of_the_server() || matches!(one.fault, MirrorFault::Local(_))
                 };
                 let any = tries.iter().any(|one| one.location.server().is_some());
                 let all = any && tries.iter().all(server);
@@ -279,7 +279,7 @@ impl FetchError {
 
 impl Classified for FetchError {
     /// A full disk counts before wrong bytes, and these before a missing file.
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         let Self::Items(items) = self else {
             return Failure::Fetch.into();
         };

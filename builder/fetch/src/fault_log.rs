@@ -1,7 +1,7 @@
 //! Reports each server's failure once, and only if another server had the file. If none had it, the
 //! error lists all failures.
 
-use crate::error::Fault;
+use crate::error::MirrorFault;
 use crate::location::Location;
 use imgbuild_base::Events;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ impl FaultLog {
     }
 
     /// A file came from elsewhere after this fault. That a directory does not have it is usual.
-    pub(crate) fn passed_over(&self, what: &str, place: &Location, fault: &Fault) {
+    pub(crate) fn passed_over(&self, what: &str, place: &Location, fault: &MirrorFault) {
         let Some(server) = place.server() else {
             return;
         };
@@ -35,7 +35,7 @@ impl FaultLog {
             );
             match fault {
                 // Mirrors keep the newest versions only; locks are older than that.
-                Fault::Status {
+                MirrorFault::Status {
                     code: 404 | 410, ..
                 } => self.events.note(text),
                 _ => self.events.warn(text),

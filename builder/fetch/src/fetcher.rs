@@ -1,12 +1,12 @@
 use crate::client::LazyClient;
-use crate::download::{Context, Request, Unreachable};
+use crate::download::{DownloadContext, DownloadRequest, Unreachable};
 use crate::error::{FetchError, ItemError};
 use crate::fault_log::FaultLog;
-use crate::item::Item;
+use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
-use crate::sink::{Buffer, Memory, Sink, Target, ToFile};
+use crate::sink::{MemoryFile, MemorySink, PartialFile, Sink, ToFile};
 use crate::unverified::Unverified;
 use bytes::Bytes;
 use imgbuild_base::Events;
@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 /// Fetches files; the crate's documentation says how.
 pub struct Fetcher {
     runtime: Runtime,
-    context: Arc<Context>,
+    context: Arc<DownloadContext>,
 }
 
 impl std::fmt::Debug for Fetcher {
@@ -43,7 +43,7 @@ impl Fetcher {
             .map_err(|error| FetchError::Setup(error.to_string()))?;
         Ok(Self {
             runtime,
-            context: Arc::new(Context {
+            context: Arc::new(DownloadContext {
                 client: LazyClient::default(),
                 options,
                 events: events.clone(),
@@ -59,9 +59,9 @@ impl Fetcher {
     /// [`FetchError::Items`] with every item that failed; the others were fetched and kept.
     pub fn fetch_all<S: Sink>(
         &self,
-        items: Vec<Item>,
+        items: Vec<FetchItem>,
         sink: Arc<S>,
-    ) -> Result<Vec<<S::Target as Target>::Done>, FetchError> {
+    ) -> Result<Vec<<S::Target as PartialFile>::Done>, FetchError> {
         let slots = Arc::new(Semaphore::new(self.context.options.jobs.max(1)));
         let number = items.len();
         self.runtime.block_on(async move {
@@ -108,8 +108,8 @@ impl Fetcher {
     }
 
     /// Fetches items into memory; gives their bytes, in their order.
-    pub fn fetch_bytes(&self, items: Vec<Item>) -> Result<Vec<Bytes>, FetchError> {
-        self.fetch_all(items, Arc::new(Memory))
+    pub fn fetch_bytes(&self, items: Vec<FetchItem>) -> Result<Vec<Bytes>, FetchError> {
+        self.fetch_all(items, Arc::new(MemorySink))
     }
 
     /// Fetches a file of at most `max_size` bytes of unknown digest, from the first
@@ -124,7 +124,7 @@ impl Fetcher {
         candidates: &[Location],
         max_size: u64,
     ) -> Result<(Unverified<Bytes>, Location), FetchError> {
-        self.unpinned(what, candidates, max_size, Buffer::default())
+        self.unpinned(what, candidates, max_size, MemoryFile::default())
     }
 
     /// As [`Self::get_unpinned`], but into a new file at `path` instead of memory.
@@ -145,14 +145,14 @@ impl Fetcher {
         self.unpinned(what, candidates, max_size, file)
     }
 
-    fn unpinned<T: Target>(
+    fn unpinned<T: PartialFile>(
         &self,
         what: &str,
         candidates: &[Location],
         max_size: u64,
         mut target: T,
     ) -> Result<(Unverified<T::Done>, Location), FetchError> {
-        let wanted = Request {
+        let wanted = DownloadRequest {
             what,
             places: candidates,
             length: Length::AtMost(max_size),

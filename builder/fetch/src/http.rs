@@ -1,11 +1,11 @@
 //! One file from one server: a request, the redirects that answer it, the body.
 
 use crate::attempt::AttemptError;
-use crate::error::Fault;
+use crate::error::MirrorFault;
 use crate::internal;
 use crate::length::Length;
 use crate::options::FetchOptions;
-use crate::sink::Target;
+use crate::sink::PartialFile;
 use imgbuild_base::event::Task;
 use reqwest::header::{CONTENT_RANGE, LOCATION, RANGE};
 use reqwest::{Client, Response, StatusCode, Url};
@@ -18,7 +18,7 @@ const MOST_REDIRECTS: usize = 10;
 /// Fetches into `target` what it does not have yet.
 ///
 /// `client` must not follow redirects by itself.
-pub(crate) async fn get<T: Target>(
+pub(crate) async fn get<T: PartialFile>(
     client: &Client,
     options: &FetchOptions,
     url: &Url,
@@ -31,7 +31,7 @@ pub(crate) async fn get<T: Target>(
     match response.status() {
         StatusCode::PARTIAL_CONTENT if offset > 0 => {
             if range_start(&response) != Some(offset) {
-                return Err(Fault::WrongPart.into());
+                return Err(MirrorFault::WrongPart.into());
             }
         }
         StatusCode::OK => {
@@ -40,9 +40,11 @@ pub(crate) async fn get<T: Target>(
             }
         }
         // What we have is longer than what the server has.
-        StatusCode::RANGE_NOT_SATISFIABLE if offset > 0 => return Err(Fault::WrongPart.into()),
+        StatusCode::RANGE_NOT_SATISFIABLE if offset > 0 => {
+            return Err(MirrorFault::WrongPart.into());
+        }
         status => {
-            return Err(AttemptError::Fault(Fault::Status {
+            return Err(AttemptError::Fault(MirrorFault::Status {
                 code: status.as_u16(),
                 reason: status.canonical_reason().map(str::to_owned),
             }));
@@ -55,7 +57,7 @@ pub(crate) async fn get<T: Target>(
     loop {
         let piece = timeout(options.stall_timeout, response.chunk()).await;
         let piece = piece.map_err(|_| stalled(options.stall_timeout))?;
-        let piece = piece.map_err(|error| Fault::Cut {
+        let piece = piece.map_err(|error| MirrorFault::Cut {
             got: target.len(),
             why: reason(&error),
         })?;
@@ -76,7 +78,7 @@ async fn follow(
     stall: Duration,
     asked: &Url,
     offset: u64,
-) -> Result<Response, Fault> {
+) -> Result<Response, MirrorFault> {
     let mut url = asked.clone();
     for _ in 0..=MOST_REDIRECTS {
         let mut request = client.get(url.clone());
@@ -92,14 +94,14 @@ async fn follow(
         allow(asked, &to).await?;
         url = to;
     }
-    Err(Fault::Redirect {
+    Err(MirrorFault::Redirect {
         to: url.to_string(),
         why: format!("there were more than {MOST_REDIRECTS} redirects"),
     })
 }
 
 /// Where a response sends us, if it is a redirect.
-fn target_of(response: &Response) -> Result<Option<Url>, Fault> {
+fn target_of(response: &Response) -> Result<Option<Url>, MirrorFault> {
     if !matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308) {
         return Ok(None);
     }
@@ -110,7 +112,7 @@ fn target_of(response: &Response) -> Result<Option<Url>, Fault> {
     let parsed = to.to_str().ok().and_then(|to| response.url().join(to).ok());
     match parsed {
         Some(url) => Ok(Some(url)),
-        None => Err(Fault::Redirect {
+        None => Err(MirrorFault::Redirect {
             to: shown,
             why: "it is not a URL".to_owned(),
         }),
@@ -122,7 +124,7 @@ fn target_of(response: &Response) -> Result<Option<Url>, Fault> {
 /// It may not make us read this machine's files, or ask what only this machine and its network
 /// can reach; unless the place that the user named is itself in there. It may not lead out of TLS
 /// either, which is all that upstream's checksums are trusted for.
-async fn allow(asked: &Url, to: &Url) -> Result<(), Fault> {
+async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
     let why = if !matches!(to.scheme(), "http" | "https") {
         "only http and https are followed"
     } else if asked.scheme() == "https" && to.scheme() != "https" {
@@ -132,7 +134,7 @@ async fn allow(asked: &Url, to: &Url) -> Result<(), Fault> {
     } else {
         return Ok(());
     };
-    Err(Fault::Redirect {
+    Err(MirrorFault::Redirect {
         to: to.to_string(),
         why: why.to_owned(),
     })
@@ -156,14 +158,14 @@ impl MinimumRate {
         }
     }
 
-    fn brought(&mut self, bytes: u64) -> Result<(), Fault> {
+    fn brought(&mut self, bytes: u64) -> Result<(), MirrorFault> {
         self.got += bytes;
         let took = self.begun.elapsed();
         if took < self.window {
             return Ok(());
         }
         if self.got < self.least {
-            return Err(Fault::TooSlow {
+            return Err(MirrorFault::TooSlow {
                 got: self.got,
                 took,
             });
@@ -174,8 +176,8 @@ impl MinimumRate {
     }
 }
 
-const fn stalled(limit: Duration) -> Fault {
-    Fault::Stalled { limit }
+const fn stalled(limit: Duration) -> MirrorFault {
+    MirrorFault::Stalled { limit }
 }
 
 /// Where the part in a response begins (RFC 9110, section 14.4).
@@ -185,11 +187,11 @@ fn range_start(response: &Response) -> Option<u64> {
     start.parse().ok()
 }
 
-fn sending(error: &reqwest::Error) -> Fault {
+fn sending(error: &reqwest::Error) -> MirrorFault {
     if error.is_connect() {
-        Fault::Connect(reason(error))
+        MirrorFault::Connect(reason(error))
     } else {
-        Fault::Protocol(reason(error))
+        MirrorFault::Protocol(reason(error))
     }
 }
 

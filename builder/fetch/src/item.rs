@@ -4,7 +4,7 @@ use imgbuild_base::Digest;
 
 /// A file that is wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Item {
+pub struct FetchItem {
     /// What it is, for people: "libc6 2.41-12 (arm64)".
     pub what: String,
     /// Its URLs, tried in this order.

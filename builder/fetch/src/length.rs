@@ -1,4 +1,4 @@
-use crate::error::Fault;
+use crate::error::MirrorFault;
 
 /// How long a file is, as far as that is known before it comes. There is always a limit: what
 /// a server sends is unverified until its end.
@@ -21,30 +21,30 @@ impl Length {
     }
 
     /// The server says how long the whole file is.
-    pub(crate) const fn announced(self, found: u64) -> Result<(), Fault> {
+    pub(crate) const fn announced(self, found: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(expected) if found != expected => {
-                Err(Fault::WrongLength { expected, found })
+                Err(MirrorFault::WrongLength { expected, found })
             }
-            Self::AtMost(limit) if found > limit => Err(Fault::TooLong { limit }),
+            Self::AtMost(limit) if found > limit => Err(MirrorFault::TooLong { limit }),
             _ => Ok(()),
         }
     }
 
     /// So many bytes have come so far.
-    pub(crate) const fn after(self, len: u64) -> Result<(), Fault> {
+    pub(crate) const fn after(self, len: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(limit) | Self::AtMost(limit) if len > limit => {
-                Err(Fault::TooLong { limit })
+                Err(MirrorFault::TooLong { limit })
             }
             _ => Ok(()),
         }
     }
 
     /// The body has ended, and the transport found nothing wrong with it.
-    pub(crate) fn ended(self, got: u64) -> Result<(), Fault> {
+    pub(crate) fn ended(self, got: u64) -> Result<(), MirrorFault> {
         match self {
-            Self::Exactly(expected) if got < expected => Err(Fault::Cut {
+            Self::Exactly(expected) if got < expected => Err(MirrorFault::Cut {
                 got,
                 why: format!("expected {expected}"),
             }),

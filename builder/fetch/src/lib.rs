@@ -6,7 +6,7 @@
 //!
 //! - A [`Location`] is one place: an `http`, `https` or `file` URL, or an absolute path.
 //! - [`mirrors`] makes the ordered list of Debian's mirrors.
-//! - An [`Item`] is one file wanted: its digest, its length, its places.
+//! - An [`FetchItem`] is one file wanted: its digest, its length, its places.
 //! - A [`Fetcher`] fetches many items side by side into a [`Sink`], which the caller plugs into
 //!   its store; [`Fetcher::fetch_bytes`] keeps small ones in memory.
 //! - [`Fetcher::get_unpinned`] is for the one kind of file that no digest is known of, a signed
@@ -46,11 +46,11 @@ mod options;
 mod sink;
 mod unverified;
 
-pub use error::{Attempt, Fault, FetchError, ItemError};
+pub use error::{Attempt, FetchError, ItemError, MirrorFault};
 pub use fetcher::Fetcher;
-pub use item::Item;
+pub use item::FetchItem;
 pub use length::Length;
 pub use location::{Location, LocationError};
 pub use options::FetchOptions;
-pub use sink::{Sink, Target};
+pub use sink::{PartialFile, Sink};
 pub use unverified::Unverified;

@@ -1,9 +1,9 @@
 //! Reading from a directory instead of a server.
 
 use crate::attempt::AttemptError;
-use crate::error::Fault;
+use crate::error::MirrorFault;
 use crate::length::Length;
-use crate::sink::Target;
+use crate::sink::PartialFile;
 use imgbuild_base::event::Task;
 use std::io::Read as _;
 use std::path::Path;
@@ -11,12 +11,12 @@ use std::path::Path;
 /// Copies the file at `path` into `target`, from its beginning.
 pub(crate) fn copy(
     path: &Path,
-    target: &mut impl Target,
+    target: &mut impl PartialFile,
     length: Length,
     task: &Task,
 ) -> Result<(), AttemptError> {
     let fault = |error: std::io::Error| {
-        Fault::Local(match error.kind() {
+        MirrorFault::Local(match error.kind() {
             std::io::ErrorKind::NotFound => format!("there is no file {}", path.display()),
             _ => error.to_string(),
         })
@@ -27,7 +27,7 @@ pub(crate) fn copy(
     // Before it is opened: opening a pipe waits for its other end.
     let metadata = fs_err::metadata(path).map_err(fault)?;
     if !metadata.is_file() {
-        return Err(Fault::Local(format!("{} is not a file", path.display())).into());
+        return Err(MirrorFault::Local(format!("{} is not a file", path.display())).into());
     }
     let mut file = fs_err::File::open(path).map_err(fault)?;
     length.announced(metadata.len())?;

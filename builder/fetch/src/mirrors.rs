@@ -44,7 +44,7 @@ impl fmt::Display for Archive {
 
 /// Where a mirror was configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Origin {
+pub enum MirrorOrigin {
     Recipe,
     Flag,
     /// `IMGBUILD_MIRROR`.
@@ -61,7 +61,7 @@ pub struct Mirror {
     pub archive: Archive,
     /// Its top directory, in which `dists` and `pool` lie.
     pub base: Location,
-    pub origin: Origin,
+    pub origin: MirrorOrigin,
 }
 
 /// A text of the host's apt configuration.
@@ -90,20 +90,20 @@ pub struct MirrorConfig {
 pub enum MirrorError {
     #[error("the mirror set by {}: {source}", origin_in_words(*origin))]
     Location {
-        origin: Origin,
+        origin: MirrorOrigin,
         source: LocationError,
     },
     #[error("{0:?} is not a snapshot timestamp: expected the form 20260401T083000Z")]
     Snapshot(String),
 }
 
-const fn origin_in_words(origin: Origin) -> &'static str {
+const fn origin_in_words(origin: MirrorOrigin) -> &'static str {
     match origin {
-        Origin::Recipe => "the recipe",
-        Origin::Flag => "the command line",
-        Origin::Environment => "IMGBUILD_MIRROR",
-        Origin::Host => "this machine's apt sources",
-        Origin::Snapshot => "imgbuild",
+        MirrorOrigin::Recipe => "the recipe",
+        MirrorOrigin::Flag => "the command line",
+        MirrorOrigin::Environment => "IMGBUILD_MIRROR",
+        MirrorOrigin::Host => "this machine's apt sources",
+        MirrorOrigin::Snapshot => "imgbuild",
     }
 }
 
@@ -117,17 +117,17 @@ const fn origin_in_words(origin: Origin) -> &'static str {
 /// When the user names something that is not a place. What cannot be understood in the host's
 /// sources is left out: it was not written for imgbuild.
 pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
-    let mut list = List(Vec::new());
+    let mut list = MirrorList(Vec::new());
     for text in &config.recipe {
-        list.named(text, Origin::Recipe)?;
+        list.named(text, MirrorOrigin::Recipe)?;
     }
     for text in &config.flag {
-        list.named(text, Origin::Flag)?;
+        list.named(text, MirrorOrigin::Flag)?;
     }
     let environment = config.environment.as_deref().unwrap_or_default();
     for text in environment.split([',', ' ', '\t', '\n']) {
         if !text.is_empty() {
-            list.named(text, Origin::Environment)?;
+            list.named(text, MirrorOrigin::Environment)?;
         }
     }
     for sources in &config.host {
@@ -137,15 +137,15 @@ pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
         };
         for base in uris.iter().filter_map(|uri| uri.parse::<Location>().ok()) {
             if let Some(archive) = archive_of(&base) {
-                list.add(archive, base, Origin::Host);
+                list.add(archive, base, MirrorOrigin::Host);
             }
         }
     }
     if let Some(time) = &config.snapshot {
         for archive in [Archive::Main, Archive::Security] {
-            list.add(archive, snapshot(archive, time)?, Origin::Snapshot);
+            list.add(archive, snapshot(archive, time)?, MirrorOrigin::Snapshot);
             if let Some(later) = a_day_later(time) {
-                list.add(archive, snapshot(archive, &later)?, Origin::Snapshot);
+                list.add(archive, snapshot(archive, &later)?, MirrorOrigin::Snapshot);
             }
         }
     }
@@ -205,10 +205,10 @@ fn archive_of(base: &Location) -> Option<Archive> {
         .find(|archive| base.last_part() == Some(archive.directory()))
 }
 
-struct List(Vec<Mirror>);
+struct MirrorList(Vec<Mirror>);
 
-impl List {
-    fn add(&mut self, archive: Archive, base: Location, origin: Origin) {
+impl MirrorList {
+    fn add(&mut self, archive: Archive, base: Location, origin: MirrorOrigin) {
         let known = |it: &Mirror| it.archive == archive && it.base == base;
         if !self.0.iter().any(known) {
             self.0.push(Mirror {
@@ -219,7 +219,7 @@ impl List {
         }
     }
 
-    fn named(&mut self, text: &str, origin: Origin) -> Result<(), MirrorError> {
+    fn named(&mut self, text: &str, origin: MirrorOrigin) -> Result<(), MirrorError> {
         let base: Location = text
             .parse()
             .map_err(|source| MirrorError::Location { origin, source })?;

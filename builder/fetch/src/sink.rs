@@ -1,21 +1,21 @@
-use crate::item::Item;
+use crate::item::FetchItem;
 use imgbuild_base::Digest;
 use std::io::{self, Seek as _};
 use std::path::{Path, PathBuf};
 
 /// Where fetched files go. It is called from several threads.
 pub trait Sink: Send + Sync + 'static {
-    type Target: Target;
+    type Target: PartialFile;
 
     /// Makes space for an item. What an earlier, interrupted attempt left may be in it already.
     ///
     /// # Errors
     /// When nothing can be written there; no other place is tried then.
-    fn begin(&self, item: &Item) -> io::Result<Self::Target>;
+    fn begin(&self, item: &FetchItem) -> io::Result<Self::Target>;
 }
 
 /// One file on its way. Dropped without a commit, it may keep what it has for a later attempt.
-pub trait Target: io::Write + Send + 'static {
+pub trait PartialFile: io::Write + Send + 'static {
     /// What a complete file becomes.
     type Done: Send + 'static;
 
@@ -45,24 +45,24 @@ pub trait Target: io::Write + Send + 'static {
 }
 
 /// Keeps files in memory.
-pub(crate) struct Memory;
+pub(crate) struct MemorySink;
 
 /// A file in memory.
 #[derive(Default)]
-pub(crate) struct Buffer {
+pub(crate) struct MemoryFile {
     bytes: Vec<u8>,
     hasher: imgbuild_base::Hasher,
 }
 
-impl Sink for Memory {
-    type Target = Buffer;
+impl Sink for MemorySink {
+    type Target = MemoryFile;
 
-    fn begin(&self, _item: &Item) -> io::Result<Buffer> {
-        Ok(Buffer::default())
+    fn begin(&self, _item: &FetchItem) -> io::Result<MemoryFile> {
+        Ok(MemoryFile::default())
     }
 }
 
-impl io::Write for Buffer {
+impl io::Write for MemoryFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.hasher.update(bytes);
         self.bytes.write(bytes)
@@ -73,7 +73,7 @@ impl io::Write for Buffer {
     }
 }
 
-impl Target for Buffer {
+impl PartialFile for MemoryFile {
     type Done = bytes::Bytes;
 
     fn len(&self) -> u64 {
@@ -125,7 +125,7 @@ impl io::Write for ToFile {
     }
 }
 
-impl Target for ToFile {
+impl PartialFile for ToFile {
     type Done = PathBuf;
 
     fn len(&self) -> u64 {

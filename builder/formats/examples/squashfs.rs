@@ -11,7 +11,7 @@
 
 use fs_err as fs;
 use imgbuild_base::{Epoch, Meta, Tree, TreePath};
-use imgbuild_formats::squashfs::{self, Level, Options};
+use imgbuild_formats::squashfs::{self, Level, SquashOptions};
 use std::error::Error;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -27,9 +27,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut tree = Tree::new();
     load(&mut tree, Path::new(directory), Path::new(directory))?;
 
-    let options = Options {
+    let options = SquashOptions {
         level: Level::new(level)?,
-        ..Options::new(Epoch::ZERO)
+        ..SquashOptions::new(Epoch::ZERO)
     };
     let start = Instant::now();
     let mut out = fs::File::create(image)?;

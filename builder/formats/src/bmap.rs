@@ -9,7 +9,7 @@ mod check;
 
 pub use check::{MapError, check};
 
-use crate::disk::{DiskImage, Window};
+use crate::disk::{DiskImage, DiskWindow};
 use imgbuild_base::Digest;
 use rayon::prelude::*;
 use std::fmt::Write as _;
@@ -26,7 +26,7 @@ pub fn maps(images: &[&DiskImage]) -> Vec<String> {
         .iter()
         .map(|image| image.mapped_blocks(BLOCK))
         .collect();
-    let mut distinct: Vec<Window<'_>> = Vec::new();
+    let mut distinct: Vec<DiskWindow<'_>> = Vec::new();
     let mut places = Vec::with_capacity(images.len());
     for (image, ranges) in images.iter().zip(&ranges) {
         let windows = ranges.iter().map(|range| {
@@ -39,7 +39,7 @@ pub fn maps(images: &[&DiskImage]) -> Vec<String> {
         });
         places.push(windows.collect::<Vec<usize>>());
     }
-    let digests: Vec<Digest> = distinct.par_iter().map(Window::digest).collect();
+    let digests: Vec<Digest> = distinct.par_iter().map(DiskWindow::digest).collect();
     let each = images.iter().zip(ranges).zip(places);
     each.map(|((image, ranges), places)| {
         let mut list = String::new();

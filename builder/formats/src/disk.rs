@@ -16,10 +16,10 @@ mod reader;
 mod window;
 
 pub use cell::is_zero;
-pub use digest::{Head, digests};
+pub use digest::{PrefixDigest, digests};
 pub(crate) use ranges::joined;
 pub use reader::DiskReader;
-pub use window::Window;
+pub use window::DiskWindow;
 
 use bytes::Bytes;
 use imgbuild_base::{Body, ByteSize, Digest};

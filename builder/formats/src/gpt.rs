@@ -1,8 +1,8 @@
 //! GUID partition tables (UEFI specification 2.10, chapter 5), for virtual machines.
 //!
-//! A [`Table`] is what the disk is divided into; [`Table::extents`] lays it out as a
+//! A [`GptTable`] is what the disk is divided into; [`GptTable::extents`] lays it out as a
 //! protective MBR, the primary header and entries, and their backup at the disk's end;
-//! [`Table::read`] takes both copies apart again and checks that they agree.
+//! [`GptTable::read`] takes both copies apart again and checks that they agree.
 
 mod guid;
 
@@ -28,7 +28,7 @@ const REVISION: [u8; 4] = [0, 0, 1, 0];
 const NAME_UNITS: usize = 36;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Partition {
+pub struct GptPartition {
     /// What it is for, as [`Guid::EFI_SYSTEM`].
     pub kind: Guid,
     pub guid: Guid,
@@ -41,10 +41,10 @@ pub struct Partition {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Table {
+pub struct GptTable {
     pub disk: Guid,
     /// Partitions in the order of their numbers.
-    pub partitions: Vec<Partition>,
+    pub partitions: Vec<GptPartition>,
 }
 
 /// What is wrong with a table, to be written or found.
@@ -88,7 +88,7 @@ pub enum GptError {
     Differ,
 }
 
-impl Table {
+impl GptTable {
     /// The last sector a partition may use on a disk of that size.
     pub fn last_usable(size: ByteSize) -> Result<u64, GptError> {
         let sectors = size.get() / SECTOR;
@@ -271,7 +271,7 @@ fn read_copy(
     disk: &(impl Source + ?Sized),
     copy: &'static str,
     at: u64,
-) -> Result<Table, GptError> {
+) -> Result<GptTable, GptError> {
     let damaged = |what| GptError::Damaged { copy, what };
     let header = sectors(disk, copy, at, SECTOR)?;
     let header = &header[..];
@@ -305,7 +305,7 @@ fn read_copy(
                 .map(|unit| u16::from_le_bytes([unit[0], unit[1]]))
                 .take_while(|&unit| unit != 0)
                 .collect();
-            Partition {
+            GptPartition {
                 kind: guid_at(entry, 0),
                 guid: guid_at(entry, 16),
                 name: String::from_utf16_lossy(&name),
@@ -315,7 +315,7 @@ fn read_copy(
             }
         })
         .collect();
-    Ok(Table {
+    Ok(GptTable {
         disk: guid_at(header, 56),
         partitions,
     })

@@ -8,7 +8,7 @@
 //!              payload: kernel.img as it lies in memory, then modules, commands and prefix
 //! ```
 //!
-//! [`assemble`] makes a [`Loader`], [`inspect`] takes its [`Core`] apart again; [`payload`]
+//! [`assemble`] makes a [`GrubLoader`], [`inspect`] takes its [`Core`] apart again; [`payload`]
 //! has what lies inside.
 //!
 //! Sources: the GRUB manual's chapters "Images" and "BIOS installation", and the positions that
@@ -19,8 +19,8 @@ mod inputs;
 mod payload;
 
 pub use error::GrubError;
-pub use inputs::{Files, LoaderFeatures};
-pub use payload::{Record, RecordKind};
+pub use inputs::{GrubFiles, LoaderFeatures};
+pub use payload::{PayloadRecord, RecordKind};
 
 use crate::disk::SECTOR;
 use crate::mbr::BOOT_CODE;
@@ -52,21 +52,21 @@ const LARGEST_PAYLOAD: u32 = 16 << 20;
 
 /// A loader, ready for a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Loader {
+pub struct GrubLoader {
     /// The code of the disk's first sector.
     pub code: [u8; BOOT_CODE],
     /// Follows from [`LoaderFeatures::sector`] on.
     pub core: Bytes,
 }
 
-impl Loader {
+impl GrubLoader {
     /// Both parts as one, the code first.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         [self.code.as_slice(), &self.core].concat()
     }
 
-    /// From what [`Loader::to_bytes`] made; the core is a window on it.
+    /// From what [`GrubLoader::to_bytes`] made; the core is a window on it.
     ///
     /// # Errors
     /// [`GrubError::Damaged`] when there is less than the code and a sector.
@@ -86,7 +86,10 @@ impl Loader {
 ///
 /// # Errors
 /// [`GrubError`] when a file is missing or unexpected, or the result is too large.
-pub fn assemble(files: &Files<'_>, features: &LoaderFeatures<'_>) -> Result<Loader, GrubError> {
+pub fn assemble(
+    files: &GrubFiles<'_>,
+    features: &LoaderFeatures<'_>,
+) -> Result<GrubLoader, GrubError> {
     let payload = payload::build(files, features)?;
     let mut compressed = Vec::new();
     let encoder = Stream::new_raw_encoder(&filters()?)?;
@@ -103,13 +106,13 @@ pub fn assemble(files: &Files<'_>, features: &LoaderFeatures<'_>) -> Result<Load
 
     let mut core = first_sector(files, features.sector, body.len())?.to_vec();
     core.extend(body);
-    Ok(Loader {
+    Ok(GrubLoader {
         code: boot_code(files, features.sector)?,
         core: core.into(),
     })
 }
 
-fn boot_code(files: &Files<'_>, sector: u64) -> Result<[u8; BOOT_CODE], GrubError> {
+fn boot_code(files: &GrubFiles<'_>, sector: u64) -> Result<[u8; BOOT_CODE], GrubError> {
     const FILE: &str = "boot.img";
     let image = file(files, FILE)?;
     let mut code = *image.first_chunk().ok_or(GrubError::Unexpected {
@@ -128,7 +131,7 @@ fn boot_code(files: &Files<'_>, sector: u64) -> Result<[u8; BOOT_CODE], GrubErro
 }
 
 /// diskboot.img with the position of the `length` bytes after it.
-fn first_sector(files: &Files<'_>, sector: u64, length: usize) -> Result<[u8; 512], GrubError> {
+fn first_sector(files: &GrubFiles<'_>, sector: u64, length: usize) -> Result<[u8; 512], GrubError> {
     const FILE: &str = "diskboot.img";
     let unexpected = |what| GrubError::Unexpected { file: FILE, what };
     let image = file(files, FILE)?.try_into();
@@ -178,10 +181,10 @@ pub struct Core {
     /// The kernel as it lies in memory.
     pub kernel: Bytes,
     /// What the kernel finds behind itself.
-    pub records: Vec<Record>,
+    pub records: Vec<PayloadRecord>,
 }
 
-/// Takes the core of a [`Loader`] apart.
+/// Takes the core of a [`GrubLoader`] apart.
 ///
 /// # Errors
 /// [`GrubError`] when it is truncated or damaged.

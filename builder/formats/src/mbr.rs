@@ -25,7 +25,7 @@ const BOOT_SIGNATURE: usize = 510;
 const BEYOND: [u8; 3] = [0xFE, 0xFF, 0xFF];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Partition {
+pub struct MbrPartition {
     /// Whether it is marked active.
     pub active: bool,
     /// Its type, as [`FAT32`].
@@ -37,11 +37,11 @@ pub struct Partition {
 
 /// A partition table of up to four primary partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Table {
+pub struct MbrTable {
     /// The disk's signature; with a partition's number it makes up the PARTUUID.
     pub signature: u32,
     /// Partitions in the order of their numbers.
-    pub partitions: Vec<Partition>,
+    pub partitions: Vec<MbrPartition>,
 }
 
 /// What is wrong with a table, to be written or found.
@@ -72,7 +72,7 @@ pub enum MbrError {
     Protective,
 }
 
-impl Table {
+impl MbrTable {
     /// The table as it lies on a disk of `size` bytes.
     ///
     /// # Errors
@@ -138,10 +138,10 @@ impl Table {
         let long = |at: usize| {
             u32::from_le_bytes([sector[at], sector[at + 1], sector[at + 2], sector[at + 3]])
         };
-        let partitions: Vec<Partition> = (0..4)
+        let partitions: Vec<MbrPartition> = (0..4)
             .map(|number| TABLE + 16 * number)
             .filter(|&at| sector[at + 4] != 0)
-            .map(|at| Partition {
+            .map(|at| MbrPartition {
                 active: sector[at] == 0x80,
                 kind: sector[at + 4],
                 first: long(at + 8),
@@ -164,7 +164,7 @@ impl Table {
 /// or as much of it as 32 bits can say.
 pub(crate) fn protective(last: u64) -> [u8; 512] {
     let mut sector = [0; 512];
-    let part = Partition {
+    let part = MbrPartition {
         active: false,
         kind: PROTECTIVE,
         first: 1,
@@ -180,7 +180,7 @@ pub(crate) fn protective(last: u64) -> [u8; 512] {
     sector
 }
 
-fn put(sector: &mut [u8; 512], number: usize, part: &Partition, first: [u8; 3], last: [u8; 3]) {
+fn put(sector: &mut [u8; 512], number: usize, part: &MbrPartition, first: [u8; 3], last: [u8; 3]) {
     let entry = &mut sector[TABLE + 16 * number..][..16];
     entry[0] = if part.active { 0x80 } else { 0 };
     entry[1..4].copy_from_slice(&first);
@@ -212,14 +212,14 @@ mod tests {
 
     const SIZE: ByteSize = ByteSize::mib(64);
 
-    fn table() -> Table {
-        let part = |active, kind, first, sectors| Partition {
+    fn table() -> MbrTable {
+        let part = |active, kind, first, sectors| MbrPartition {
             active,
             kind,
             first,
             sectors,
         };
-        Table {
+        MbrTable {
             signature: 0x1234_ABCD,
             partitions: vec![
                 part(true, FAT32, 8192, 65536),
@@ -228,7 +228,7 @@ mod tests {
         }
     }
 
-    fn image(table: &Table) -> Vec<u8> {
+    fn image(table: &MbrTable) -> Vec<u8> {
         let disk = DiskImage::new(SIZE, table.extents(SIZE).unwrap()).unwrap();
         let mut bytes = Vec::new();
         disk.reader().read_to_end(&mut bytes).unwrap();
@@ -267,7 +267,7 @@ mod tests {
 
     #[test]
     fn what_was_written_is_read() {
-        assert_eq!(Table::read(&image(&table())), Ok(table()));
+        assert_eq!(MbrTable::read(&image(&table())), Ok(table()));
     }
 
     #[test]
@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn what_does_not_fit_is_refused() {
-        let with = |change: fn(&mut Table)| {
+        let with = |change: fn(&mut MbrTable)| {
             let mut table = table();
             change(&mut table);
             table.extents(SIZE).unwrap_err()
@@ -307,27 +307,27 @@ mod tests {
 
     #[test]
     fn a_table_without_partitions_comes_back() {
-        let table = Table {
+        let table = MbrTable {
             signature: 7,
             partitions: Vec::new(),
         };
         let extents = table.extents(ByteSize::mib(1)).unwrap();
-        let found = Table::decode(&extents[0].bytes, ByteSize::mib(1));
+        let found = MbrTable::decode(&extents[0].bytes, ByteSize::mib(1));
         assert_eq!(found, Ok(table));
     }
 
     #[test]
     fn what_is_no_table_is_refused() {
-        assert_eq!(Table::read(&[]), Err(MbrError::NoSignature));
-        assert_eq!(Table::read(&[0; 512]), Err(MbrError::NoSignature));
-        assert_eq!(Table::read(&protective(99)), Err(MbrError::Protective));
+        assert_eq!(MbrTable::read(&[]), Err(MbrError::NoSignature));
+        assert_eq!(MbrTable::read(&[0; 512]), Err(MbrError::NoSignature));
+        assert_eq!(MbrTable::read(&protective(99)), Err(MbrError::Protective));
     }
 
     proptest! {
         #[test]
         fn no_input_panics_the_reader(mut bytes in proptest::collection::vec(any::<u8>(), 512..600)) {
             bytes[510..512].copy_from_slice(&[0x55, 0xAA]);
-            let _ = Table::read(&bytes);
+            let _ = MbrTable::read(&bytes);
         }
     }
 }

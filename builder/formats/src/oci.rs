@@ -2,7 +2,7 @@
 //! podman uses in place (the overlay driver of containers/storage, as an additional image
 //! store).
 //!
-//! An [`Image`] is a name, a tree of files and what is started. [`Image::assemble`] writes its
+//! An [`OciImage`] is a name, a tree of files and what is started. [`OciImage::assemble`] writes its
 //! manifest and configuration and computes the digests everything is named by; [`store()`] lays
 //! images out as podman finds them. Nothing is packed: the layer's archive is only hashed, its
 //! files lie in the store as they are, so that a layer of a disk image that also holds them
@@ -25,12 +25,12 @@ mod store;
 mod tests;
 
 pub use error::OciError;
-pub use reference::{Reference, ReferenceError};
+pub use reference::{ImageReference, ReferenceError};
 pub use store::store;
 
 use bytes::Bytes;
 use imgbuild_base::{Arch, Digest, Epoch, Tree};
-use layer::Layer;
+use layer::OciLayer;
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -41,8 +41,8 @@ const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 
 /// An image to be made.
 #[derive(Clone, Debug)]
-pub struct Image {
-    pub name: Reference,
+pub struct OciImage {
+    pub name: ImageReference,
     /// The machine its programs are for.
     pub arch: Arch,
     /// When it was made.
@@ -57,34 +57,34 @@ pub struct Image {
 /// What an image comes down to.
 #[derive(Clone, Debug)]
 pub struct Assembled {
-    pub name: Reference,
+    pub name: ImageReference,
     /// When it was made, as RFC 3339 has it.
     created: String,
     /// The manifest, by whose SHA-256 the image is pulled.
     pub manifest: Bytes,
     /// The configuration, whose SHA-256 is the image's id.
     pub config: Bytes,
-    layer: Layer,
+    layer: OciLayer,
 }
 
-impl Image {
+impl OciImage {
     /// Its manifest, configuration and digests. The JSON has no spaces, its keys in a fixed
     /// order: the same image gives the same bytes.
     ///
     /// # Errors
     /// [`OciError`] when a file cannot be in an archive.
     pub fn assemble(&self) -> Result<Assembled, OciError> {
-        let layer = Layer::of(&self.root)?;
+        let layer = OciLayer::of(&self.root)?;
         let created = rfc3339(self.created)?;
         let diff = oci_digest(layer.digest);
         let config = serde_json::to_vec(&Config {
             architecture: self.arch.goarch(),
-            config: Process {
+            config: OciProcess {
                 entrypoint: &self.entrypoint,
                 env: &self.environment,
             },
             created: &created,
-            history: [History { created: &created }],
+            history: [OciHistory { created: &created }],
             os: "linux",
             rootfs: RootFs {
                 diff_ids: [&diff],
@@ -92,13 +92,13 @@ impl Image {
             },
             variant: (self.arch == Arch::Armhf).then_some("v7"),
         })?;
-        let manifest = serde_json::to_vec(&Manifest {
-            config: Descriptor {
+        let manifest = serde_json::to_vec(&OciManifest {
+            config: BlobDescriptor {
                 digest: oci_digest(Digest::of(&config)),
                 media_type: CONFIG,
                 size: config.len() as u64,
             },
-            layers: [Descriptor {
+            layers: [BlobDescriptor {
                 digest: diff.clone(),
                 media_type: LAYER,
                 size: layer.size,
@@ -133,9 +133,9 @@ fn rfc3339(epoch: Epoch) -> Result<String, OciError> {
 #[derive(Serialize)]
 struct Config<'a> {
     architecture: &'a str,
-    config: Process<'a>,
+    config: OciProcess<'a>,
     created: &'a str,
-    history: [History<'a>; 1],
+    history: [OciHistory<'a>; 1],
     os: &'a str,
     rootfs: RootFs<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -144,13 +144,13 @@ struct Config<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Process<'a> {
+struct OciProcess<'a> {
     entrypoint: &'a [String],
     env: &'a [String],
 }
 
 #[derive(Serialize)]
-struct History<'a> {
+struct OciHistory<'a> {
     created: &'a str,
 }
 
@@ -163,16 +163,16 @@ struct RootFs<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Manifest {
-    config: Descriptor,
-    layers: [Descriptor; 1],
+struct OciManifest {
+    config: BlobDescriptor,
+    layers: [BlobDescriptor; 1],
     media_type: &'static str,
     schema_version: u8,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Descriptor {
+struct BlobDescriptor {
     digest: String,
     media_type: &'static str,
     size: u64,

@@ -10,8 +10,8 @@ use std::ops::Range;
 /// A partition table that was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Partitions {
-    Mbr(mbr::Table),
-    Gpt(gpt::Table),
+    Mbr(mbr::MbrTable),
+    Gpt(gpt::GptTable),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -37,18 +37,18 @@ impl Partitions {
             }
             other => other?,
         };
-        match mbr::Table::decode(&first, disk.size()) {
+        match mbr::MbrTable::decode(&first, disk.size()) {
             Ok(table) => Ok(Self::Mbr(table)),
-            Err(MbrError::Protective) => Ok(Self::Gpt(gpt::Table::open(disk)?)),
+            Err(MbrError::Protective) => Ok(Self::Gpt(gpt::GptTable::open(disk)?)),
             Err(error) => Err(error.into()),
         }
     }
 
     /// Reads the table at the start of a disk, leaving alone the copy that a GPT has at the end.
     pub fn primary(disk: &(impl Source + ?Sized)) -> Result<Self, PartitionsError> {
-        match mbr::Table::decode(&disk.bytes(0, 512)?, disk.size()) {
+        match mbr::MbrTable::decode(&disk.bytes(0, 512)?, disk.size()) {
             Ok(table) => Ok(Self::Mbr(table)),
-            Err(MbrError::Protective) => Ok(Self::Gpt(gpt::Table::primary(disk)?)),
+            Err(MbrError::Protective) => Ok(Self::Gpt(gpt::GptTable::primary(disk)?)),
             Err(error) => Err(error.into()),
         }
     }
@@ -95,10 +95,10 @@ mod tests {
 
     const SIZE: ByteSize = ByteSize::mib(8);
 
-    fn gpt() -> gpt::Table {
-        gpt::Table {
+    fn gpt() -> gpt::GptTable {
+        gpt::GptTable {
             disk: Guid::derived("disk", Digest::of(b"x")),
-            partitions: vec![gpt::Partition {
+            partitions: vec![gpt::GptPartition {
                 kind: Guid::EFI_SYSTEM,
                 guid: Guid::derived("boot", Digest::of(b"x")),
                 name: "boot".to_owned(),
@@ -136,9 +136,9 @@ mod tests {
             }))
         ));
 
-        let table = mbr::Table {
+        let table = mbr::MbrTable {
             signature: 1,
-            partitions: vec![mbr::Partition {
+            partitions: vec![mbr::MbrPartition {
                 active: true,
                 kind: mbr::FAT32,
                 first: 8192,

@@ -73,13 +73,13 @@ impl<S: Source + ?Sized> Source for &S {
 
 /// A part of a source, as a partition of a disk.
 #[derive(Clone, Copy, Debug)]
-pub struct Part<S> {
+pub struct SourceRange<S> {
     whole: S,
     start: u64,
     size: ByteSize,
 }
 
-impl<S: Source> Part<S> {
+impl<S: Source> SourceRange<S> {
     /// The bytes in `range`.
     ///
     /// # Errors
@@ -100,7 +100,7 @@ impl<S: Source> Part<S> {
     }
 }
 
-impl<S: Source> Source for Part<S> {
+impl<S: Source> Source for SourceRange<S> {
     fn size(&self) -> ByteSize {
         self.size
     }
@@ -119,14 +119,14 @@ mod tests {
     #[test]
     fn a_part_ends_where_it_ends() {
         let bytes: &[u8] = b"0123456789";
-        let part = Part::new(bytes, 2..6).unwrap();
+        let part = SourceRange::new(bytes, 2..6).unwrap();
         assert_eq!(part.size(), ByteSize::bytes(4));
         assert_eq!(part.bytes(1, 3).unwrap(), b"345");
         for (at, length) in [(1, 4), (5, 0), (u64::MAX, 2)] {
             let error = part.bytes(at, length).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof, "{at} {length}");
         }
-        assert!(Part::new(bytes, 2..11).is_err());
+        assert!(SourceRange::new(bytes, 2..11).is_err());
     }
 
     #[test]

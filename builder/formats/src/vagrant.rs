@@ -23,9 +23,9 @@ const SETTINGS: &str = "Vagrantfile";
 const DISK: &str = "box.img";
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum VagrantError {
     #[error(transparent)]
-    Disk(#[from] qcow2::WriteError),
+    Disk(#[from] qcow2::Qcow2WriteError),
     #[error("the disk takes {0} bytes in the box: a ustar archive holds less than 8 GiB")]
     TooLarge(u64),
     #[error("writing the box: {0}")]
@@ -36,13 +36,13 @@ pub enum WriteError {
 /// position at the end. `made` is when its files claim to be made.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
+/// [`VagrantError`] when the disk is too large or `out` fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     settings: &str,
     made: Epoch,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), VagrantError> {
     // Vagrant gives the machine a disk of that size, which the image's must not exceed.
     let gib = image.size().get().div_ceil(GIB).max(1);
     let metadata =
@@ -56,7 +56,7 @@ pub fn write<W: Write + Seek>(
     qcow2::write(image, &mut within)?;
     let length = out.stream_position()? - disk;
     if length > LARGEST {
-        return Err(WriteError::TooLarge(length));
+        return Err(VagrantError::TooLarge(length));
     }
     // The rest of the last block, and two of zeros, which end an archive.
     let end = length.next_multiple_of(BLOCK as u64) - length;

@@ -25,7 +25,7 @@ const YEAR_2000: u32 = 946_684_800;
 const FOOTER: usize = 512;
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum VhdWriteError {
     #[error("a disk of {0} bytes is too large for VHD: expected at most 2040 GiB")]
     TooLarge(u64),
     #[error("writing the VHD image: {0}")]
@@ -46,16 +46,16 @@ pub fn rounded(size: ByteSize) -> ByteSize {
 /// the year 2000 and takes that instead.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
+/// [`VhdWriteError`] when the disk is too large or `out` fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     id: Guid,
     made: Epoch,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), VhdWriteError> {
     let size = rounded(image.size()).get();
     if size > LARGEST {
-        return Err(WriteError::TooLarge(image.size().get()));
+        return Err(VhdWriteError::TooLarge(image.size().get()));
     }
     image.write_content(out)?;
     out.seek(SeekFrom::Start(size))?;
@@ -160,6 +160,6 @@ mod tests {
             Epoch::ZERO,
             &mut io::Cursor::new(Vec::new()),
         );
-        assert!(matches!(error, Err(WriteError::TooLarge(size)) if size == LARGEST + 1));
+        assert!(matches!(error, Err(VhdWriteError::TooLarge(size)) if size == LARGEST + 1));
     }
 }

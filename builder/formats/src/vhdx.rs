@@ -43,7 +43,7 @@ const ZERO: u64 = 2;
 const PRESENT: u64 = 6;
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum VhdxWriteError {
     #[error("a disk of {0} bytes is too large for VHDX: expected at most 64 TiB")]
     TooLarge(u64),
     #[error("writing the VHDX image: {0}")]
@@ -61,9 +61,13 @@ pub fn rounded(size: ByteSize) -> ByteSize {
 /// tells this disk from others.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
-pub fn write<W: Write + Seek>(image: &DiskImage, id: Guid, out: &mut W) -> Result<(), WriteError> {
-    let too_large = || WriteError::TooLarge(image.size().get());
+/// [`VhdxWriteError`] when the disk is too large or `out` fails.
+pub fn write<W: Write + Seek>(
+    image: &DiskImage,
+    id: Guid,
+    out: &mut W,
+) -> Result<(), VhdxWriteError> {
+    let too_large = || VhdxWriteError::TooLarge(image.size().get());
     if image.size().get() > LARGEST {
         return Err(too_large());
     }

@@ -28,15 +28,15 @@ pub struct BuildInfo {
     /// Go's version, `go1.26.10`.
     pub go: String,
     pub path: String,
-    pub main: Module,
+    pub main: ModuleInfo,
     /// The modules it depends on, by path.
-    pub modules: BTreeMap<String, Dependency>,
+    pub modules: BTreeMap<String, ModuleDependency>,
     /// Flags and variables, `-trimpath` or `GOARCH`, and their values.
     pub settings: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Module {
+pub struct ModuleInfo {
     /// Its path; a directory, where it replaces another.
     pub path: String,
     /// Its version; `(devel)` where it has none.
@@ -47,11 +47,11 @@ pub struct Module {
 
 /// A module that a program depends on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Dependency {
+pub struct ModuleDependency {
     /// As it is required.
-    pub module: Module,
+    pub module: ModuleInfo,
     /// What was taken in its place.
-    pub replaced: Option<Module>,
+    pub replaced: Option<ModuleInfo>,
 }
 
 /// Why a file does not say how it was built.
@@ -69,7 +69,7 @@ pub enum BuildInfoError {
 
 /// Something that two programs were not built alike in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Difference {
+pub struct BuildDifference {
     /// What: "Go", "module …", or a flag or variable by its name.
     pub what: String,
     /// What the first one has; `None`: nothing.
@@ -129,13 +129,13 @@ impl BuildInfo {
     /// In what another program was built otherwise, in the order of Go, package, modules,
     /// settings.
     #[must_use]
-    pub fn differences(&self, other: &Self) -> Vec<Difference> {
+    pub fn differences(&self, other: &Self) -> Vec<BuildDifference> {
         let (first, second) = (self.facts(), other.facts());
         let whats: BTreeSet<_> = first.keys().chain(second.keys()).collect();
         whats
             .into_iter()
             .filter(|what| first.get(*what) != second.get(*what))
-            .map(|what| Difference {
+            .map(|what| BuildDifference {
                 what: what.1.clone(),
                 first: first.get(what).cloned(),
                 second: second.get(what).cloned(),
@@ -163,7 +163,7 @@ impl BuildInfo {
     }
 }
 
-impl fmt::Display for Module {
+impl fmt::Display for ModuleInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let words = [&self.path, &self.version, &self.sum].map(String::as_str);
         let words: Vec<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
@@ -202,7 +202,7 @@ fn line(
     let (kind, value) = line.split_once('\t').ok_or_else(bad)?;
     let module = || {
         let mut words = value.split('\t').map(str::to_owned);
-        Module {
+        ModuleInfo {
             path: words.next().unwrap_or_default(),
             version: words.next().unwrap_or_default(),
             sum: words.next().unwrap_or_default(),
@@ -215,7 +215,7 @@ fn line(
         "dep" => {
             let module = module();
             last = Some(module.path.clone());
-            let one = Dependency {
+            let one = ModuleDependency {
                 module,
                 replaced: None,
             };

@@ -1,6 +1,6 @@
 //! Running the pinned compiler on the locked modules, in a sandbox.
 
-use crate::compiler::{Compiler, CompilerSetup, Program};
+use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
 use crate::host::write_main_module;
 use crate::lock::GoLock;
 use crate::sandbox::{Confinement, Namespaces};
@@ -28,7 +28,7 @@ pub struct CompileRequest<'a> {
 /// Programs in the order of the lock, and how they were made.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Compiled {
-    pub programs: Vec<Program>,
+    pub programs: Vec<CompiledProgram>,
     /// How well the compiler was confined; not part of the result's identity.
     pub confinement: Confinement,
 }

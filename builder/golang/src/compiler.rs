@@ -4,7 +4,7 @@
 use crate::bundle;
 use crate::host::tail;
 use crate::lock::{HostPlatform, ToolchainLock};
-use crate::sandbox::{Access, Confinement, Mount, Namespaces, Output, Sandbox};
+use crate::sandbox::{Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput};
 use crate::toolchain;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, Arch, Digest, Events, Failure};
@@ -12,7 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, PartialEq, Eq)]
-pub struct Program {
+pub struct CompiledProgram {
     pub name: String,
     pub bytes: Vec<u8>,
 }
@@ -70,9 +70,9 @@ impl Compiler {
         Ok(Self {
             sandbox: Sandbox {
                 mounts: vec![
-                    mount("go", &go, Access::Read),
-                    mount("modules", &modules, Access::Read),
-                    mount("build", &build, Access::Write),
+                    mount("go", &go, MountAccess::Read),
+                    mount("modules", &modules, MountAccess::Read),
+                    mount("build", &build, MountAccess::Write),
                 ],
                 root: dir("root")?,
                 env: environment(request.arch),
@@ -109,7 +109,7 @@ impl Compiler {
         package: &str,
         flags: &[&str],
         events: &Events,
-    ) -> Result<Program, AnyError> {
+    ) -> Result<CompiledProgram, AnyError> {
         let output = format!("{{build}}/out/{name}");
         // -v names each package when it is compiled, and changes nothing else.
         let mut argv = vec!["build", "-v"];
@@ -126,7 +126,7 @@ impl Compiler {
                 tail(errors.join("\n").as_bytes())
             )));
         }
-        Ok(Program {
+        Ok(CompiledProgram {
             name: name.to_owned(),
             bytes: fs_err::read(self.build.join("out").join(name))?,
         })
@@ -159,7 +159,7 @@ impl Compiler {
     }
 
     /// Runs `go` in a directory that was made here.
-    fn go(&mut self, argv: &[&str], dir: &str, events: &Events) -> Result<Output, AnyError> {
+    fn go(&mut self, argv: &[&str], dir: &str, events: &Events) -> Result<SandboxOutput, AnyError> {
         let argv = ["{go}/bin/go"].iter().chain(argv);
         self.sandbox.argv = argv.map(|word| (*word).to_owned()).collect();
         self.sandbox.cwd = format!("{{build}}/{dir}");
@@ -197,7 +197,7 @@ impl Compiler {
         if !self.sandbox.mounts.iter().any(|one| one.name == "tools") {
             self.sandbox
                 .mounts
-                .push(mount("tools", &self.tools, Access::Read));
+                .push(mount("tools", &self.tools, MountAccess::Read));
             let path = ("PATH".to_owned(), "{tools}".to_owned());
             self.sandbox.env.push(path);
         }
@@ -221,7 +221,7 @@ fn is_package(line: &str) -> bool {
     !line.is_empty() && !line.contains(|c: char| c.is_whitespace() || c == ':')
 }
 
-fn mount(name: &str, host: &Path, access: Access) -> Mount {
+fn mount(name: &str, host: &Path, access: MountAccess) -> Mount {
     Mount {
         name: name.to_owned(),
         host: host.to_owned(),

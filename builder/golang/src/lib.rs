@@ -38,9 +38,9 @@ pub mod sandbox;
 mod stall;
 pub mod toolchain;
 
-pub use build_info::{BuildInfo, BuildInfoError, Dependency, Difference};
+pub use build_info::{BuildDifference, BuildInfo, BuildInfoError, ModuleDependency};
 pub use compile::{CompileRequest, Compiled, compile};
-pub use compiler::Program;
+pub use compiler::CompiledProgram;
 pub use dirhash::H1;
 pub use gosum::{GoSum, GoSumError, ModuleHash};
 pub use host::HostGo;

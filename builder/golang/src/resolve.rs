@@ -6,7 +6,7 @@ use crate::gosum::{GoSum, GoSumError};
 use crate::host::{HostGo, download};
 use crate::lock::{GoLock, GoVersion, HostPlatform, ToolchainLock};
 use crate::modules::{self, file_name};
-use crate::toolchain::{self, Sources};
+use crate::toolchain::{self, ToolchainSources};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub struct Resolved {
 /// caller removes it.
 pub fn resolve(
     request: &ResolveRequest<'_>,
-    sources: Sources<'_>,
+    sources: ToolchainSources<'_>,
     scratch: &Path,
     events: &Events,
 ) -> Result<Resolved, AnyError> {
@@ -71,7 +71,7 @@ pub fn resolve(
         Some(version) => version,
         None => wanted_go(request, asking, &dir("ask")?)?,
     };
-    let with_go = Sources {
+    let with_go = ToolchainSources {
         go: Some(asking),
         ..sources
     };

@@ -25,7 +25,7 @@ const ARCHIVES: [&str; 2] = ["https://go.dev/dl", "https://dl.google.com/go"];
 
 /// From where a toolchain may come.
 #[derive(Clone, Copy)]
-pub struct Sources<'a> {
+pub struct ToolchainSources<'a> {
     /// The host's `go`, tried first.
     pub go: Option<&'a HostGo>,
     pub fetch: Fetch<'a>,
@@ -39,7 +39,7 @@ pub struct Sources<'a> {
 pub fn acquire(
     lock: &ToolchainLock,
     host: HostPlatform,
-    sources: Sources<'_>,
+    sources: ToolchainSources<'_>,
     scratch: &Path,
     out: &Path,
 ) -> Result<(), AnyError> {
@@ -54,7 +54,7 @@ pub fn acquire(
 pub fn discover(
     version: GoVersion,
     host: HostPlatform,
-    sources: Sources<'_>,
+    sources: ToolchainSources<'_>,
     scratch: &Path,
     out: &Path,
 ) -> Result<Digest, AnyError> {
@@ -73,15 +73,15 @@ fn bad(why: impl Display) -> AnyError {
     Failure::Fetch.error(format!("reading the Go release: {why}"))
 }
 
-type Files = BTreeMap<String, Vec<u8>>;
+type ToolchainFiles = BTreeMap<String, Vec<u8>>;
 
 fn obtain(
     version: GoVersion,
     host: HostPlatform,
-    sources: Sources<'_>,
+    sources: ToolchainSources<'_>,
     scratch: &Path,
     unpinned: bool,
-) -> Result<Files, AnyError> {
+) -> Result<ToolchainFiles, AnyError> {
     let module = match sources.go {
         Some(go) => {
             let module = format!("golang.org/toolchain@{}", version.module_version(host));
@@ -117,7 +117,7 @@ fn obtain(
     )))
 }
 
-fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<Files, AnyError> {
+fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<ToolchainFiles, AnyError> {
     let Some(downloaded) = downloaded else {
         return Err(bad(format!("go did not download {module}")));
     };
@@ -132,7 +132,7 @@ fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<Files, A
     from_zip(open()?, &format!("{module}/"))
 }
 
-fn from_zip(file: impl Read + io::Seek, prefix: &str) -> Result<Files, AnyError> {
+fn from_zip(file: impl Read + io::Seek, prefix: &str) -> Result<ToolchainFiles, AnyError> {
     module_zip::files(file, prefix, keep)
 }
 
@@ -141,11 +141,11 @@ fn from_zip(file: impl Read + io::Seek, prefix: &str) -> Result<Files, AnyError>
 const LARGEST_UNPACKED: ByteSize = ByteSize::mib(512);
 
 /// Reads a release archive (`goX.tar.gz`).
-fn from_archive(file: impl Read) -> Result<Files, AnyError> {
+fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
     let unpacked = flate2::read::GzDecoder::new(io::BufReader::new(file));
     let unpacked = Bounded::new(unpacked, LARGEST_UNPACKED, "Go's archive, unpacked,");
     let mut archive = tar::Archive::new(unpacked);
-    let mut files = Files::new();
+    let mut files = ToolchainFiles::new();
     for entry in archive.entries().map_err(bad)? {
         let mut entry = entry.map_err(bad)?;
         let path = entry.path_bytes().into_owned();
@@ -197,7 +197,7 @@ fn keep(name: &str) -> Option<String> {
     })
 }
 
-fn pack(files: &Files, out: &Path, pinned: Option<Digest>) -> Result<Digest, AnyError> {
+fn pack(files: &ToolchainFiles, out: &Path, pinned: Option<Digest>) -> Result<Digest, AnyError> {
     if !files.contains_key("bin/go") {
         return Err(bad("it has no bin/go"));
     }
@@ -294,7 +294,7 @@ mod tests {
             }
             Ok(())
         };
-        let sources = Sources {
+        let sources = ToolchainSources {
             go: None,
             fetch: &fetch,
         };
@@ -330,7 +330,7 @@ mod tests {
             };
             Ok(fs_err::write(to, text)?)
         };
-        let sources = Sources {
+        let sources = ToolchainSources {
             go: None,
             fetch: &fetch,
         };

@@ -1,9 +1,9 @@
 //! How a failed command ends: its exit code, and its error as people and programs are told it.
 
 use crate::capabilities::TerminalCapabilities;
-use crate::invocation::Invocation;
+use crate::invocation::CliInvocation;
 use crate::messages::work;
-use imgbuild_base::{AnyError, Class, Classified, Failure, Untrusted, is_full};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, Untrusted, is_full};
 use imgbuild_recipe::RecipeErrors;
 use miette::{GraphicalReportHandler, GraphicalTheme};
 use std::error::Error;
@@ -79,7 +79,7 @@ fn text(error: &AnyError) -> String {
 }
 
 /// The error for programs. Commands in it are completed.
-pub(crate) fn message(error: &AnyError, invocation: &Invocation) -> work::Error {
+pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Error {
     let plain = plain(error);
     work::Error {
         text: invocation.complete(&plain.text),
@@ -104,7 +104,7 @@ pub(crate) fn plain(error: &AnyError) -> work::Error {
 pub(crate) fn render(
     error: &AnyError,
     abilities: TerminalCapabilities,
-    invocation: &Invocation,
+    invocation: &CliInvocation,
 ) -> String {
     if let Some(mistakes) = mistakes(error) {
         return underlined(
@@ -159,7 +159,7 @@ pub(crate) enum PrintError {
 }
 
 impl Classified for PrintError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         let failure = match self {
             Self::Unwritten(_) => Failure::Storage,
             _ => Failure::Other,
@@ -189,8 +189,8 @@ mod tests {
         unicode: false,
     };
 
-    fn nothing() -> Invocation {
-        Invocation::unknown(clap::Command::new("imgbuild"))
+    fn nothing() -> CliInvocation {
+        CliInvocation::unknown(clap::Command::new("imgbuild"))
     }
 
     #[test]
@@ -208,7 +208,7 @@ mod tests {
     struct NoLock;
 
     impl Classified for NoLock {
-        fn class(&self) -> Class {
+        fn class(&self) -> ErrorClass {
             Failure::Lock.hint("run imgbuild lock x")
         }
     }

@@ -1,7 +1,7 @@
 //! How the program was called, and the follow-up commands that hints suggest.
 //!
 //! Messages name commands in backquotes, with no more than belongs to them: `` `imgbuild lock` ``.
-//! [`Invocation::complete`] makes of each the line that works when it is pasted: the program as it
+//! [`CliInvocation::complete`] makes of each the line that works when it is pasted: the program as it
 //! was called, the recipe as it was named, and those options of this run that say where things
 //! are, as far as the command takes them. Words that a shell would take apart are quoted.
 
@@ -37,7 +37,7 @@ const PATH_OF_ROOT: [&str; 6] = [
 
 /// What this run was called with.
 #[derive(Clone, Debug)]
-pub(crate) struct Invocation {
+pub(crate) struct CliInvocation {
     grammar: Command,
     /// The program, as the shell found it.
     program: String,
@@ -53,7 +53,7 @@ pub(crate) struct Invocation {
     store: Option<PathBuf>,
 }
 
-impl Invocation {
+impl CliInvocation {
     /// That of a line that could not be read.
     pub(crate) fn unknown(grammar: Command) -> Self {
         Self {

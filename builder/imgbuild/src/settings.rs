@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Settings {
+pub(crate) struct UserSettings {
     /// Caches that machines share.
     #[serde(default)]
     pub(crate) cache: CacheSettings,
@@ -27,7 +27,7 @@ pub(crate) struct CacheSettings {
     pub(crate) keys: Vec<String>,
 }
 
-impl Settings {
+impl UserSettings {
     /// Reads them; without a file nothing is set.
     pub(crate) fn read() -> Result<Self> {
         let Some(path) = path() else {

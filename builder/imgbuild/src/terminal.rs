@@ -12,18 +12,18 @@ mod lines;
 mod progress;
 
 pub(crate) use crate::capabilities::Color;
-pub(crate) use history::History;
+pub(crate) use history::DurationHistory;
 
 use crate::capabilities::TerminalCapabilities;
 use crate::failure::{self, PrintError};
-use crate::invocation::Invocation;
+use crate::invocation::CliInvocation;
 use crate::messages::{Message, work};
 use crate::timings;
 use imgbuild_base::AnyError;
-use imgbuild_base::event::{Event, Events, Span};
+use imgbuild_base::event::{Event, Events, TimeSpan};
 use indicatif::{MultiProgress, ProgressDrawTarget};
 use lines::{shown, write_err, write_line};
-use progress::Progress;
+use progress::ProgressDisplay;
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -43,9 +43,9 @@ pub(crate) struct Style {
 pub(crate) struct Terminal {
     style: Style,
     abilities: TerminalCapabilities,
-    invocation: Arc<Invocation>,
+    invocation: Arc<CliInvocation>,
     events: Events,
-    ran: Arc<Mutex<Vec<Span>>>,
+    ran: Arc<Mutex<Vec<TimeSpan>>>,
     store: Option<PathBuf>,
     bars: MultiProgress,
     /// Why standard output takes nothing any more.
@@ -55,7 +55,7 @@ pub(crate) struct Terminal {
 impl Terminal {
     /// Sets up output in the given style. What it tells people to do follows from `invocation`;
     /// `store` remembers how long work takes.
-    pub(crate) fn new(style: Style, invocation: Invocation, store: Option<PathBuf>) -> Self {
+    pub(crate) fn new(style: Style, invocation: CliInvocation, store: Option<PathBuf>) -> Self {
         let mut abilities = TerminalCapabilities::find(style.color);
         // Text in JSON is for programs.
         abilities.color &= !style.json;
@@ -71,10 +71,10 @@ impl Terminal {
             Events::new(move |event| json_event(event, style.quiet, &completed))
         } else {
             let history = match style.quiet {
-                true => History::default(),
-                false => History::of(store.clone()),
+                true => DurationHistory::default(),
+                false => DurationHistory::of(store.clone()),
             };
-            let progress = Progress::new(bars.clone(), abilities.unicode, history);
+            let progress = ProgressDisplay::new(bars.clone(), abilities.unicode, history);
             let (progress, bars) = (Mutex::new(progress), bars.clone());
             Events::new(move |event| {
                 let text = match event {
@@ -89,7 +89,7 @@ impl Terminal {
                 bars.suspend(|| write_err(&text));
             })
         };
-        let ran = Arc::<Mutex<Vec<Span>>>::default();
+        let ran = Arc::<Mutex<Vec<TimeSpan>>>::default();
         let steps = Arc::clone(&ran);
         let events = Events::new(move |event| match event {
             Event::Ran(span) => {
@@ -115,18 +115,18 @@ impl Terminal {
     }
 
     /// The steps that ran until now.
-    pub(crate) fn ran(&self) -> Vec<Span> {
+    pub(crate) fn ran(&self) -> Vec<TimeSpan> {
         let steps = self.ran.lock().unwrap_or_else(PoisonError::into_inner);
         steps.clone()
     }
 
     /// How long work took in earlier runs, as the store remembers it.
-    pub(crate) fn history(&self) -> History {
-        History::of(self.store.clone())
+    pub(crate) fn history(&self) -> DurationHistory {
+        DurationHistory::of(self.store.clone())
     }
 
     /// What this run was called with, for the commands that follow from it.
-    pub(crate) fn invocation(&self) -> &Invocation {
+    pub(crate) fn invocation(&self) -> &CliInvocation {
         &self.invocation
     }
 
@@ -256,7 +256,7 @@ fn json_line(message: &Message) -> String {
     })
 }
 
-fn json_event(event: Event, quiet: bool, invocation: &Invocation) {
+fn json_event(event: Event, quiet: bool, invocation: &CliInvocation) {
     let event = match event {
         Event::Warning(text) => Event::Warning(invocation.complete(&text)),
         _ if quiet => return,

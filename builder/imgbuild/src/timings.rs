@@ -1,20 +1,20 @@
 //! When the steps of a build ran, and what follows from that.
 
-use imgbuild_base::event::Span;
-use imgbuild_engine::plan::{Graph, Step as _};
+use imgbuild_base::event::TimeSpan;
+use imgbuild_engine::plan::{Step as _, StepGraph};
 use imgbuild_engine::steps::fetch::FetchPackage;
 use imgbuild_engine::steps::go::{FetchModules, FetchToolchain};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// A step's name in its graph.
-pub(crate) fn name(span: &Span) -> String {
+pub(crate) fn name(span: &TimeSpan) -> String {
     format!("{}:{}", span.kind, span.subject)
 }
 
 /// For how long steps of each kind were under way: time in which several ran counts once.
-pub(crate) fn by_kind(spans: &[Span]) -> BTreeMap<&'static str, Duration> {
-    let mut sorted: Vec<&Span> = spans.iter().collect();
+pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
+    let mut sorted: Vec<&TimeSpan> = spans.iter().collect();
     sorted.sort_by_key(|span| span.began);
     let mut kinds: BTreeMap<&'static str, (Duration, Instant)> = BTreeMap::new();
     for span in sorted {
@@ -30,9 +30,9 @@ pub(crate) fn by_kind(spans: &[Span]) -> BTreeMap<&'static str, Duration> {
 
 /// The steps that decided how long it took, from the first to the last: each is what the next one waited
 /// for, be it for its result or because no thread was free.
-pub(crate) fn critical<'a>(spans: &'a [Span], graph: &Graph) -> Vec<&'a Span> {
+pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a TimeSpan> {
     let last = spans.iter().max_by_key(|span| span.ended);
-    let mut way: Vec<&Span> = last.into_iter().collect();
+    let mut way: Vec<&TimeSpan> = last.into_iter().collect();
     while let Some(last) = way.last() {
         let inputs = graph.find(&name(last)).map(|step| step.facts.all_inputs());
         let inputs: BTreeSet<String> = inputs
@@ -40,7 +40,7 @@ pub(crate) fn critical<'a>(spans: &'a [Span], graph: &Graph) -> Vec<&'a Span> {
             .flatten()
             .map(|input| input.name.to_string())
             .collect();
-        let is_before = |span: &&Span| {
+        let is_before = |span: &&TimeSpan| {
             // What downloads takes no thread from what computes.
             let may_hinder = downloads(span) == downloads(last) || inputs.contains(&name(span));
             span.ended <= last.began && may_hinder && !way.contains(span)
@@ -54,7 +54,7 @@ pub(crate) fn critical<'a>(spans: &'a [Span], graph: &Graph) -> Vec<&'a Span> {
     way
 }
 
-fn downloads(span: &Span) -> bool {
+fn downloads(span: &TimeSpan) -> bool {
     let kinds = [FetchPackage::KIND, FetchToolchain::KIND, FetchModules::KIND];
     kinds.iter().any(|kind| kind.name() == span.kind)
 }
@@ -63,9 +63,9 @@ fn downloads(span: &Span) -> bool {
 mod tests {
     use super::*;
 
-    fn spans<const N: usize>(spans: [(&'static str, u64, u64); N]) -> [Span; N] {
+    fn spans<const N: usize>(spans: [(&'static str, u64, u64); N]) -> [TimeSpan; N] {
         let start = Instant::now();
-        spans.map(|(kind, from, to)| Span {
+        spans.map(|(kind, from, to)| TimeSpan {
             kind,
             subject: "a".to_owned(),
             began: start + Duration::from_secs(from),
@@ -83,7 +83,7 @@ mod tests {
             ("base-layer", 5, 9),
             ("disk", 9, 10),
         ]);
-        let way = critical(&spans, &Graph::default());
+        let way = critical(&spans, &StepGraph::default());
         let kinds: Vec<&str> = way.iter().map(|span| span.kind).collect();
         assert_eq!(kinds, ["unpack", "compose", "base-layer", "disk"]);
     }

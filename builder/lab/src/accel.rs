@@ -8,7 +8,7 @@
 //! used; otherwise QEMU translates (TCG). `--accelerator` skips this probe.
 
 use crate::firmware;
-use crate::process::Process;
+use crate::process::ChildProcess;
 use imgbuild_base::Arch;
 use std::io;
 use std::path::Path;
@@ -101,7 +101,7 @@ fn run_guest(
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    let mut guest = Process::start(&mut command)?;
+    let mut guest = ChildProcess::start(&mut command)?;
     let deadline = Instant::now() + patience;
     while guest.is_running() && Instant::now() < deadline {
         let said = fs_err::read(&console).unwrap_or_default();

@@ -5,14 +5,14 @@ use std::path::Path;
 
 /// The firmware of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Firmware {
+pub enum MachineFirmware {
     Bios,
-    Uefi(Keys),
+    Uefi(FirmwareKeys),
 }
 
 /// The keys that UEFI firmware comes with. If there are any, Secure Boot is on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Keys {
+pub enum FirmwareKeys {
     /// It has none, and starts any program.
     #[default]
     None,
@@ -32,14 +32,14 @@ pub(crate) struct UefiFirmware {
 
 impl UefiFirmware {
     /// The one for these keys. None is known for armhf.
-    pub(crate) const fn of(arch: Arch, keys: Keys) -> Self {
+    pub(crate) const fn of(arch: Arch, keys: FirmwareKeys) -> Self {
         let (package, pairs) = match (arch, keys) {
-            (Arch::Amd64, Keys::None) => ("ovmf", AMD64),
-            (Arch::Amd64, Keys::Microsoft) => ("ovmf", AMD64_MICROSOFT),
-            (Arch::Arm64, Keys::None) => ("qemu-efi-aarch64", ARM64),
-            (Arch::Arm64, Keys::Microsoft) => ("qemu-efi-aarch64", ARM64_MICROSOFT),
-            (Arch::Amd64, Keys::Own) => ("ovmf", AMD64_SETUP),
-            (Arch::Arm64, Keys::Own) => ("qemu-efi-aarch64", ARM64_SETUP),
+            (Arch::Amd64, FirmwareKeys::None) => ("ovmf", AMD64),
+            (Arch::Amd64, FirmwareKeys::Microsoft) => ("ovmf", AMD64_MICROSOFT),
+            (Arch::Arm64, FirmwareKeys::None) => ("qemu-efi-aarch64", ARM64),
+            (Arch::Arm64, FirmwareKeys::Microsoft) => ("qemu-efi-aarch64", ARM64_MICROSOFT),
+            (Arch::Amd64, FirmwareKeys::Own) => ("ovmf", AMD64_SETUP),
+            (Arch::Arm64, FirmwareKeys::Own) => ("qemu-efi-aarch64", ARM64_SETUP),
             (Arch::Armhf, _) => ("qemu-efi-arm", [].as_slice()),
         };
         Self { package, pairs }
@@ -54,7 +54,7 @@ impl UefiFirmware {
 
 /// The UEFI firmware without keys that is on this machine: its code and the template of its variables.
 pub(crate) fn installed(arch: Arch) -> Option<(&'static str, &'static str)> {
-    UefiFirmware::of(arch, Keys::None).installed()
+    UefiFirmware::of(arch, FirmwareKeys::None).installed()
 }
 
 const AMD64: &[(&str, &str)] = &[

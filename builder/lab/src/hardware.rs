@@ -1,13 +1,13 @@
 //! The hardware of a virtual machine, as QEMU imitates it.
 
-use crate::firmware::{Firmware, Keys};
+use crate::firmware::{FirmwareKeys, MachineFirmware};
 use imgbuild_base::Arch;
 
 /// What a virtual machine is made of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hardware {
-    pub board: Board,
-    pub firmware: Firmware,
+    pub board: Mainboard,
+    pub firmware: MachineFirmware,
     /// What its disk is attached to.
     pub disk: Controller,
     pub card: Card,
@@ -22,7 +22,7 @@ pub struct Hardware {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Board {
+pub enum Mainboard {
     /// A PC with Intel's chipset of 1996, i440FX.
     Pc,
     /// A PC with Intel's chipset of 2007, Q35.
@@ -69,7 +69,7 @@ pub enum Screen {
 impl Hardware {
     /// What starts fastest in QEMU: everything by virtio, messages on a serial port.
     #[must_use]
-    pub const fn plain(board: Board, firmware: Firmware) -> Self {
+    pub const fn plain(board: Mainboard, firmware: MachineFirmware) -> Self {
         Self {
             board,
             firmware,
@@ -77,8 +77,8 @@ impl Hardware {
             card: Card::Virtio,
             screen: match firmware {
                 // GRUB writes to the screen that such machines have.
-                Firmware::Bios => Screen::Vga,
-                Firmware::Uefi(_) => Screen::None,
+                MachineFirmware::Bios => Screen::Vga,
+                MachineFirmware::Uefi(_) => Screen::None,
             },
             serial: true,
             entropy: true,
@@ -89,10 +89,13 @@ impl Hardware {
     /// The value of QEMU's `-machine`.
     pub(crate) const fn machine(&self) -> &'static str {
         match (self.board, self.firmware) {
-            (Board::Pc, _) => "pc",
-            (Board::Q35, Firmware::Uefi(Keys::Microsoft | Keys::Own)) => "q35,smm=on",
-            (Board::Q35, _) => "q35",
-            (Board::Arm, _) => "virt",
+            (Mainboard::Pc, _) => "pc",
+            (
+                Mainboard::Q35,
+                MachineFirmware::Uefi(FirmwareKeys::Microsoft | FirmwareKeys::Own),
+            ) => "q35,smm=on",
+            (Mainboard::Q35, _) => "q35",
+            (Mainboard::Arm, _) => "virt",
         }
     }
 
@@ -129,7 +132,7 @@ impl Hardware {
     }
 }
 
-impl Board {
+impl Mainboard {
     /// The board that QEMU imitates best for an architecture; none for 32-bit ARM, which has no images for
     /// virtual machines.
     #[must_use]

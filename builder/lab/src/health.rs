@@ -2,7 +2,7 @@
 
 use imgbuild_base::AnyError;
 use imgbuild_operate::access::Credentials;
-use imgbuild_operate::api::{ApiError, Client, Endpoint};
+use imgbuild_operate::api::{ApiError, Endpoint, EtcdClient};
 use std::path::{Path, PathBuf};
 
 /// How one member answered.
@@ -21,7 +21,7 @@ pub enum Health {
 pub struct Probe {
     admin: PathBuf,
     credentials: Credentials,
-    client: Client,
+    client: EtcdClient,
 }
 
 impl Probe {
@@ -31,7 +31,7 @@ impl Probe {
         let credentials = Credentials::read(admin)?;
         Ok(Self {
             admin: admin.to_owned(),
-            client: Client::new(&credentials)?,
+            client: EtcdClient::new(&credentials)?,
             credentials,
         })
     }
@@ -72,7 +72,7 @@ impl Probe {
     fn renew(&mut self) {
         if let Ok(credentials) = Credentials::read(&self.admin)
             && credentials != self.credentials
-            && let Ok(client) = Client::new(&credentials)
+            && let Ok(client) = EtcdClient::new(&credentials)
         {
             (self.credentials, self.client) = (credentials, client);
         }

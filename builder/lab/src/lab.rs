@@ -7,10 +7,10 @@ use crate::hardware::Screen;
 use crate::health::Probe;
 use crate::journal;
 use crate::machine::{Machine, MachineKind};
-use crate::process::Process;
+use crate::process::ChildProcess;
 use crate::qemu::{Qemu, QemuExit};
 use crate::spec::{CLIENT_PORT, LabNode, LabSpec, SSH_PORT};
-use crate::status::{Console, NodeStatus, Phase, phase, phase_of_other};
+use crate::status::{ConsoleLog, NodeStatus, Phase, phase, phase_of_other};
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
 use crate::unlock::{TPM_SOCKET, Unlock, start_tpm};
 use crate::watch::Watch;
@@ -29,7 +29,7 @@ struct Running {
     port: PortId,
     ports: Ports,
     qemu: Option<Qemu>,
-    tpm: Option<Process>,
+    tpm: Option<ChildProcess>,
     /// Asks its member, if it is one.
     watch: Option<Watch>,
     /// The length of its console when it was last switched on: what is there is of earlier starts.
@@ -76,7 +76,7 @@ impl Running {
         }
     }
 
-    fn phase(&self, console: &Console) -> Phase {
+    fn phase(&self, console: &ConsoleLog) -> Phase {
         match &self.watch {
             _ if self.qemu.is_none() => Phase::Off,
             Some(watch) => phase(watch.last(), console),
@@ -258,7 +258,7 @@ impl Lab {
         self.nodes
             .iter_mut()
             .map(|node| {
-                let console = Console::read(&node.machine.console, node.said_before);
+                let console = ConsoleLog::read(&node.machine.console, node.said_before);
                 NodeStatus {
                     name: node.node.name.clone(),
                     machine: node.node.machine_name,
@@ -366,7 +366,7 @@ fn boot_files(disk: &Path) -> Result<Tree, AnyError> {
     let size = ByteSize::bytes(file.metadata()?.len());
     let mut sector = vec![0; usize::try_from(SECTOR).unwrap_or_default()];
     file.file().read_exact_at(&mut sector, 0)?;
-    let table = mbr::Table::decode(&sector, size).map_err(|error| bad(&error))?;
+    let table = mbr::MbrTable::decode(&sector, size).map_err(|error| bad(&error))?;
     let volume = table.partitions.first().and_then(|first| {
         let start = u64::from(first.first) * SECTOR;
         let length = u64::from(first.sectors) * SECTOR;

@@ -28,7 +28,7 @@ mod unlock;
 mod watch;
 
 pub use accel::Accelerator;
-pub use firmware::{Firmware, Keys};
+pub use firmware::{FirmwareKeys, MachineFirmware};
 pub use hardware::Hardware;
 pub use health::{Health, Probe};
 pub use lab::Lab;

@@ -7,8 +7,8 @@
 //! board (fast, network by virtio) and its models of the Pi (slow, SD card, network by USB).
 
 use crate::accel::Accelerator;
-use crate::firmware::{Firmware, Keys, UefiFirmware};
-use crate::hardware::{Board, Hardware};
+use crate::firmware::{FirmwareKeys, MachineFirmware, UefiFirmware};
+use crate::hardware::{Hardware, Mainboard};
 use crate::journal;
 use crate::unlock::{self, TPM_SOCKET, Unlock};
 use imgbuild_base::{AnyError, Arch, Failure, Tree};
@@ -40,9 +40,9 @@ pub enum Emulation {
 impl MachineKind {
     /// The machine for an image of a VM that this firmware starts; `None` when there is none.
     #[must_use]
-    pub const fn for_vm(arch: Arch, firmware: Firmware) -> Option<Self> {
-        match (Board::of(arch), firmware) {
-            (None, _) | (Some(Board::Arm), Firmware::Bios) => None,
+    pub const fn for_vm(arch: Arch, firmware: MachineFirmware) -> Option<Self> {
+        match (Mainboard::of(arch), firmware) {
+            (None, _) | (Some(Mainboard::Arm), MachineFirmware::Bios) => None,
             (Some(board), _) => Some(Self::Virtual(Hardware::plain(board, firmware))),
         }
     }
@@ -93,8 +93,8 @@ impl MachineKind {
     pub const fn memory(self) -> u32 {
         match self {
             Self::Virtual(hardware) => match hardware.board {
-                Board::Pc | Board::Q35 => 256,
-                Board::Arm => 512,
+                Mainboard::Pc | Mainboard::Q35 => 256,
+                Mainboard::Arm => 512,
             },
             Self::PiOnVirt(_) => 512,
             // The models' memory is the board's and cannot be chosen.
@@ -150,15 +150,15 @@ impl Machine {
             "-chardev",
             format!(
                 "socket,id=console,path={},server=on,wait=off,logfile={},logappend=on",
-                Value(&self.console_socket),
-                Value(&self.console)
+                EscapedPath(&self.console_socket),
+                EscapedPath(&self.console)
             ),
         );
         args.pair(
             "-netdev",
             format!(
                 "stream,id=net0,server=off,addr.type=unix,addr.path={}",
-                Value(&self.network)
+                EscapedPath(&self.network)
             ),
         );
         if let Some(clock) = &self.clock {
@@ -179,7 +179,10 @@ impl Machine {
             (None, _) => {}
             (Some(Unlock::Tpm), kind) => {
                 let socket = self.scratch.join(TPM_SOCKET);
-                args.pair("-chardev", format!("socket,id=tpm,path={}", Value(&socket)));
+                args.pair(
+                    "-chardev",
+                    format!("socket,id=tpm,path={}", EscapedPath(&socket)),
+                );
                 args.add(["-tpmdev", "emulator,id=tpm0,chardev=tpm"]);
                 let device = match kind.arch() {
                     Arch::Amd64 => "tpm-crb,tpmdev=tpm0",
@@ -191,14 +194,14 @@ impl Machine {
                 let file = unlock::key_file(key, &self.scratch)?;
                 args.pair(
                     "-fw_cfg",
-                    format!("name=opt/imgbuild/state-key,file={}", Value(&file)),
+                    format!("name=opt/imgbuild/state-key,file={}", EscapedPath(&file)),
                 );
             }
             (Some(Unlock::Key(key)), kind) => {
                 let file = unlock::key_medium(key, &self.scratch)?;
                 args.pair(
                     "-drive",
-                    format!("file={},format=raw,if=none,id=key", Value(&file)),
+                    format!("file={},format=raw,if=none,id=key", EscapedPath(&file)),
                 );
                 let device = match kind {
                     MachineKind::PiOnVirt(_) => "virtio-blk-device,drive=key",
@@ -215,7 +218,7 @@ impl Machine {
         args.add(["-cpu", self.accelerator.cpu(hardware.board.arch())]);
         args.pair("-m", self.memory.to_string());
         // Without being given other firmware QEMU starts SeaBIOS, which it brings.
-        if let Firmware::Uefi(keys) = hardware.firmware {
+        if let MachineFirmware::Uefi(keys) = hardware.firmware {
             self.firmware(args, hardware.board, keys)?;
         }
         self.drive(args);
@@ -280,7 +283,7 @@ impl Machine {
         args.pair("-dtb", file);
         args.pair(
             "-drive",
-            format!("file={},format=raw,if=sd", Value(&self.disk)),
+            format!("file={},format=raw,if=sd", EscapedPath(&self.disk)),
         );
         args.pair(
             "-device",
@@ -337,7 +340,7 @@ impl Machine {
     }
 
     fn drive(&self, args: &mut Arguments) {
-        let disk = Value(&self.disk);
+        let disk = EscapedPath(&self.disk);
         args.pair("-drive", format!("file={disk},format=raw,if=none,id=disk0"));
     }
 
@@ -346,14 +349,19 @@ impl Machine {
         for credential in journal::credentials() {
             args.pair("-smbios", credential);
         }
-        let pipes = Value(&self.journal);
+        let pipes = EscapedPath(&self.journal);
         args.pair("-chardev", format!("pipe,id=journal,path={pipes}"));
         args.add(["-device", "virtio-serial-pci"]);
         let port = format!("virtserialport,chardev=journal,name={}", journal::PORT);
         args.pair("-device", port);
     }
 
-    fn firmware(&self, args: &mut Arguments, board: Board, keys: Keys) -> Result<(), AnyError> {
+    fn firmware(
+        &self,
+        args: &mut Arguments,
+        board: Mainboard,
+        keys: FirmwareKeys,
+    ) -> Result<(), AnyError> {
         let arch = board.arch();
         let installed = |keys| {
             let firmware = UefiFirmware::of(arch, keys);
@@ -369,12 +377,14 @@ impl Machine {
         let (mut code, vars) = installed(keys)?;
         match (board, keys) {
             // Only system management mode may write to the firmware's variables.
-            (Board::Q35, Keys::Microsoft | Keys::Own) => {
+            (Mainboard::Q35, FirmwareKeys::Microsoft | FirmwareKeys::Own) => {
                 args.add(["-global", "driver=cfi.pflash01,property=secure,value=on"]);
             }
             // The old chipset does not have it. The code for machines without keys checks
             // signatures too, if the variables have some.
-            (Board::Pc, Keys::Microsoft | Keys::Own) => (code, _) = installed(Keys::None)?,
+            (Mainboard::Pc, FirmwareKeys::Microsoft | FirmwareKeys::Own) => {
+                (code, _) = installed(FirmwareKeys::None)?
+            }
             _ => {}
         }
         let own = self.scratch.join("uefi-vars.fd");
@@ -388,7 +398,7 @@ impl Machine {
         );
         args.pair(
             "-drive",
-            format!("if=pflash,format=raw,unit=1,file={}", Value(&own)),
+            format!("if=pflash,format=raw,unit=1,file={}", EscapedPath(&own)),
         );
         Ok(())
     }
@@ -400,9 +410,9 @@ impl Machine {
 }
 
 /// A path as the value of one of QEMU's comma-separated options, where a comma is doubled.
-pub(crate) struct Value<'a>(pub(crate) &'a Path);
+pub(crate) struct EscapedPath<'a>(pub(crate) &'a Path);
 
-impl std::fmt::Display for Value<'_> {
+impl std::fmt::Display for EscapedPath<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.0.display().to_string().replace(',', ",,"))
     }

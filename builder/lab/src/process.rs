@@ -6,9 +6,9 @@ use std::process::{Child, Command};
 
 /// A running child; dropped, it is killed and reaped.
 #[derive(Debug)]
-pub(crate) struct Process(Child);
+pub(crate) struct ChildProcess(Child);
 
-impl Process {
+impl ChildProcess {
     /// Starts a command in its own process group, so that a Ctrl-C meant for the lab reaches
     /// the lab alone, and bound to the life of this process.
     pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
@@ -41,7 +41,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for ChildProcess {
     fn drop(&mut self) {
         self.kill();
     }

@@ -4,9 +4,9 @@
 //! The lab starts them, `imgbuild run --machine` offers them, docs/virtual-machines.md lists them, and the
 //! tests boot a cluster in each. Where a figure comes from is said next to it.
 
-use crate::firmware::{Firmware, Keys};
-use crate::hardware::{Board, Card, Controller, Hardware, Screen};
-use crate::switch::{Reach, Rules};
+use crate::firmware::{FirmwareKeys, MachineFirmware};
+use crate::hardware::{Card, Controller, Hardware, Mainboard, Screen};
+use crate::switch::{NetworkRules, Reach};
 
 /// A machine as a platform gives it to who chooses nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,13 +17,13 @@ pub struct Profile {
     pub platform: &'static str,
     /// What the machine is made of.
     pub hardware: Hardware,
-    pub network: Rules,
+    pub network: NetworkRules,
 }
 
 /// A PC without anything that its platform adds.
 const PC: Hardware = Hardware {
-    board: Board::Pc,
-    firmware: Firmware::Bios,
+    board: Mainboard::Pc,
+    firmware: MachineFirmware::Bios,
     disk: Controller::VirtioScsi,
     card: Card::Virtio,
     screen: Screen::Vga,
@@ -32,11 +32,11 @@ const PC: Hardware = Hardware {
     identity: &[],
 };
 
-const SECURE_BOOT: Firmware = Firmware::Uefi(Keys::Microsoft);
-const UEFI: Firmware = Firmware::Uefi(Keys::None);
+const SECURE_BOOT: MachineFirmware = MachineFirmware::Uefi(FirmwareKeys::Microsoft);
+const UEFI: MachineFirmware = MachineFirmware::Uefi(FirmwareKeys::None);
 
 /// A network on which machines see each other.
-const FLAT: Rules = Rules {
+const FLAT: NetworkRules = NetworkRules {
     reach: Reach::Flat,
     guarded: false,
     mtu: None,
@@ -81,7 +81,7 @@ pub const PROFILES: &[Profile] = &[
         name: "vmware",
         platform: "VMware, from an OVA",
         hardware: Hardware {
-            board: Board::Q35,
+            board: Mainboard::Q35,
             firmware: UEFI,
             disk: Controller::Sata,
             card: Card::Vmxnet3,
@@ -94,14 +94,14 @@ pub const PROFILES: &[Profile] = &[
         name: "google",
         platform: "Google Compute Engine",
         hardware: Hardware {
-            board: Board::Q35,
+            board: Mainboard::Q35,
             firmware: UEFI,
             screen: Screen::None,
             serial: true,
             identity: &["type=1,manufacturer=Google,product=Google Compute Engine"],
             ..PC
         },
-        network: Rules {
+        network: NetworkRules {
             reach: Reach::Routed,
             guarded: true,
             mtu: Some(1460),
@@ -118,7 +118,7 @@ pub const PROFILES: &[Profile] = &[
             identity: &["type=1,manufacturer=OpenStack Foundation,product=OpenStack Nova"],
             ..PC
         },
-        network: Rules {
+        network: NetworkRules {
             reach: Reach::Flat,
             guarded: true,
             mtu: Some(1450),
@@ -132,7 +132,7 @@ pub const PROFILES: &[Profile] = &[
             identity: &["type=1,manufacturer=Hetzner,product=vServer"],
             ..PC
         },
-        network: Rules {
+        network: NetworkRules {
             reach: Reach::Routed,
             guarded: true,
             mtu: Some(1450),
@@ -143,7 +143,7 @@ pub const PROFILES: &[Profile] = &[
         name: "utm",
         platform: "UTM on Apple silicon",
         hardware: Hardware {
-            board: Board::Arm,
+            board: Mainboard::Arm,
             firmware: UEFI,
             disk: Controller::Virtio,
             screen: Screen::VirtioGpu,
@@ -172,9 +172,11 @@ impl Profile {
         };
         let mut parts = vec![
             match hardware.firmware {
-                Firmware::Bios => "BIOS",
-                Firmware::Uefi(Keys::None) => "UEFI",
-                Firmware::Uefi(Keys::Microsoft | Keys::Own) => "UEFI with Secure Boot",
+                MachineFirmware::Bios => "BIOS",
+                MachineFirmware::Uefi(FirmwareKeys::None) => "UEFI",
+                MachineFirmware::Uefi(FirmwareKeys::Microsoft | FirmwareKeys::Own) => {
+                    "UEFI with Secure Boot"
+                }
             }
             .to_owned(),
             match hardware.disk {

@@ -5,7 +5,7 @@
 //! a cold start. The exit status is the same for a restart and for a guest that switched itself
 //! off, so the event `SHUTDOWN` of the QEMU Machine Protocol (QMP) tells them apart.
 
-use crate::process::Process;
+use crate::process::ChildProcess;
 use serde::Deserialize;
 use serde_json::json;
 use std::ffi::OsString;
@@ -30,7 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A QEMU that was started. Dropped, it is killed, as a power cut does.
 pub(crate) struct Qemu {
-    process: Process,
+    process: ChildProcess,
     /// What it says over its control channel.
     said: PathBuf,
     log: PathBuf,
@@ -52,7 +52,7 @@ impl Qemu {
             .stdin(Stdio::piped())
             .stdout(file(&said)?)
             .stderr(file(&log)?);
-        let mut process = Process::start(&mut command)?;
+        let mut process = ChildProcess::start(&mut command)?;
         // One that ended at once says why in its log.
         let _ = process.tell(ASK_FOR_EVENTS);
         Ok(Self { process, said, log })
@@ -86,7 +86,7 @@ impl Qemu {
         loop {
             let said = fs_err::read_to_string(&self.said)?;
             let lines = said.get(since..).unwrap_or_default().lines();
-            let answers = lines.filter_map(|line| serde_json::from_str::<Answer>(line).ok());
+            let answers = lines.filter_map(|line| serde_json::from_str::<QmpResponse>(line).ok());
             if let Some(answer) = answers.into_iter().find(|answer| answer.id == id) {
                 return Ok(answer.error.map_or(Ok(()), |error| Err(error.desc)));
             }
@@ -120,24 +120,24 @@ pub(crate) enum QemuExit {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct QmpResponse {
     id: String,
-    error: Option<AnswerError>,
+    error: Option<QmpError>,
 }
 
 #[derive(Deserialize)]
-struct AnswerError {
+struct QmpError {
     desc: String,
 }
 
 #[derive(Deserialize)]
-struct Message {
+struct QmpMessage {
     event: Option<String>,
-    data: Option<Reason>,
+    data: Option<QmpEventData>,
 }
 
 #[derive(Deserialize)]
-struct Reason {
+struct QmpEventData {
     reason: Option<String>,
 }
 
@@ -146,7 +146,7 @@ impl QemuExit {
     fn read(said: &str) -> Option<Self> {
         let reason = said
             .lines()
-            .filter_map(|line| serde_json::from_str::<Message>(line).ok())
+            .filter_map(|line| serde_json::from_str::<QmpMessage>(line).ok())
             .filter(|message| message.event.as_deref() == Some("SHUTDOWN"))
             .find_map(|message| message.data?.reason);
         match reason.as_deref() {

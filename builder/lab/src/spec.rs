@@ -3,7 +3,7 @@
 use crate::accel::Accelerator;
 use crate::gateway::{Forward, Host};
 use crate::machine::MachineKind;
-use crate::switch::{Guest, Rules};
+use crate::switch::{GuestAddress, NetworkRules};
 use crate::unlock::Unlock;
 use imgbuild_base::NodeName;
 use ipnet::IpNet;
@@ -53,8 +53,8 @@ impl LabNode {
     }
 
     /// The node as its network knows it, where `gateway` is who serves those without their own router.
-    pub(crate) fn guest(&self, gateway: IpAddr) -> Guest {
-        Guest {
+    pub(crate) fn guest(&self, gateway: IpAddr) -> GuestAddress {
+        GuestAddress {
             mac: self.mac(),
             address: self.address,
             gateway: self.router.unwrap_or(gateway),
@@ -73,7 +73,7 @@ impl LabNode {
 pub struct LabSpec {
     pub nodes: Vec<LabNode>,
     pub subnet: IpNet,
-    pub rules: Rules,
+    pub rules: NetworkRules,
     /// Whether the nodes have an ssh server.
     pub ssh: bool,
     /// The admin bundle, with which members are asked.

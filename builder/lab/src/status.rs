@@ -48,7 +48,7 @@ pub struct NodeStatus {
 }
 
 /// How far a member has come that is switched on.
-pub(crate) fn phase(health: Health, console: &Console) -> Phase {
+pub(crate) fn phase(health: Health, console: &ConsoleLog) -> Phase {
     match health {
         Health::Healthy { leader, version } => Phase::Healthy { leader, version },
         Health::Unhealthy(reason) => Phase::Unhealthy(reason),
@@ -61,7 +61,7 @@ pub(crate) fn phase(health: Health, console: &Console) -> Phase {
 }
 
 /// The same of a node that is not a member: its own report is all that there is.
-pub(crate) fn phase_of_other(console: &Console) -> Phase {
+pub(crate) fn phase_of_other(console: &ConsoleLog) -> Phase {
     if console.says("state=running") {
         Phase::Running
     } else if console.says("state=degraded") {
@@ -73,7 +73,7 @@ pub(crate) fn phase_of_other(console: &Console) -> Phase {
 
 /// What the console shows so far.
 #[derive(Default)]
-pub(crate) struct Console {
+pub(crate) struct ConsoleLog {
     kernel: bool,
     locked: bool,
     system: bool,
@@ -81,7 +81,7 @@ pub(crate) struct Console {
     pub(crate) failed: Vec<String>,
 }
 
-impl Console {
+impl ConsoleLog {
     /// How much of the end is looked at.
     const TAIL: u64 = 64 << 10;
     /// How a report begins, and the lines below it that name failed units
@@ -147,20 +147,20 @@ mod tests {
         let text = "x] y\nimgbuild: node=a state=starting etcd=activating up=4\nimgbuild-failed: old\n\
                     [   9.0] z\n\rimgbuild: node=a state=starting failed=0 err=0 etcd=failing up=9\r\n\
                     imgbuild-failed: etcd.service: no such file\r\n";
-        let console = Console::parse(text);
+        let console = ConsoleLog::parse(text);
         assert_eq!(console.failed, ["etcd.service: no such file"]);
         let silent = || Health::Silent(String::new());
         let failing = Phase::Failing("etcd.service: no such file".to_owned());
         assert_eq!(phase(silent(), &console), failing);
-        let before = Console::parse(&text[..text.find("[   9").unwrap()]);
+        let before = ConsoleLog::parse(&text[..text.find("[   9").unwrap()]);
         assert_eq!(before.failed, ["old"]);
         assert_eq!(phase(silent(), &before), Phase::System);
-        assert_eq!(Console::parse("").report, None);
+        assert_eq!(ConsoleLog::parse("").report, None);
     }
 
     #[test]
     fn a_node_that_is_not_a_member_is_healthy_when_it_says_so() {
-        let phase = |text: &str| phase_of_other(&Console::parse(text));
+        let phase = |text: &str| phase_of_other(&ConsoleLog::parse(text));
         let report = "imgbuild: node=a state=starting failed=0 err=0 up=4\n";
         assert_eq!(phase(report), Phase::System);
         let report = "imgbuild: node=a state=running failed=0 err=1 up=9\nimgbuild-err: x\n";
@@ -174,7 +174,7 @@ mod tests {
         fs_err::write(&path, report).unwrap();
         let before = report.len() as u64;
         assert_eq!(
-            phase_of_other(&Console::read(&path, before)),
+            phase_of_other(&ConsoleLog::read(&path, before)),
             Phase::Firmware
         );
     }

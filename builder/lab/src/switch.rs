@@ -4,12 +4,12 @@
 //! on the wire is its length as four big-endian bytes, then the frame. A port has a reader
 //! thread, which forwards, and a writer thread with a bounded queue: a guest that stops
 //! reading loses frames, as on a real wire, and blocks no other port. A port can be cut off and
-//! reconnected while everything runs. Where machines are on a platform's network, its [`Rules`] decide
+//! reconnected while everything runs. Where machines are on a platform's network, its [`NetworkRules`] decide
 //! what passes.
 
 mod rules;
 
-pub use rules::{Guest, Reach, Rules};
+pub use rules::{GuestAddress, NetworkRules, Reach};
 
 use rules::{Mac, Way};
 use std::collections::HashMap;
@@ -33,12 +33,12 @@ struct Port {
     /// The VLAN under which the guest here talks, when it does; the others hear no tag.
     vlan: Option<u16>,
     /// The machine here; the gateway has none.
-    guest: Option<Guest>,
+    guest: Option<GuestAddress>,
 }
 
 #[derive(Default)]
 struct Fabric {
-    rules: Rules,
+    rules: NetworkRules,
     ports: Vec<Port>,
     learned: HashMap<Mac, usize>,
 }
@@ -56,7 +56,7 @@ pub struct PortId(usize);
 impl Switch {
     /// A switch without ports, of a network with these rules.
     #[must_use]
-    pub fn new(rules: Rules) -> Self {
+    pub fn new(rules: NetworkRules) -> Self {
         let fabric = Fabric {
             rules,
             ..Fabric::default()
@@ -68,7 +68,7 @@ impl Switch {
 
     /// The rules of its network.
     #[must_use]
-    pub fn rules(&self) -> Rules {
+    pub fn rules(&self) -> NetworkRules {
         self.lock().rules
     }
 
@@ -139,7 +139,7 @@ impl Switch {
     }
 
     /// Says which machine is at a port.
-    pub fn set_guest(&self, port: PortId, guest: Guest) {
+    pub fn set_guest(&self, port: PortId, guest: GuestAddress) {
         self.lock().ports[port.0].guest = Some(guest);
     }
 
@@ -205,7 +205,7 @@ impl Fabric {
     }
 
     /// A machine, and the number of its port.
-    fn guest(&self, is_wanted: impl Fn(&Guest) -> bool) -> Option<(usize, Guest)> {
+    fn guest(&self, is_wanted: impl Fn(&GuestAddress) -> bool) -> Option<(usize, GuestAddress)> {
         let mut ports = self.ports.iter().enumerate();
         ports.find_map(|(number, port)| Some((number, port.guest.filter(|one| is_wanted(one))?)))
     }
@@ -317,7 +317,7 @@ mod tests {
     #[test]
     fn floods_learns_and_cuts() {
         let dir = tempfile::tempdir().unwrap();
-        let switch = Switch::new(Rules::default());
+        let switch = Switch::new(NetworkRules::default());
         let mut ports = Vec::new();
         let mut guests = Vec::new();
         for name in ["a", "b", "c"] {
@@ -349,7 +349,7 @@ mod tests {
 
     #[test]
     fn a_tag_is_between_a_guest_and_the_switch_only() {
-        let switch = Switch::new(Rules::default());
+        let switch = Switch::new(NetworkRules::default());
         let (tagging, seen) = switch.attach();
         let (plain, others) = switch.attach();
         switch.set_vlan(tagging, Some(40));
@@ -371,13 +371,13 @@ mod tests {
 
     /// Two machines and the gateway on a network with these rules.
     fn network(reach: Reach) -> (Switch, [PortId; 3], [Frames; 3]) {
-        let switch = Switch::new(Rules {
+        let switch = Switch::new(NetworkRules {
             reach,
-            ..Rules::default()
+            ..NetworkRules::default()
         });
         let [a, b, gateway] = [(); 3].map(|()| switch.attach());
         for (port, last) in [(a.0, 1), (b.0, 2)] {
-            let guest = Guest {
+            let guest = GuestAddress {
                 mac: [2, 0, 0, 0, 0, last],
                 address: [10, 0, 0, last].into(),
                 gateway: [10, 0, 0, 9].into(),
@@ -423,7 +423,7 @@ mod tests {
     #[test]
     fn a_guest_may_come_back() {
         let dir = tempfile::tempdir().unwrap();
-        let switch = Switch::new(Rules::default());
+        let switch = Switch::new(NetworkRules::default());
         let (a, b) = (socket_path(dir.path(), "a"), socket_path(dir.path(), "b"));
         switch.listen(&a).unwrap();
         switch.listen(&b).unwrap();

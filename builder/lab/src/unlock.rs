@@ -1,6 +1,6 @@
 //! What a machine is given to open its encrypted state: a TPM, or the key.
 
-use crate::process::Process;
+use crate::process::ChildProcess;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Epoch, Failure, Meta, Tree, TreePath};
 use imgbuild_formats::disk::DiskImage;
@@ -35,7 +35,7 @@ impl std::fmt::Debug for Unlock {
 }
 
 /// Starts the TPM of the machine with this directory. Its state stays there, in `tpm`.
-pub(crate) fn start_tpm(scratch: &Path) -> Result<Process, AnyError> {
+pub(crate) fn start_tpm(scratch: &Path) -> Result<ChildProcess, AnyError> {
     if !scratch.join("tpm").exists() {
         create_tpm(scratch)?;
     }
@@ -48,7 +48,7 @@ pub(crate) fn start_tpm(scratch: &Path) -> Result<Process, AnyError> {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(fs_err::File::create(&log)?.into_parts().0);
-    let mut tpm = Process::start(&mut command).map_err(no_swtpm)?;
+    let mut tpm = ChildProcess::start(&mut command).map_err(no_swtpm)?;
     let deadline = Instant::now() + PATIENCE;
     while !scratch.join(TPM_SOCKET).exists() {
         if !tpm.is_running() || Instant::now() > deadline {
@@ -124,7 +124,7 @@ fn medium(key: &PrivateText) -> Result<DiskImage, Box<dyn Error + Send + Sync>> 
         Meta::root(0o600, epoch),
         key.expose().to_owned(),
     );
-    let options = fat::Options {
+    let options = fat::VolumeOptions {
         volume_id: 1,
         label: "KEY".parse()?,
         size: fat::SMALLEST,

@@ -14,16 +14,16 @@ const STEADY: Duration = Duration::from_secs(3);
 
 /// A member under watch. Dropped, no further question is asked.
 #[derive(Debug)]
-pub(crate) struct Watch(Arc<Shared>);
+pub(crate) struct Watch(Arc<SharedWatch>);
 
 #[derive(Debug, Default)]
-struct Shared {
-    state: Mutex<State>,
+struct SharedWatch {
+    state: Mutex<WatchState>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct WatchState {
     on: bool,
     over: bool,
     /// How often the member was switched: an answer to a question asked before that
@@ -39,7 +39,7 @@ impl Watch {
     }
 
     fn over(mut ask: impl FnMut() -> Health + Send + 'static) -> Self {
-        let shared: Arc<Shared> = Arc::default();
+        let shared: Arc<SharedWatch> = Arc::default();
         let theirs = Arc::clone(&shared);
         std::thread::spawn(move || theirs.watch(&mut ask));
         Self(shared)
@@ -68,8 +68,8 @@ impl Drop for Watch {
     }
 }
 
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
+impl SharedWatch {
+    fn lock(&self) -> MutexGuard<'_, WatchState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -94,7 +94,7 @@ impl Shared {
             if state.switches == switches {
                 state.last = Some(answer);
             }
-            let unchanged = |state: &mut State| state.switches == switches && !state.over;
+            let unchanged = |state: &mut WatchState| state.switches == switches && !state.over;
             drop(self.changed.wait_timeout_while(state, pause, unchanged));
         }
     }

@@ -1,12 +1,12 @@
 //! A disk as a release's manifest describes it, and how two of them differ.
 
-use crate::opened::{OpenError, Opened};
+use crate::opened::{OpenDiskError, Opened};
 use imgbuild_attest::manifest::{BootFile, BootRecord, DiskRecord, PartitionRecord};
 use imgbuild_base::Digest;
 use imgbuild_formats::source::Source;
 
 /// Describes a disk, whose digest is given.
-pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenError> {
+pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenDiskError> {
     let opened = Opened::new(disk)?;
     let ranges = opened.partitions().ranges();
     let about = opened.volume()?;
@@ -31,7 +31,7 @@ pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenEr
         boot: BootRecord {
             label: about.label,
             volume_id: about.volume_id,
-            files: files.collect::<Result<_, OpenError>>()?,
+            files: files.collect::<Result<_, OpenDiskError>>()?,
         },
     })
 }

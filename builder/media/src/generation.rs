@@ -10,7 +10,7 @@ pub(crate) const ENVIRONMENT: &str = "loader/grubenv";
 
 /// A generation's layers, from its list.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Generation {
+pub(crate) struct GenerationLayers {
     /// Its number: 0 is what the image came with, and has no list.
     pub(crate) number: u32,
     pub(crate) kernel: Option<String>,
@@ -18,7 +18,7 @@ pub(crate) struct Generation {
     pub(crate) layers: Vec<(TreePath, Digest)>,
 }
 
-impl Generation {
+impl GenerationLayers {
     /// Reads the list, which ends with the digest of all that is before; nothing of a damaged one.
     pub(crate) fn of_list(number: u32, list: &str) -> Option<Self> {
         let (body, end) = list.split_at(list.rfind("end ")?);
@@ -77,14 +77,14 @@ mod tests {
         let body =
             format!("kernel {one} store/a.efi\nlayer {one} store/a.squashfs\nlayer {two} b\n");
         let list = format!("{body}end {}\n", Digest::of(body.as_bytes()));
-        let found = Generation::of_list(3, &list).unwrap();
+        let found = GenerationLayers::of_list(3, &list).unwrap();
         let path = |text| TreePath::new(text).unwrap();
         assert_eq!(
             found.layers,
             [(path("store/a.squashfs"), one), (path("b"), two)]
         );
         for damaged in [&list.replace("a.sq", "b.sq"), &list[..list.len() - 9], ""] {
-            assert_eq!(Generation::of_list(3, damaged), None, "{damaged}");
+            assert_eq!(GenerationLayers::of_list(3, damaged), None, "{damaged}");
         }
     }
 

@@ -9,16 +9,16 @@ use imgbuild_base::{
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_etcd::NOTE;
 use imgbuild_formats::source::Source;
-use imgbuild_formats::squashfs::{self, Limits};
+use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_recipe::resolved::Board;
 use serde::Deserialize;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
 /// What is read of layers: no more than this much of each.
-pub(crate) const LIMITS: Limits = Limits {
+pub(crate) const LIMITS: ReadLimits = ReadLimits {
     content: 64 << 20,
-    ..Limits::GENEROUS
+    ..ReadLimits::GENEROUS
 };
 
 /// The largest disk that is unpacked to be looked at, which takes some ten seconds.

@@ -3,11 +3,11 @@
 //! Nothing that is read is trusted: every structure is checked by its own reader in
 //! `imgbuild-formats`, and a file is read only as far as the caller allows.
 
-use crate::generation::{self, Generation};
-use imgbuild_base::{Class, Classified, Digest, Failure, Hasher, TreePath};
+use crate::generation::{self, GenerationLayers};
+use imgbuild_base::{Classified, Digest, ErrorClass, Failure, Hasher, TreePath};
 use imgbuild_formats::fat::{self, Listed, ListedKind, Stretches};
 use imgbuild_formats::partitions::{Partitions, PartitionsError};
-use imgbuild_formats::source::{Part, Source};
+use imgbuild_formats::source::{Source, SourceRange};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
@@ -27,7 +27,7 @@ const BLOCK: usize = 256 << 10;
 
 /// Why a disk is none of ours, or a damaged one.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
+pub enum OpenDiskError {
     #[error(transparent)]
     Partitions(#[from] PartitionsError),
     #[error("the partition table is empty: expected the boot partition first")]
@@ -35,7 +35,7 @@ pub enum OpenError {
     #[error("the boot partition cannot be read")]
     Read(#[from] io::Error),
     #[error("the first partition is not a boot partition")]
-    Fat(#[from] fat::ReadError),
+    Fat(#[from] fat::FatReadError),
     #[error(
         "the file list of generation {0}, the next to boot, is missing or damaged: the node will not boot"
     )]
@@ -46,15 +46,15 @@ pub enum OpenError {
     NoLayers,
 }
 
-impl OpenError {
+impl OpenDiskError {
     /// Whether it is a disk of ours, from which its node does not start any more.
     pub(crate) const fn is_lost(&self) -> bool {
         matches!(self, Self::NoList(_) | Self::NoLayer { .. })
     }
 }
 
-impl Classified for OpenError {
-    fn class(&self) -> Class {
+impl Classified for OpenDiskError {
+    fn class(&self) -> ErrorClass {
         Failure::Verify.into()
     }
 }
@@ -62,10 +62,10 @@ impl Classified for OpenError {
 #[derive(Debug)]
 pub struct Opened<S> {
     partitions: Partitions,
-    boot: Part<S>,
+    boot: SourceRange<S>,
     files: BTreeMap<TreePath, Listed>,
     /// What the node starts, where it was changed while it ran.
-    later: Option<Generation>,
+    later: Option<GenerationLayers>,
 }
 
 /// A layer that was found.
@@ -98,10 +98,10 @@ impl FoundLayer<'_> {
 
 impl<S: Source> Opened<S> {
     /// Finds what is on a disk. No file is read yet.
-    pub fn new(disk: S) -> Result<Self, OpenError> {
+    pub fn new(disk: S) -> Result<Self, OpenDiskError> {
         let partitions = Partitions::read(&disk)?;
         let first = partitions.ranges().first().cloned();
-        let boot = Part::new(disk, first.ok_or(OpenError::NoPartition)?)?;
+        let boot = SourceRange::new(disk, first.ok_or(OpenDiskError::NoPartition)?)?;
         let files = fat::list(&boot)?;
         let mut opened = Self {
             partitions,
@@ -111,7 +111,7 @@ impl<S: Source> Opened<S> {
         };
         opened.later = opened.later_generation()?;
         if opened.layers().is_empty() {
-            return Err(OpenError::NoLayers);
+            return Err(OpenDiskError::NoLayers);
         }
         Ok(opened)
     }
@@ -121,7 +121,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// What the boot partition's volume says of itself.
-    pub fn volume(&self) -> Result<fat::Info, OpenError> {
+    pub fn volume(&self) -> Result<fat::Info, OpenDiskError> {
         Ok(fat::info(&self.boot)?)
     }
 
@@ -163,7 +163,7 @@ impl<S: Source> Opened<S> {
         layers.collect()
     }
 
-    fn layers_of<'a>(&'a self, later: &'a Generation) -> Vec<FoundLayer<'a>> {
+    fn layers_of<'a>(&'a self, later: &'a GenerationLayers) -> Vec<FoundLayer<'a>> {
         let own = later.layers.len().saturating_sub(1);
         let layers = later.layers.iter().enumerate();
         let layers = layers.filter_map(|(at, (path, digest))| {
@@ -178,7 +178,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// What the node starts, unless that is what the image came with.
-    fn later_generation(&self) -> Result<Option<Generation>, OpenError> {
+    fn later_generation(&self) -> Result<Option<GenerationLayers>, OpenDiskError> {
         let chosen = self.text(generation::CHOSEN)?;
         let environment = self.text(generation::ENVIRONMENT)?;
         let number =
@@ -187,12 +187,12 @@ impl<S: Source> Opened<S> {
             return Ok(None);
         };
         let list = self.text(&generation::list(number))?;
-        let later = list.and_then(|list| Generation::of_list(number, &list));
-        let later = later.ok_or(OpenError::NoList(number))?;
+        let later = list.and_then(|list| GenerationLayers::of_list(number, &list));
+        let later = later.ok_or(OpenDiskError::NoList(number))?;
         let mut layers = later.layers.iter();
         match layers.find(|(path, _)| !path.is_within(PRIVATE) && self.file(path).is_none()) {
             None => Ok(Some(later)),
-            Some((layer, _)) => Err(OpenError::NoLayer {
+            Some((layer, _)) => Err(OpenDiskError::NoLayer {
                 number,
                 layer: layer.clone(),
             }),

@@ -1,8 +1,8 @@
 //! The administrator's credentials.
 
-use crate::node::Keys;
+use crate::node::SshKeys;
 use imgbuild_base::{AnyError, Events};
-use imgbuild_cluster::{ComposeError, Composer, Sources};
+use imgbuild_cluster::{ComposeNodeError, Composer, RecipeFiles};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority::{self, AuthorityFiles};
 use imgbuild_engine::project::epoch::Times;
@@ -38,7 +38,7 @@ impl Credentials {
         secret: &SecretOptions,
         authority: &AuthorityFiles,
         events: &Events,
-    ) -> Result<(Self, Option<Keys>), AnyError> {
+    ) -> Result<(Self, Option<SshKeys>), AnyError> {
         let lock = project.matching_lock()?;
         let times = Times::checked(&project.recipe, &lock, events)?;
         let issuance = times.issuance(&lock);
@@ -52,15 +52,15 @@ impl Credentials {
             )
         })?;
         // No certificate is made of files next to the recipe.
-        let sources = Sources::default();
+        let sources = RecipeFiles::default();
         let composer = authority::composer(project, authority, &secret, issuance, &sources)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
-        let keys = can_change.then(|| Keys::new(&secret, &project.recipe));
+        let keys = can_change.then(|| SshKeys::new(&secret, &project.recipe));
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 
     /// Those of a cluster whose certificates can be made.
-    pub fn of(composer: &Composer<'_>) -> Result<Self, ComposeError> {
+    pub fn of(composer: &Composer<'_>) -> Result<Self, ComposeNodeError> {
         let client = composer.administrator()?;
         let ca: String = composer.bundle().iter().map(Certificate::pem).collect();
         Ok(Self {

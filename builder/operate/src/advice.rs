@@ -34,7 +34,7 @@ pub struct Advice {
 
 /// What is compared with a cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Expected<'a> {
+pub struct ExpectedCluster<'a> {
     /// Its nodes, as far as they can be asked; or why one does not answer.
     pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
     /// How the recipe is called on the command line.
@@ -44,7 +44,7 @@ pub struct Expected<'a> {
 
 /// Everything that is to be done, most urgent first.
 #[must_use]
-pub fn advice(survey: &Survey, expected: Expected<'_>) -> Vec<Advice> {
+pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = Vec::new();
     quorum(survey, &mut all);
     alarms(survey, expected, &mut all);
@@ -88,7 +88,7 @@ pub fn advice(survey: &Survey, expected: Expected<'_>) -> Vec<Advice> {
 
 /// A member that is silent because its clock is before the others' certificates: one that was off while
 /// they got new ones, and has no time server.
-fn late(member: &SurveyedMember, expected: Expected<'_>) -> Option<Advice> {
+fn late(member: &SurveyedMember, expected: ExpectedCluster<'_>) -> Option<Advice> {
     let time = expected.nodes.get(&member.name)?.as_ref().ok()?.time?;
     let days = expected.now.seconds().checked_sub(time.seconds())? / DAY;
     (member.answer.is_err() && days > 0).then(|| Advice {
@@ -123,7 +123,7 @@ fn consent(survey: &Survey) -> &'static str {
     }
 }
 
-fn alarms(survey: &Survey, expected: Expected<'_>, all: &mut Vec<Advice>) {
+fn alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
     let yes = consent(survey);
     for alarm in &survey.alarms {
         let name = survey.name_of(alarm.member);
@@ -159,7 +159,7 @@ fn alarms(survey: &Survey, expected: Expected<'_>, all: &mut Vec<Advice>) {
 fn about(
     member: &SurveyedMember,
     answer: &MemberStatus,
-    expected: Expected<'_>,
+    expected: ExpectedCluster<'_>,
     yes: &str,
     all: &mut Vec<Advice>,
 ) {
@@ -234,7 +234,7 @@ fn about(
     }
 }
 
-fn versions(survey: &Survey, expected: Expected<'_>, all: &mut Vec<Advice>) {
+fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
     let answers = survey.members.iter().flat_map(|member| &member.answer);
     let versions: BTreeSet<&str> = answers.map(|answer| &*answer.status.version).collect();
     if versions.len() > 1 {
@@ -312,7 +312,7 @@ mod tests {
             leader: None,
             alarms: Vec::new(),
         };
-        let expected = Expected {
+        let expected = ExpectedCluster {
             nodes: &BTreeMap::new(),
             recipe: "home",
             now: Epoch::ZERO,
@@ -331,7 +331,7 @@ mod tests {
             ("ns1".to_owned(), Err("Connection refused".to_owned())),
             ("ns2".to_owned(), Ok(NodeState::default())),
         ];
-        let expected = Expected {
+        let expected = ExpectedCluster {
             nodes: &nodes.into(),
             recipe: "dns",
             now: Epoch::ZERO,

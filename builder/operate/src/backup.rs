@@ -1,6 +1,6 @@
 //! A cluster's data, saved before an operation puts them at risk.
 
-use crate::api::Client;
+use crate::api::EtcdClient;
 use crate::snapshot;
 use crate::stage::{Report, Stage};
 use crate::survey::Survey;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// that the data are from.
 pub(crate) fn save(
     request: &Request,
-    client: &Client,
+    client: &EtcdClient,
     survey: &Survey,
     name: &str,
     report: Report<'_>,

@@ -2,16 +2,16 @@
 
 use crate::access::Credentials;
 use crate::addresses::{self, Addresses, LocalCluster};
-use crate::api::Client;
-use crate::node::Keys;
+use crate::api::EtcdClient;
+use crate::node::SshKeys;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::project::request::Request;
 use imgbuild_pki::ClusterSecret;
 
 pub(crate) struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
-    pub(crate) keys: Keys,
-    pub(crate) client: Client,
+    pub(crate) keys: SshKeys,
+    pub(crate) client: EtcdClient,
     pub(crate) addresses: Addresses,
 }
 
@@ -33,8 +33,8 @@ impl ClusterAccess {
             .secret()
             .read(request.secret_record(), &request.events)?;
         Ok(Self {
-            keys: Keys::new(&secret, recipe)?,
-            client: Client::new(&Credentials::of(&request.composer(&secret)?)?)?,
+            keys: SshKeys::new(&secret, recipe)?,
+            client: EtcdClient::new(&Credentials::of(&request.composer(&secret)?)?)?,
             addresses: match LocalCluster::find(&request.out) {
                 Some(running) => running,
                 None => addresses::of_recipe(recipe)?,

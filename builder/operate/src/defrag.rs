@@ -4,7 +4,7 @@
 //! each only when the one before has caught up; the leader comes last and hands over before.
 
 use crate::addresses::MemberAddress;
-use crate::api::{Alarm, AlarmKind, ApiError, Client, Endpoint, MemberId};
+use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
 use crate::leadership::{SETTLE, move_leader, settles};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
@@ -45,7 +45,7 @@ struct DefragMember {
 /// Defragments the members at `addresses`. Where one fails, those before it are done, and doing it again does
 /// no harm.
 pub fn defragment(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     options: DefragOptions,
     events: &Events,
@@ -105,7 +105,7 @@ fn targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
 }
 
 /// Forgets what keys were before now.
-fn compact(client: &Client, at: &Endpoint) -> Result<(), ApiError> {
+fn compact(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
     let revision = client.catch_up(at)?;
     match client.compact(at, revision) {
         // Nothing was written since the last time.
@@ -114,7 +114,7 @@ fn compact(client: &Client, at: &Endpoint) -> Result<(), ApiError> {
     }
 }
 
-fn one(client: &Client, target: &DefragMember) -> Result<DefragmentedMember, AnyError> {
+fn one(client: &EtcdClient, target: &DefragMember) -> Result<DefragmentedMember, AnyError> {
     client.defragment(&target.at)?;
     if !settles(|| client.catch_up(&target.at).is_ok()) {
         return Err(Failure::Cluster.error(format!(
@@ -133,13 +133,13 @@ fn one(client: &Client, target: &DefragMember) -> Result<DefragmentedMember, Any
 
 /// Switches off the alarms whose cause is gone: of databases that have space again, and of members that
 /// have left. etcd itself never does.
-pub fn disarm(client: &Client, addresses: &[MemberAddress]) -> Result<Vec<Alarm>, ApiError> {
+pub fn disarm(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<Vec<Alarm>, ApiError> {
     disarm_if(client, addresses, is_over)
 }
 
 /// The same after a restore, which gives all members the same data.
 pub fn disarm_restored(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
 ) -> Result<Vec<Alarm>, ApiError> {
     disarm_if(client, addresses, |survey, alarm| {
@@ -148,7 +148,7 @@ pub fn disarm_restored(
 }
 
 fn disarm_if(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     is_over: impl Fn(&Survey, Alarm) -> bool,
 ) -> Result<Vec<Alarm>, ApiError> {

@@ -2,9 +2,9 @@
 //! (<https://etcd.io/docs/v3.6/downgrades/>).
 
 use crate::addresses::MemberAddress;
-use crate::api::Client;
+use crate::api::EtcdClient;
 use crate::leadership::{retry_until_settled, settles};
-use crate::survey::{Role, Survey};
+use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Events, Failure, event::Unit};
 use imgbuild_recipe::values::EtcdVersion;
 
@@ -17,7 +17,7 @@ fn is_of(version: &str, to: EtcdVersion) -> bool {
 /// Waits until all members write their data as `to` does. Until one of them runs that version,
 /// `etcdctl downgrade cancel` takes it back.
 pub(crate) fn prepare(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     to: EtcdVersion,
     events: &Events,
@@ -27,7 +27,7 @@ pub(crate) fn prepare(
     let leader = survey
         .members
         .iter()
-        .find(|member| member.role() == Some(Role::Leader));
+        .find(|member| member.role() == Some(MemberRole::Leader));
     let leader = leader.and_then(|leader| leader.endpoint.as_ref());
     let leader = leader.filter(|_| survey.spare().is_some()).ok_or_else(|| {
         let error = Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");

@@ -1,8 +1,8 @@
 //! Taking a member out of service without stopping the others.
 
 use crate::addresses::MemberAddress;
-use crate::api::{Client, Endpoint, MemberId};
-use crate::survey::{Role, Survey};
+use crate::api::{Endpoint, EtcdClient, MemberId};
+use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Failure};
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ const LOOK: Duration = Duration::from_millis(500);
 /// Makes another member lead, so that writes go on while this one is busy. Nothing happens where it
 /// does not lead.
 pub(crate) fn move_leader(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     name: &str,
     id: MemberId,
@@ -30,7 +30,7 @@ pub(crate) fn move_leader(
         Failure::Cluster.error(text)
     };
     let mut members = survey.members.iter();
-    let follower = members.find(|member| member.role() == Some(Role::Follower));
+    let follower = members.find(|member| member.role() == Some(MemberRole::Follower));
     let to = follower.and_then(|member| member.id()).ok_or_else(still)?;
     match client.move_leader(at, to) {
         // With etcd's authentication, this may be denied: the others elect a

@@ -8,7 +8,7 @@ pub(crate) use held::{KEY, first};
 pub use held::{MaintenanceLock, MaintenanceLockError};
 
 use crate::addresses::MemberAddress;
-use crate::api::{ApiError, Client, Endpoint, Lease};
+use crate::api::{ApiError, Endpoint, EtcdClient, Lease};
 use crate::unfinished::release_at_end;
 use held::{BEAT, LIVES, LOOK};
 use imgbuild_base::Events;
@@ -19,7 +19,7 @@ use std::time::Instant;
 impl MaintenanceLock {
     /// Acquires the lock for `who`, and waits as long as that of a process that was killed may last.
     pub fn acquire(
-        client: &Client,
+        client: &EtcdClient,
         addresses: &[MemberAddress],
         who: &str,
         events: &Events,
@@ -35,7 +35,7 @@ impl MaintenanceLock {
     }
 
     fn take_by_lease(
-        client: &Client,
+        client: &EtcdClient,
         addresses: &[MemberAddress],
         who: &str,
         events: &Events,
@@ -62,7 +62,7 @@ impl MaintenanceLock {
 
     /// The lease of the lock, or who holds it.
     fn try_take(
-        client: &Client,
+        client: &EtcdClient,
         at: &Endpoint,
         who: &str,
     ) -> Result<Result<Lease, String>, ApiError> {
@@ -75,7 +75,7 @@ impl MaintenanceLock {
         Ok(Err(holder.unwrap_or_else(|| "somebody".to_owned())))
     }
 
-    fn hold(client: &Client, addresses: &[MemberAddress], who: &str, lease: Lease) -> Self {
+    fn hold(client: &EtcdClient, addresses: &[MemberAddress], who: &str, lease: Lease) -> Self {
         let lease = Arc::new(Mutex::new(Ok(lease)));
         let (end, ended) = channel();
         let keep = {
@@ -102,7 +102,7 @@ impl MaintenanceLock {
 
     /// Renews the lock. If it has expired, it is acquired again, unless another process holds it.
     fn keep(
-        client: &Client,
+        client: &EtcdClient,
         addresses: &[MemberAddress],
         who: &str,
         held: &Mutex<Result<Lease, String>>,
@@ -118,7 +118,11 @@ impl MaintenanceLock {
         }
     }
 
-    fn release(client: &Client, addresses: &[MemberAddress], held: &Mutex<Result<Lease, String>>) {
+    fn release(
+        client: &EtcdClient,
+        addresses: &[MemberAddress],
+        held: &Mutex<Result<Lease, String>>,
+    ) {
         if let Ok(lease) = *held.lock().unwrap_or_else(PoisonError::into_inner) {
             let _ = first(addresses, |at| client.revoke(at, lease));
         }

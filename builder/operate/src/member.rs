@@ -3,7 +3,7 @@
 use crate::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::membership::{JoiningNode, Membership};
-use crate::node::{Node, STARTS};
+use crate::node::{RemoteNode, STARTS};
 use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
@@ -43,7 +43,7 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
     let newcomer = match change {
         MemberChange::Remove => None,
         MemberChange::Add | MemberChange::Replace { .. } => {
-            let newcomer = Node::find(node.name.as_str(), &cluster.addresses, &cluster.keys)?;
+            let newcomer = RemoteNode::find(node.name.as_str(), &cluster.addresses, &cluster.keys)?;
             newcomer.wait(STARTS, &request.events)?;
             newcomer.hold()?;
             Some(newcomer)

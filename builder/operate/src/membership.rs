@@ -4,11 +4,11 @@
 //! does not remember. It leaves, and its node joins as a new member, first as a learner without a vote.
 
 use crate::addresses::MemberAddress;
-use crate::api::{Client, Endpoint, Member, MemberId};
+use crate::api::{Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::disarm;
 use crate::leadership::{SETTLE, move_leader, retry_until_settled};
-use crate::node::{Node, NodeError, own_directory};
-use crate::survey::{Role, Survey};
+use crate::node::{NodeError, RemoteNode, own_directory};
+use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Epoch, Events, Failure, Kind, NodeName, Tree, TreePath};
 use imgbuild_cluster::config::peer_urls;
@@ -27,7 +27,7 @@ const LOOK: Duration = Duration::from_secs(1);
 /// A cluster whose members change.
 #[derive(Clone, Copy)]
 pub(crate) struct Membership<'a> {
-    pub(crate) client: &'a Client,
+    pub(crate) client: &'a EtcdClient,
     pub(crate) addresses: &'a [MemberAddress],
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Membership<'a> {
 pub(crate) struct JoiningNode<'a> {
     /// As the recipe has it.
     pub(crate) node: MemberNode<'a>,
-    pub(crate) reached: &'a Node<'a>,
+    pub(crate) reached: &'a RemoteNode<'a>,
     /// What it runs as one that joins.
     pub(crate) system: &'a NodeSystem,
     /// Its own layer as one that founds a cluster, which is what it runs.
@@ -177,7 +177,7 @@ impl Membership<'_> {
         let survey = Survey::take(self.client, self.addresses);
         let members = survey.members.iter();
         let leader = members
-            .filter(|member| member.role() == Some(Role::Leader))
+            .filter(|member| member.role() == Some(MemberRole::Leader))
             .find_map(|member| member.endpoint.clone());
         leader
             .filter(|_| survey.spare().is_some())

@@ -1,6 +1,6 @@
 //! New certificates, keys or another CA for a running cluster.
 
-use crate::deploy::run::{Outcome, change_nodes};
+use crate::deploy::run::{DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
 use crate::stage::{Report, Stage};
 use imgbuild_base::{AnyError, Failure};
@@ -154,7 +154,7 @@ fn deploy(
     options: DeployOptions,
     lock: &Lock,
     report: Report<'_>,
-) -> Result<(Request, Outcome), AnyError> {
+) -> Result<(Request, DeployOutcome), AnyError> {
     let project = source.project()?.with_lock(lock)?;
     let (path, text) = (project.lock_path()?, lock.to_text()?);
     let request = source.request_for(project)?;

@@ -10,7 +10,7 @@ use crate::cluster_access::ClusterAccess;
 use crate::defrag::disarm_restored;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::settles;
-use crate::node::{Node, NodeError, RestoreSpec, STARTS};
+use crate::node::{NodeError, RemoteNode, RestoreSpec, STARTS};
 use crate::snapshot::{self, OpenSnapshot};
 use crate::stage::Report;
 use crate::survey::Survey;
@@ -109,7 +109,7 @@ fn restore(
     let mark = now.seconds_u32();
     let mut nodes = Vec::new();
     for node in recipe.members() {
-        let reached = Node::find(node.node.name.as_str(), addresses, keys)?;
+        let reached = RemoteNode::find(node.node.name.as_str(), addresses, keys)?;
         reached.wait(STARTS, events)?;
         reached.hold()?;
         let dirs: Vec<&TreePath> = directories(node.etcd).collect();

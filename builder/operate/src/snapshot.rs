@@ -3,12 +3,12 @@
 //! The file is a member's database with its SHA-256 behind it. It has every key of the cluster, so
 //! it is written for its owner's eyes only, and only when it is complete does it get its name.
 
-use crate::api::{Client, Endpoint};
-use crate::survey::{Role, Survey};
+use crate::api::{Endpoint, EtcdClient};
+use crate::survey::{MemberRole, Survey};
 use fs_err::os::unix::fs::OpenOptionsExt;
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
 use imgbuild_engine::output::partial::Partial;
-use imgbuild_pki::{AskPassphrase, IdentityFile, OpenError, Recipients, is_sealed};
+use imgbuild_pki::{AskPassphrase, IdentityFile, OpenSecretError, Recipients, is_sealed};
 use std::cmp::Reverse;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
@@ -35,7 +35,7 @@ const DIGEST: usize = 32;
 /// has caught up with everything acknowledged before.
 /// Nothing is left of an incomplete one.
 pub fn save(
-    client: &Client,
+    client: &EtcdClient,
     survey: &Survey,
     file: &Path,
     recipients: Option<&Recipients>,
@@ -108,11 +108,11 @@ fn partial_path(file: &Path) -> PathBuf {
 /// that has most.
 fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
     let rank = |role| match role {
-        Role::Follower => 0,
-        Role::Leader => 1,
-        Role::Lost => 2,
+        MemberRole::Follower => 0,
+        MemberRole::Leader => 1,
+        MemberRole::Lost => 2,
         // It may be far behind.
-        Role::Learner => 3,
+        MemberRole::Learner => 3,
     };
     let answering = survey.members.iter().filter_map(|member| {
         let place = (member.name.as_str(), member.endpoint.as_ref()?);
@@ -131,7 +131,7 @@ fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
 }
 
 fn receive(
-    client: &Client,
+    client: &EtcdClient,
     at: &Endpoint,
     file: &mut impl Write,
     events: &Events,
@@ -234,9 +234,12 @@ impl OpenSnapshot {
         let content = match is_sealed(&start[..read]) {
             false => file.into_parts().0,
             true => {
-                let sealed = |error: OpenError| {
+                let sealed = |error: OpenSecretError| {
                     let text = format!("the snapshot {}: {}", path.display(), with_causes(&error));
-                    let is_locked = matches!(error, OpenError::NoIdentity | OpenError::NotForThese);
+                    let is_locked = matches!(
+                        error,
+                        OpenSecretError::NoIdentity | OpenSecretError::NotForThese
+                    );
                     let error = Failure::Usage.error(text);
                     match is_locked {
                         true => {
@@ -250,7 +253,7 @@ impl OpenSnapshot {
                 let mut plain = plain.map_err(sealed)?;
                 let beside = path.parent().filter(|dir| !dir.as_os_str().is_empty());
                 let mut content = tempfile::tempfile_in(beside.unwrap_or(Path::new(".")))?;
-                io::copy(&mut plain, &mut content).map_err(|_| sealed(OpenError::Damaged))?;
+                io::copy(&mut plain, &mut content).map_err(|_| sealed(OpenSecretError::Damaged))?;
                 content.rewind()?;
                 content
             }

@@ -4,7 +4,7 @@ use crate::deploy::Effect;
 use crate::snapshot::Snapshot;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::Exchange;
-use imgbuild_cluster::admin::Copies;
+use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::lock::create::LockReport;
 use imgbuild_engine::project::request::Request;
 use std::path::Path;
@@ -36,7 +36,7 @@ pub struct DeployReport {
     /// In the order of the recipe.
     pub nodes: Vec<NodeReport>,
     /// Files that changed, and of which machines elsewhere need new copies.
-    pub copies: Vec<Copies>,
+    pub copies: Vec<ClientCopies>,
 }
 
 #[derive(Clone, Debug)]

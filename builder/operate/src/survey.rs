@@ -1,7 +1,9 @@
 //! Queries all members of a cluster in parallel.
 
 use crate::addresses::MemberAddress;
-use crate::api::{Alarm, ApiError, Client, Connection, Endpoint, Member, MemberId, Status};
+use crate::api::{
+    Alarm, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member, MemberId,
+};
 use imgbuild_cluster::Quorum;
 
 /// How a cluster is.
@@ -30,15 +32,15 @@ pub struct SurveyedMember {
 /// What a member answered.
 #[derive(Clone, Debug)]
 pub struct MemberStatus {
-    pub status: Status,
-    pub connection: Connection,
+    pub status: EndpointStatus,
+    pub connection: ConnectionInfo,
     /// By how many seconds its clock is ahead of this machine's.
     pub clock_ahead: Option<i64>,
 }
 
 /// What a member is to its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum MemberRole {
     /// All writes go through it.
     Leader,
     /// It follows the leader and votes.
@@ -49,7 +51,7 @@ pub enum Role {
     Lost,
 }
 
-impl Role {
+impl MemberRole {
     /// The word for it.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -65,12 +67,12 @@ impl Role {
 impl MemberStatus {
     /// What the member is to its cluster.
     #[must_use]
-    pub fn role(&self) -> Role {
+    pub fn role(&self) -> MemberRole {
         match self.status.leader() {
-            None => Role::Lost,
-            Some(leader) if leader == self.status.id() => Role::Leader,
-            Some(_) if self.status.is_learner => Role::Learner,
-            Some(_) => Role::Follower,
+            None => MemberRole::Lost,
+            Some(leader) if leader == self.status.id() => MemberRole::Leader,
+            Some(_) if self.status.is_learner => MemberRole::Learner,
+            Some(_) => MemberRole::Follower,
         }
     }
 }
@@ -80,12 +82,12 @@ impl SurveyedMember {
     #[must_use]
     pub fn serves(&self) -> bool {
         self.role()
-            .is_some_and(|role| matches!(role, Role::Leader | Role::Follower))
+            .is_some_and(|role| matches!(role, MemberRole::Leader | MemberRole::Follower))
     }
 
     /// What it is to its cluster, if it answers.
     #[must_use]
-    pub fn role(&self) -> Option<Role> {
+    pub fn role(&self) -> Option<MemberRole> {
         self.answer.as_ref().ok().map(MemberStatus::role)
     }
 
@@ -100,7 +102,7 @@ impl SurveyedMember {
 impl Survey {
     /// Asks the members at `addresses`, all at once.
     #[must_use]
-    pub fn take(client: &Client, addresses: &[MemberAddress]) -> Self {
+    pub fn take(client: &EtcdClient, addresses: &[MemberAddress]) -> Self {
         let answers: Vec<_> = std::thread::scope(|scope| {
             let ask = |address| scope.spawn(move || ask(client, address));
             let asked: Vec<_> = addresses.iter().map(ask).collect();
@@ -162,7 +164,7 @@ impl Survey {
     }
 }
 
-fn ask(client: &Client, address: &MemberAddress) -> Result<MemberStatus, String> {
+fn ask(client: &EtcdClient, address: &MemberAddress) -> Result<MemberStatus, String> {
     match client.status(&address.endpoint) {
         Ok((status, connection)) => Ok(MemberStatus {
             status,

@@ -9,13 +9,13 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// What gives back a lock that others would wait for.
-type Release = Box<dyn FnOnce() + Send>;
+type ReleaseLockFn = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
 struct Left {
     done: Vec<String>,
     now: Option<String>,
-    release: Option<Release>,
+    release: Option<ReleaseLockFn>,
 }
 
 static LEFT: Mutex<Option<Left>> = Mutex::new(None);
@@ -56,7 +56,7 @@ impl Drop for Unfinished {
 }
 
 /// Has something given back if the operation is interrupted.
-pub(crate) fn release_at_end(release: Option<Release>) {
+pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
     with(|left| {
         if let Some(left) = left {
             left.release = release;

@@ -3,7 +3,7 @@
 //! Nodes and this agree on keys in the cluster; `overlays/updates/update` describes them.
 
 use crate::addresses::MemberAddress;
-use crate::api::{ApiError, Client};
+use crate::api::{ApiError, EtcdClient};
 use crate::maintenance_lock::{self, first};
 use imgbuild_base::Epoch;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ const BAD: &str = "imgbuild/updates/bad/";
 
 /// How updates stand in a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Updates {
+pub struct UpdateStatus {
     /// Why no node is to change anything, if so.
     pub held: Option<String>,
     /// Members that are down, or about to be.
@@ -34,13 +34,13 @@ pub struct UpdateReport {
 }
 
 /// Asks how updates stand.
-pub fn status(client: &Client, addresses: &[MemberAddress]) -> Result<Updates, ApiError> {
+pub fn status(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<UpdateStatus, ApiError> {
     let values = first(addresses, |at| client.values(at, PREFIX))?;
     Ok(read(values))
 }
 
-fn read(values: BTreeMap<String, String>) -> Updates {
-    let mut updates = Updates::default();
+fn read(values: BTreeMap<String, String>) -> UpdateStatus {
+    let mut updates = UpdateStatus::default();
     for (key, value) in values {
         match key.split_once('/') {
             Some(("bad", release)) => {
@@ -66,12 +66,12 @@ fn read(values: BTreeMap<String, String>) -> Updates {
 }
 
 /// Has no node change anything until [`release`]. One that is restarting goes on.
-pub fn hold(client: &Client, addresses: &[MemberAddress], why: &str) -> Result<(), ApiError> {
+pub fn hold(client: &EtcdClient, addresses: &[MemberAddress], why: &str) -> Result<(), ApiError> {
     first(addresses, |at| client.put(at, HOLD, why))
 }
 
 /// Lets nodes resume, and retry releases that were rolled back.
-pub fn release(client: &Client, addresses: &[MemberAddress]) -> Result<(), ApiError> {
+pub fn release(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<(), ApiError> {
     first(addresses, |at| client.delete(at, HOLD))?;
     first(addresses, |at| client.delete(at, BAD))
 }

@@ -4,7 +4,7 @@ use crate::addresses::{Addresses, check_members};
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::run::run_with_record;
-use crate::deploy::{ClientOrder, DeployOptions, VersionError, check_versions};
+use crate::deploy::{ClientOrder, DeployOptions, VersionChangeError, check_versions};
 use crate::downgrade;
 use crate::stage::{Report, Stage};
 use crate::survey::Survey;
@@ -51,7 +51,7 @@ pub fn run(
     let survey = Survey::take(&client, &addresses);
     let nodes: Vec<_> = project.recipe.nodes.iter().collect();
     let is_downgrade = match check_versions(&nodes, &survey) {
-        Err(VersionError::Back { .. }) if options.may_downgrade => true,
+        Err(VersionChangeError::Back { .. }) if options.may_downgrade => true,
         checked => {
             checked?;
             false

@@ -5,11 +5,11 @@ pub use external::ExternalCaError;
 pub use limits::LimitError;
 
 use crate::key::KeyPair;
-use crate::serial::{Content, Subject, serial};
-use crate::spec::{AltName, AuthoritySpec, LeafSpec, Usage};
+use crate::serial::{CertificateContent, Subject, serial};
+use crate::spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
 use crate::validity::{date, day};
-use crate::{Certificate, CertificateError, ClusterSecret, KeyError, KeyLabel, PrivateText};
-use imgbuild_base::{Class, Classified, Epoch, Failure};
+use crate::{Certificate, CertificateError, ClusterSecret, KeyLabel, PrivateKeyError, PrivateText};
+use imgbuild_base::{Classified, Epoch, ErrorClass, Failure};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
@@ -66,7 +66,7 @@ pub enum IssueError {
     #[error(transparent)]
     Limit(#[from] LimitError),
     #[error(transparent)]
-    Key(#[from] KeyError),
+    Key(#[from] PrivateKeyError),
     /// The certificate writer's own output cannot be read back.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
@@ -75,7 +75,7 @@ pub enum IssueError {
 }
 
 impl Classified for IssueError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::OutsideAuthority {
                 leaf_until, until, ..
@@ -106,7 +106,7 @@ pub struct Authority {
     above: Vec<Certificate>,
     key_id: Vec<u8>,
     issuer: Issuer<'static, KeyPair>,
-    limits: limits::Limits,
+    limits: limits::SigningLimits,
 }
 
 impl Authority {
@@ -132,7 +132,7 @@ impl Authority {
         if key.enciphers() {
             params.key_usages.push(KeyUsagePurpose::KeyEncipherment);
         }
-        let content = Content {
+        let content = CertificateContent {
             issuer: &key_id,
             public: key.public(),
             validity: spec.validity,
@@ -148,7 +148,7 @@ impl Authority {
             above: Vec::new(),
             key_id,
             issuer: Issuer::new(params, key),
-            limits: limits::Limits::default(),
+            limits: limits::SigningLimits::default(),
         })
     }
 
@@ -176,8 +176,8 @@ impl Authority {
     /// no image.
     ///
     /// # Errors
-    /// [`KeyError::Encoding`] when it cannot be encoded.
-    pub fn expose_key(&self) -> Result<PrivateText, KeyError> {
+    /// [`PrivateKeyError::Encoding`] when it cannot be encoded.
+    pub fn expose_key(&self) -> Result<PrivateText, PrivateKeyError> {
         self.issuer.key().to_pem()
     }
 
@@ -223,15 +223,15 @@ impl Authority {
             params.key_usages.push(KeyUsagePurpose::KeyEncipherment);
         }
         params.extended_key_usages = match spec.usage {
-            Usage::Server => vec![ExtendedKeyUsagePurpose::ServerAuth],
-            Usage::Client => vec![ExtendedKeyUsagePurpose::ClientAuth],
-            Usage::ServerAndClient => vec![
+            CertificateUsage::Server => vec![ExtendedKeyUsagePurpose::ServerAuth],
+            CertificateUsage::Client => vec![ExtendedKeyUsagePurpose::ClientAuth],
+            CertificateUsage::ServerAndClient => vec![
                 ExtendedKeyUsagePurpose::ServerAuth,
                 ExtendedKeyUsagePurpose::ClientAuth,
             ],
         };
         let key_id = key_identifier(key.public());
-        let content = Content {
+        let content = CertificateContent {
             issuer: &self.key_id,
             public: key.public(),
             validity: spec.validity,
@@ -275,7 +275,7 @@ pub(crate) fn key_identifier(public: &[u8]) -> Vec<u8> {
 }
 
 /// Sets what follows from the rest: key identifiers, validity, and the serial number.
-fn finish(params: &mut CertificateParams, key_id: &[u8], content: &Content<'_>) {
+fn finish(params: &mut CertificateParams, key_id: &[u8], content: &CertificateContent<'_>) {
     params.not_before = date(content.validity.not_before());
     params.not_after = date(content.validity.not_after());
     params.key_identifier_method = KeyIdMethod::PreSpecified(key_id.to_vec());

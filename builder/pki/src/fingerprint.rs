@@ -5,14 +5,14 @@ use std::str::FromStr;
 /// By what a cluster's secret is recognised where the secret itself must not be: 16 bytes that are
 /// derived from it and tell nothing about it. Written as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Fingerprint([u8; Self::LENGTH]);
+pub struct SecretFingerprint([u8; Self::LENGTH]);
 
 /// A text is not a fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a secret's fingerprint is 32 hexadecimal digits")]
 pub struct FingerprintError;
 
-impl Fingerprint {
+impl SecretFingerprint {
     /// How many bytes it has.
     pub(crate) const LENGTH: usize = 16;
 
@@ -28,24 +28,24 @@ impl Fingerprint {
 impl ClusterSecret {
     /// The secret's public identifier.
     #[must_use]
-    pub fn fingerprint(&self) -> Fingerprint {
-        Fingerprint(self.derive_bytes(&KeyLabel::new(["fingerprint"])))
+    pub fn fingerprint(&self) -> SecretFingerprint {
+        SecretFingerprint(self.derive_bytes(&KeyLabel::new(["fingerprint"])))
     }
 }
 
-impl fmt::Display for Fingerprint {
+impl fmt::Display for SecretFingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
 
-impl fmt::Debug for Fingerprint {
+impl fmt::Debug for SecretFingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-impl FromStr for Fingerprint {
+impl FromStr for SecretFingerprint {
     type Err = FingerprintError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -74,7 +74,11 @@ mod tests {
         assert_eq!(print.to_string().to_uppercase().parse(), Ok(print));
         assert_ne!(ClusterSecret::from_bytes([8; 32]).fingerprint(), print);
         for bad in ["", "00", &"0".repeat(31), &"0".repeat(33), &"x".repeat(32)] {
-            assert_eq!(bad.parse::<Fingerprint>(), Err(FingerprintError), "{bad}");
+            assert_eq!(
+                bad.parse::<SecretFingerprint>(),
+                Err(FingerprintError),
+                "{bad}"
+            );
         }
     }
 }

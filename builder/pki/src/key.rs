@@ -34,7 +34,7 @@ impl KeyKind {
 
 /// Why a private key cannot be used. The key itself is never repeated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum KeyError {
+pub enum PrivateKeyError {
     #[error("expected one PEM block with a private key, found {0}")]
     Blocks(usize),
     #[error(
@@ -56,13 +56,13 @@ pub enum KeyError {
 /// A key pair; the only place that signs. Signatures are deterministic: RFC 6979 for ECDSA,
 /// PKCS #1 v1.5 for RSA, RFC 8032 for Ed25519. The memory is wiped when it is dropped.
 pub(crate) struct KeyPair {
-    secret: Secret,
+    secret: KeyMaterial,
     /// The public key as X.509 stores it: a point, uncompressed (SEC 1 2.3.3), an
     /// `RSAPublicKey` (RFC 8017 A.1.1), or 32 bytes.
     public: Vec<u8>,
 }
 
-enum Secret {
+enum KeyMaterial {
     P256(SecretKey),
     Rsa(Box<RsaPrivateKey>),
     Ed25519(Box<ed25519_dalek::SigningKey>),
@@ -72,15 +72,15 @@ impl KeyPair {
     fn p256(secret: SecretKey) -> Self {
         Self {
             public: secret.public_key().to_sec1_bytes().into_vec(),
-            secret: Secret::P256(secret),
+            secret: KeyMaterial::P256(secret),
         }
     }
 
-    fn rsa(secret: RsaPrivateKey) -> Result<Self, KeyError> {
+    fn rsa(secret: RsaPrivateKey) -> Result<Self, PrivateKeyError> {
         let public = secret.to_public_key().to_pkcs1_der().map_err(encoding)?;
         Ok(Self {
             public: public.into_vec(),
-            secret: Secret::Rsa(Box::new(secret)),
+            secret: KeyMaterial::Rsa(Box::new(secret)),
         })
     }
 
@@ -88,19 +88,19 @@ impl KeyPair {
         let secret = ed25519_dalek::SigningKey::from_bytes(seed);
         Self {
             public: secret.verifying_key().to_bytes().to_vec(),
-            secret: Secret::Ed25519(Box::new(secret)),
+            secret: KeyMaterial::Ed25519(Box::new(secret)),
         }
     }
 
     /// The key of `kind` that `secret` gives for `label`. Different kinds are unrelated.
     ///
     /// # Errors
-    /// [`KeyError::Encoding`] when the primes found make no RSA key, which does not happen.
+    /// [`PrivateKeyError::Encoding`] when the primes found make no RSA key, which does not happen.
     pub(crate) fn derive(
         secret: &ClusterSecret,
         label: &KeyLabel,
         kind: KeyKind,
-    ) -> Result<Self, KeyError> {
+    ) -> Result<Self, PrivateKeyError> {
         match kind {
             KeyKind::P256 => Ok(Self::derive_p256(secret, label)),
             KeyKind::Ed25519 => Ok(Self::ed25519(&secret.expand::<32>("ed25519", label))),
@@ -122,7 +122,7 @@ impl KeyPair {
             .expect("one of 2^64 candidates is a key")
     }
 
-    fn from_primes([p, q]: &[Zeroizing<BigUint>; 2]) -> Result<Self, KeyError> {
+    fn from_primes([p, q]: &[Zeroizing<BigUint>; 2]) -> Result<Self, PrivateKeyError> {
         let exponent = BigUint::from(primes::EXPONENT);
         RsaPrivateKey::from_p_q((**p).clone(), (**q).clone(), exponent)
             .map_err(encoding)
@@ -130,11 +130,11 @@ impl KeyPair {
     }
 
     /// The key as a PKCS #8 PEM file ("PRIVATE KEY"), which Go, OpenSSL and Java all read.
-    pub(crate) fn to_pem(&self) -> Result<PrivateText, KeyError> {
+    pub(crate) fn to_pem(&self) -> Result<PrivateText, PrivateKeyError> {
         match &self.secret {
-            Secret::P256(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
-            Secret::Rsa(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
-            Secret::Ed25519(key) => Ok(ed25519_pem(key.as_bytes())),
+            KeyMaterial::P256(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
+            KeyMaterial::Rsa(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
+            KeyMaterial::Ed25519(key) => Ok(ed25519_pem(key.as_bytes())),
         }
         .map(PrivateText::new)
     }
@@ -146,12 +146,12 @@ impl KeyPair {
 
     /// Whether it can encipher another key.
     pub(crate) const fn enciphers(&self) -> bool {
-        matches!(self.secret, Secret::Rsa(_))
+        matches!(self.secret, KeyMaterial::Rsa(_))
     }
 }
 
-fn encoding(error: impl std::fmt::Display) -> KeyError {
-    KeyError::Encoding(error.to_string())
+fn encoding(error: impl std::fmt::Display) -> PrivateKeyError {
+    PrivateKeyError::Encoding(error.to_string())
 }
 
 /// PKCS #8 around an Ed25519 seed (RFC 8410 7), as PEM.
@@ -177,9 +177,9 @@ impl PublicKeyData for KeyPair {
 
     fn algorithm(&self) -> &'static SignatureAlgorithm {
         match self.secret {
-            Secret::P256(_) => &rcgen::PKCS_ECDSA_P256_SHA256,
-            Secret::Rsa(_) => &rcgen::PKCS_RSA_SHA256,
-            Secret::Ed25519(_) => &rcgen::PKCS_ED25519,
+            KeyMaterial::P256(_) => &rcgen::PKCS_ECDSA_P256_SHA256,
+            KeyMaterial::Rsa(_) => &rcgen::PKCS_RSA_SHA256,
+            KeyMaterial::Ed25519(_) => &rcgen::PKCS_ED25519,
         }
     }
 }
@@ -200,17 +200,17 @@ pub(crate) fn rsa_sha256() -> Pkcs1v15Sign {
 impl rcgen::SigningKey for KeyPair {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
         match &self.secret {
-            Secret::P256(key) => {
+            KeyMaterial::P256(key) => {
                 let signed: Result<Signature, _> = SigningKey::from(key).try_sign(message);
                 let signature = signed.map_err(|_| rcgen::Error::RemoteKeyError)?;
                 Ok(signature.to_der().as_bytes().to_vec())
             }
-            Secret::Rsa(key) => {
+            KeyMaterial::Rsa(key) => {
                 let digest = imgbuild_base::Digest::of(message);
                 key.sign(rsa_sha256(), digest.as_bytes())
                     .map_err(|_| rcgen::Error::RemoteKeyError)
             }
-            Secret::Ed25519(key) => Ok(key.sign(message).to_bytes().to_vec()),
+            KeyMaterial::Ed25519(key) => Ok(key.sign(message).to_bytes().to_vec()),
         }
     }
 }
@@ -260,11 +260,20 @@ mod tests {
 
     #[test]
     fn refuses_text_without_a_key() {
-        assert_eq!(KeyPair::parse("hello").err(), Some(KeyError::Blocks(0)));
+        assert_eq!(
+            KeyPair::parse("hello").err(),
+            Some(PrivateKeyError::Blocks(0))
+        );
         let pem = key(KeyKind::P256).to_pem().unwrap();
         let twice = format!("{0}{0}", pem.expose());
-        assert_eq!(KeyPair::parse(&twice).err(), Some(KeyError::Blocks(2)));
+        assert_eq!(
+            KeyPair::parse(&twice).err(),
+            Some(PrivateKeyError::Blocks(2))
+        );
         let encrypted = pem.expose().replace("PRIVATE", "ENCRYPTED PRIVATE");
-        assert_eq!(KeyPair::parse(&encrypted).err(), Some(KeyError::Encrypted));
+        assert_eq!(
+            KeyPair::parse(&encrypted).err(),
+            Some(PrivateKeyError::Encrypted)
+        );
     }
 }

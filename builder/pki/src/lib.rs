@@ -4,13 +4,13 @@
 //!
 //! - [`ClusterSecret`]: 32 bytes, made once per cluster. Making it is the only use of chance in
 //!   imgbuild; whatever looks random afterwards is computed from it.
-//!   Its [`Fingerprint`] is public; it can be [split](ClusterSecret::split) into
+//!   Its [`SecretFingerprint`] is public; it can be [split](ClusterSecret::split) into
 //!   parts, and encrypted to [`Recipients`].
 //! - [`KeyLabel`]: names one derived key. Different labels give unrelated keys.
 //! - [`KeyKind`]: P-256, RSA or Ed25519.
 //! - [`Authority`]: a certificate authority, [derived](Authority::derive) from the secret or
 //!   [brought](Authority::bring) by the user. It [issues](Authority::issue) certificates.
-//! - [`LeafSpec`], [`AltName`], [`Usage`]: what a certificate says. [`Issued`]: the
+//! - [`LeafSpec`], [`AltName`], [`CertificateUsage`]: what a certificate says. [`Issued`]: the
 //!   certificate with its key.
 //! - [`Certificate`]: a public certificate with the facts others ask for; [`Validity`]: when
 //!   it holds.
@@ -40,7 +40,7 @@
 //!     common_name: "n1".into(),
 //!     organisation: None,
 //!     names: vec![AltName::Dns("n1".into()), AltName::Ip("10.0.0.1".parse()?)],
-//!     usage: Usage::ServerAndClient,
+//!     usage: CertificateUsage::ServerAndClient,
 //!     kind: KeyKind::P256,
 //!     generation: 1,
 //!     validity: Validity::starting(now, 365)?,
@@ -70,17 +70,17 @@ mod validity;
 pub use authority::{Authority, ExternalCaError, IssueError, Issued, LimitError};
 pub use boot::{BootKeys, is_signed_by, program_signer};
 pub use certificate::{Certificate, CertificateError};
-pub use fingerprint::{Fingerprint, FingerprintError};
-pub use key::{KeyError, KeyKind};
+pub use fingerprint::{FingerprintError, SecretFingerprint};
+pub use key::{KeyKind, PrivateKeyError};
 pub use label::KeyLabel;
 pub use parts::{PartError, SecretPart};
 pub use private::PrivateText;
 pub use sealed::{
-    AskPassphrase, IdentityError, IdentityFile, OpenError, RecipientError, Recipients, SealError,
-    Sealing, is_sealed, open,
+    AskPassphrase, IdentityError, IdentityFile, OpenSecretError, RecipientError, Recipients,
+    SealError, Sealing, is_sealed, open,
 };
 pub use secret::{ClusterSecret, SecretError};
-pub use spec::{AltName, AuthoritySpec, LeafSpec, Usage};
+pub use spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
 pub use ssh::HostKey;
 pub use ssh_agent::SshAgent;
 pub use state_key::state_key;

@@ -7,7 +7,7 @@
 //! It is written here because the one maintained crate for it, blahaj, would have most of the
 //! workspace compiled with other features.
 
-use crate::fingerprint::Fingerprint;
+use crate::fingerprint::SecretFingerprint;
 use crate::secret::checksum;
 use crate::{ClusterSecret, PrivateText, SecretError};
 use base64::Engine as _;
@@ -18,7 +18,7 @@ use zeroize::{Zeroize, Zeroizing};
 const TAG: &str = "imgbuild-secret-part-1";
 
 /// Bytes of a part before its share: how many are needed, its place, the secret's fingerprint.
-const HEAD: usize = 2 + Fingerprint::LENGTH;
+const HEAD: usize = 2 + SecretFingerprint::LENGTH;
 
 /// A part of a secret. Fewer than are needed tell nothing of it.
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub struct SecretPart {
     needed: u8,
     /// Where the polynomials were evaluated: never 0, which is where the secret is.
     place: u8,
-    of: Fingerprint,
+    of: SecretFingerprint,
     share: Zeroizing<[u8; 32]>,
 }
 
@@ -79,7 +79,7 @@ impl SecretPart {
         good.then_some(Self {
             needed,
             place,
-            of: Fingerprint::from_bytes(*of),
+            of: SecretFingerprint::from_bytes(*of),
             share,
         })
     }
@@ -103,7 +103,7 @@ impl SecretPart {
 
     /// Whose part it is.
     #[must_use]
-    pub const fn fingerprint(&self) -> Fingerprint {
+    pub const fn fingerprint(&self) -> SecretFingerprint {
         self.of
     }
 }

@@ -145,12 +145,12 @@ impl PrivateText {
         sealed: &[u8],
         identities: &[IdentityFile],
         ask: AskPassphrase,
-    ) -> Result<Self, OpenError> {
+    ) -> Result<Self, OpenSecretError> {
         let sealed = sealed.trim_ascii_start();
         let opened = open(sealed, "the cluster's secret", identities, ask)?;
         let mut text = Zeroizing::new(String::new());
         let read = opened.take(LONGEST).read_to_string(&mut text);
-        read.map_err(|_| OpenError::Damaged)?;
+        read.map_err(|_| OpenSecretError::Damaged)?;
         Ok(Self::new(text))
     }
 }
@@ -162,16 +162,16 @@ pub fn open<R: BufRead>(
     what: &str,
     identities: &[IdentityFile],
     ask: AskPassphrase,
-) -> Result<impl io::Read, OpenError> {
+) -> Result<impl io::Read, OpenSecretError> {
     let unanswered = Arc::new(AtomicBool::new(false));
     let decryptor = Decryptor::new_buffered(ArmoredReader::new(sealed))?;
     let keys: Vec<Box<dyn age::Identity>> = if decryptor.is_scrypt() {
-        let text = ask(what).ok_or(OpenError::NoPassphrase)?;
+        let text = ask(what).ok_or(OpenSecretError::NoPassphrase)?;
         let mut key = scrypt::Identity::new(SecretString::from(text.as_str()));
         key.set_max_work_factor(WORK);
         vec![Box::new(key)]
     } else if identities.is_empty() {
-        return Err(OpenError::NoIdentity);
+        return Err(OpenSecretError::NoIdentity);
     } else {
         let read = identities.iter().map(|file| file.keys(ask, &unanswered));
         let read: Vec<Vec<_>> = read.collect::<Result<_, _>>()?;
@@ -181,18 +181,18 @@ pub fn open<R: BufRead>(
     let opened = decryptor.decrypt(keys.iter().map(|key| &**key as &dyn age::Identity));
     opened.map_err(|error| match error {
         DecryptError::DecryptionFailed | DecryptError::NoMatchingKeys if is_passphrase => {
-            OpenError::WrongPassphrase
+            OpenSecretError::WrongPassphrase
         }
         // A key without its passphrase is skipped like one that does not match.
         DecryptError::NoMatchingKeys if unanswered.load(Ordering::Relaxed) => {
-            OpenError::NoPassphrase
+            OpenSecretError::NoPassphrase
         }
         other => other.into(),
     })
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum OpenError {
+pub enum OpenSecretError {
     #[error("it is encrypted, and no key to decrypt it was given")]
     NoIdentity,
     #[error("it needs a passphrase, but there is no terminal to prompt for it")]
@@ -211,7 +211,7 @@ pub enum OpenError {
     Damaged,
 }
 
-impl From<DecryptError> for OpenError {
+impl From<DecryptError> for OpenSecretError {
     fn from(error: DecryptError) -> Self {
         match error {
             DecryptError::NoMatchingKeys => Self::NotForThese,
@@ -250,8 +250,8 @@ impl IdentityFile {
         &self,
         ask: AskPassphrase,
         unanswered: &Arc<AtomicBool>,
-    ) -> Result<Vec<Box<dyn age::Identity>>, OpenError> {
-        let failed = |source| OpenError::Identity {
+    ) -> Result<Vec<Box<dyn age::Identity>>, OpenSecretError> {
+        let failed = |source| OpenSecretError::Identity {
             file: self.name.clone(),
             source,
         };

@@ -1,12 +1,12 @@
 //! Serial numbers of certificates.
 
 use crate::Validity;
-use crate::spec::{AltName, LeafSpec, Usage};
+use crate::spec::{AltName, CertificateUsage, LeafSpec};
 use imgbuild_base::Hasher;
 use std::net::IpAddr;
 
 /// What a certificate says, as far as it decides its serial number.
-pub(crate) struct Content<'a> {
+pub(crate) struct CertificateContent<'a> {
     /// Identifies the key that signs.
     pub(crate) issuer: &'a [u8],
     /// The public key, as X.509 stores it.
@@ -34,7 +34,7 @@ pub(crate) enum Subject<'a> {
 /// number of alternative names as four big-endian bytes, and for each its kind, `dns` or `ip`,
 /// and the name as text or the address as 4 or 16 bytes. A change here changes every
 /// certificate and with it the layer of every node.
-pub(crate) fn serial(content: &Content<'_>) -> Vec<u8> {
+pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
     let mut hasher = Hasher::new();
     hasher
         .field("imgbuild certificate serial 2")
@@ -63,9 +63,9 @@ fn leaf(hasher: &mut Hasher, spec: &LeafSpec) {
         hasher.field(organisation);
     }
     hasher.field(match spec.usage {
-        Usage::Server => "server",
-        Usage::Client => "client",
-        Usage::ServerAndClient => "server, client",
+        CertificateUsage::Server => "server",
+        CertificateUsage::Client => "client",
+        CertificateUsage::ServerAndClient => "server, client",
     });
     // No certificate has so many names that their number does not fit.
     let count = u32::try_from(spec.names.len()).unwrap_or(u32::MAX);

@@ -19,7 +19,7 @@ pub struct AuthoritySpec {
 
 /// What a certificate may be used for (RFC 5280 4.2.1.12).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Usage {
+pub enum CertificateUsage {
     Server,
     Client,
     /// Both: etcd's peers do, and its gateway calls its own server with the server's pair.
@@ -44,7 +44,7 @@ pub struct LeafSpec {
     /// What it holds for, in the order given.
     pub names: Vec<AltName>,
     /// What it may be used for.
-    pub usage: Usage,
+    pub usage: CertificateUsage,
     pub kind: KeyKind,
     /// Counts rotations: another generation is another key.
     pub generation: u32,

@@ -1,4 +1,4 @@
-use crate::{ClusterSecret, KeyError, KeyLabel, PrivateText};
+use crate::{ClusterSecret, KeyLabel, PrivateKeyError, PrivateText};
 use ed25519_dalek::SigningKey;
 use ssh_key::private::{Ed25519Keypair, KeypairData};
 use ssh_key::{LineEnding, PrivateKey};
@@ -15,17 +15,17 @@ impl HostKey {
     /// host's name.
     ///
     /// # Errors
-    /// [`KeyError::Encoding`] when the comment cannot be encoded.
+    /// [`PrivateKeyError::Encoding`] when the comment cannot be encoded.
     pub fn derive(
         secret: &ClusterSecret,
         label: &KeyLabel,
         comment: &str,
-    ) -> Result<Self, KeyError> {
+    ) -> Result<Self, PrivateKeyError> {
         let seed = secret.expand::<32>("ssh-ed25519", label);
         let pair = KeypairData::Ed25519(Ed25519Keypair::from_seed(&seed));
         // For an unencrypted key the format's "checkint" repeats bytes of the key: it is not
         // random, and so the file is a function of the seed and the comment.
-        let fail = |error: ssh_key::Error| KeyError::Encoding(error.to_string());
+        let fail = |error: ssh_key::Error| PrivateKeyError::Encoding(error.to_string());
         let key = PrivateKey::new(pair, comment).map_err(fail)?;
         Ok(Self {
             private: PrivateText::new(key.to_openssh(LineEnding::LF).map_err(fail)?),
@@ -45,11 +45,12 @@ impl HostKey {
         &self.public
     }
 
-    pub(crate) fn signer(&self) -> Result<SigningKey, KeyError> {
-        let fail = |error: ssh_key::Error| KeyError::Encoding(error.to_string());
+    pub(crate) fn signer(&self) -> Result<SigningKey, PrivateKeyError> {
+        let fail = |error: ssh_key::Error| PrivateKeyError::Encoding(error.to_string());
         let key = PrivateKey::from_openssh(self.private.expose()).map_err(fail)?;
         let pair = key.key_data().ed25519();
-        let pair = pair.ok_or_else(|| KeyError::Encoding("not an ed25519 key".to_owned()))?;
+        let pair =
+            pair.ok_or_else(|| PrivateKeyError::Encoding("not an ed25519 key".to_owned()))?;
         Ok(SigningKey::from_bytes(&pair.private.to_bytes()))
     }
 

@@ -1,7 +1,7 @@
 //! What an ssh agent answers that has one key, so that ssh can log in with it while no file holds it
 //! (<https://datatracker.ietf.org/doc/draft-ietf-sshm-ssh-agent/>).
 
-use crate::{HostKey, KeyError};
+use crate::{HostKey, PrivateKeyError};
 use ed25519_dalek::{Signer as _, SigningKey};
 
 /// The name of the only kind of key here.
@@ -22,8 +22,8 @@ impl SshAgent {
     /// An agent that signs with `key`.
     ///
     /// # Errors
-    /// [`KeyError::Encoding`] never in practice: the key was encoded here.
-    pub fn new(key: &HostKey) -> Result<Self, KeyError> {
+    /// [`PrivateKeyError::Encoding`] never in practice: the key was encoded here.
+    pub fn new(key: &HostKey) -> Result<Self, PrivateKeyError> {
         Ok(Self { key: key.signer()? })
     }
 

@@ -9,9 +9,9 @@ mod key;
 mod table;
 
 pub(crate) use forms::{Between, Flag, ListOf, OneOf, Pair};
-pub(crate) use found::{Found, Given, own_or};
+pub(crate) use found::{Located, OptionalValue, own_or};
 pub(crate) use key::{
-    At, Declared, Key, Many, One, Optional, OptionsKey, Required, TableKey, TablesKey,
+    At, Key, KeyDeclaration, Many, One, Optional, OptionsKey, Required, TableKey, TablesKey,
 };
 pub(crate) use table::Table;
 

@@ -21,7 +21,7 @@ use imgbuild_systemd::{SettingsFile, check_settings};
 
 /// What a file is told by its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reader {
+enum FileSyntax {
     /// crontab(5) with a user in each line.
     Cron,
     /// Programs that cron starts through run-parts(8).
@@ -38,7 +38,7 @@ enum Reader {
     Settings(SettingsFile),
 }
 
-fn reader(path: &TreePath) -> Option<Reader> {
+fn reader(path: &TreePath) -> Option<FileSyntax> {
     let within = |dir: &str| path.is_within(dir) && path.as_str() != dir;
     let one = |dirs: &[&str]| dirs.iter().any(|dir| path.is_within(dir));
     let settings = [
@@ -55,7 +55,7 @@ fn reader(path: &TreePath) -> Option<Reader> {
         path.as_str() == file || within(&dir)
     });
     if let Some((_, settings)) = own {
-        return Some(Reader::Settings(settings));
+        return Some(FileSyntax::Settings(settings));
     }
     if one(&["etc/systemd/network", "usr/lib/systemd/network"]) {
         let drop_in = path.parent().map(|dir| dir.name().to_owned());
@@ -64,9 +64,9 @@ fn reader(path: &TreePath) -> Option<Reader> {
             false => Some(path.name()),
         };
         return match of?.rsplit('.').next()? {
-            "network" => Some(Reader::Settings(SettingsFile::Network)),
-            "netdev" => Some(Reader::Settings(SettingsFile::NetDev)),
-            "link" => Some(Reader::Settings(SettingsFile::Link)),
+            "network" => Some(FileSyntax::Settings(SettingsFile::Network)),
+            "netdev" => Some(FileSyntax::Settings(SettingsFile::NetDev)),
+            "link" => Some(FileSyntax::Settings(SettingsFile::Link)),
             _ => None,
         };
     }
@@ -77,21 +77,21 @@ fn reader(path: &TreePath) -> Option<Reader> {
         "etc/cron.monthly",
     ];
     Some(match path.as_str() {
-        "etc/crontab" => Reader::Cron,
-        "etc/fstab" => Reader::Fstab,
-        "etc/sudoers" => Reader::Sudoers,
-        "etc/logrotate.conf" => Reader::Logrotate,
-        "etc/ssh/sshd_config" => Reader::Sshd,
-        _ if within("etc/cron.d") => Reader::Cron,
-        _ if one(&scripts) => Reader::CronScript,
-        _ if within("etc/logrotate.d") => Reader::Logrotate,
-        _ if within("etc/sudoers.d") => Reader::Sudoers,
-        _ if within("etc/ssh/sshd_config.d") => Reader::Sshd,
-        _ if one(&["etc/sysctl.d", "usr/lib/sysctl.d"]) => Reader::Sysctl,
-        _ if one(&["etc/modules-load.d", "usr/lib/modules-load.d"]) => Reader::ModulesLoad,
-        _ if one(&["etc/modprobe.d", "usr/lib/modprobe.d"]) => Reader::Modprobe,
-        _ if one(&["etc/tmpfiles.d", "usr/lib/tmpfiles.d"]) => Reader::Tmpfiles,
-        _ if one(&["etc/sysusers.d", "usr/lib/sysusers.d"]) => Reader::Sysusers,
+        "etc/crontab" => FileSyntax::Cron,
+        "etc/fstab" => FileSyntax::Fstab,
+        "etc/sudoers" => FileSyntax::Sudoers,
+        "etc/logrotate.conf" => FileSyntax::Logrotate,
+        "etc/ssh/sshd_config" => FileSyntax::Sshd,
+        _ if within("etc/cron.d") => FileSyntax::Cron,
+        _ if one(&scripts) => FileSyntax::CronScript,
+        _ if within("etc/logrotate.d") => FileSyntax::Logrotate,
+        _ if within("etc/sudoers.d") => FileSyntax::Sudoers,
+        _ if within("etc/ssh/sshd_config.d") => FileSyntax::Sshd,
+        _ if one(&["etc/sysctl.d", "usr/lib/sysctl.d"]) => FileSyntax::Sysctl,
+        _ if one(&["etc/modules-load.d", "usr/lib/modules-load.d"]) => FileSyntax::ModulesLoad,
+        _ if one(&["etc/modprobe.d", "usr/lib/modprobe.d"]) => FileSyntax::Modprobe,
+        _ if one(&["etc/tmpfiles.d", "usr/lib/tmpfiles.d"]) => FileSyntax::Tmpfiles,
+        _ if one(&["etc/sysusers.d", "usr/lib/sysusers.d"]) => FileSyntax::Sysusers,
         _ => return None,
     })
 }
@@ -114,18 +114,18 @@ pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), Cont
         ));
     };
     match reader {
-        Reader::Cron => cron::check(mode, text),
-        Reader::CronScript => cron::check_script(mode, text),
-        Reader::Logrotate => logrotate::check(mode, text),
-        Reader::Sudoers => sudoers::check(mode, text),
-        Reader::Sshd => ssh::check(text),
-        Reader::Sysctl => lists::check_sysctl(text),
-        Reader::ModulesLoad => lists::check_modules(text),
-        Reader::Modprobe => lists::check_modprobe(text),
-        Reader::Tmpfiles => lists::check_tmpfiles(text),
-        Reader::Sysusers => lists::check_sysusers(text),
-        Reader::Fstab => fstab::check(text),
-        Reader::Settings(file) => check_settings(file, text).map_err(ContentProblem::from),
+        FileSyntax::Cron => cron::check(mode, text),
+        FileSyntax::CronScript => cron::check_script(mode, text),
+        FileSyntax::Logrotate => logrotate::check(mode, text),
+        FileSyntax::Sudoers => sudoers::check(mode, text),
+        FileSyntax::Sshd => ssh::check(text),
+        FileSyntax::Sysctl => lists::check_sysctl(text),
+        FileSyntax::ModulesLoad => lists::check_modules(text),
+        FileSyntax::Modprobe => lists::check_modprobe(text),
+        FileSyntax::Tmpfiles => lists::check_tmpfiles(text),
+        FileSyntax::Sysusers => lists::check_sysusers(text),
+        FileSyntax::Fstab => fstab::check(text),
+        FileSyntax::Settings(file) => check_settings(file, text).map_err(ContentProblem::from),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The mistakes of a recipe, all of them, each pointing at its place in the file.
 
-use crate::extend::source_files::{Chain, ChainFile};
-use imgbuild_base::{Class, Classified, Failure, Untrusted, visible_in_place};
+use crate::extend::source_files::{ChainFile, ExtendsChain};
+use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, visible_in_place};
 use miette::{Diagnostic, LabeledSpan, NamedSource, Severity, SourceCode};
 use std::fmt;
 use std::ops::Range;
@@ -101,7 +101,7 @@ pub struct RecipeErrors {
 
 impl RecipeErrors {
     /// The text may be a stranger's, from a release: what could command a terminal is shown.
-    pub(crate) fn new(chain: &Chain, mut mistakes: Vec<Mistake>) -> Self {
+    pub(crate) fn new(chain: &ExtendsChain, mut mistakes: Vec<Mistake>) -> Self {
         for mistake in &mut mistakes {
             let Mistake {
                 message,
@@ -154,7 +154,7 @@ impl fmt::Display for RecipeErrors {
 impl std::error::Error for RecipeErrors {}
 
 impl Classified for RecipeErrors {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         Failure::Recipe.into()
     }
 }

@@ -9,7 +9,7 @@ mod option;
 mod table;
 mod value;
 
-pub use option::{EtcdOption, FileKey, Kind, OptionOwner, Series};
+pub use option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
 pub use table::ALL;
 pub(crate) use value::nanoseconds;
 pub use value::{OptionValue, ValueMistake};

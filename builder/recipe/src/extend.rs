@@ -13,7 +13,7 @@ use crate::keys::{self, is_of_this_machine};
 use crate::language::{Section, Shape};
 use crate::values::SourcePath;
 use crate::write::print::dotted;
-use source_files::{Chain, ChainFile, DEPTH, SourceLocation};
+use source_files::{ChainFile, DEPTH, ExtendsChain, SourceLocation};
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use toml::Spanned;
@@ -31,7 +31,7 @@ pub(crate) struct SourceText<'w> {
 /// Reads a recipe and all that it extends into `chain`, and makes one document of it.
 pub(crate) fn document<'c>(
     checker: &Checker,
-    chain: &'c Chain,
+    chain: &'c ExtendsChain,
     recipe: SourceText<'_>,
 ) -> Result<Spanned<DeTable<'c>>, Reported> {
     let mut bases = Bases {
@@ -68,7 +68,7 @@ pub(crate) fn document<'c>(
 /// Finds the files that are extended.
 struct Bases<'b, 'c> {
     checker: &'b Checker,
-    chain: &'c Chain,
+    chain: &'c ExtendsChain,
     recipe: Option<&'b Path>,
     /// The files so far, as the file system has them, and what they are called.
     seen: Vec<(PathBuf, String)>,
@@ -219,14 +219,17 @@ fn merge<'t>(table: &mut DeTable<'t>, base: DeTable<'t>) {
 
 /// Where the keys of a document are written, by their dotted names; of repeated sections, each one
 /// as a whole: `node[0]`.
-pub(crate) fn places(chain: &Chain, document: &DeTable<'_>) -> BTreeMap<String, SourceLocation> {
+pub(crate) fn places(
+    chain: &ExtendsChain,
+    document: &DeTable<'_>,
+) -> BTreeMap<String, SourceLocation> {
     let mut places = BTreeMap::new();
     gather(chain, document, "", &mut places);
     places
 }
 
 fn gather(
-    chain: &Chain,
+    chain: &ExtendsChain,
     table: &DeTable<'_>,
     path: &str,
     places: &mut BTreeMap<String, SourceLocation>,

@@ -14,16 +14,16 @@ use crate::lock::defaults::inputs;
 use crate::lock::inputs::LockInputs;
 use crate::resolved::Warning;
 use foreign::{Foreign, recognise};
-use imgbuild_base::{Bounded, ByteSize, Class, Classified, ClusterName, Failure};
+use imgbuild_base::{Bounded, ByteSize, Classified, ClusterName, ErrorClass, Failure};
 use relations::{bases, cluster_name};
-use source::{Origin, Source};
+use source::{RecipeOrigin, RecipeSource};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 /// There is no such recipe, or it cannot be read.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
-pub enum FindError {
+pub enum FindRecipeError {
     #[error("there is no recipe {name:?}")]
     Unknown {
         name: String,
@@ -39,8 +39,8 @@ pub enum FindError {
     Foreign { path: PathBuf, foreign: Foreign },
 }
 
-impl Classified for FindError {
-    fn class(&self) -> Class {
+impl Classified for FindRecipeError {
+    fn class(&self) -> ErrorClass {
         let hint = match self {
             Self::Unknown { help, .. } => Some(help.clone()),
             Self::Foreign { foreign, .. } => Some(foreign.advice.clone()),
@@ -51,20 +51,20 @@ impl Classified for FindError {
             ),
             Self::Read(_) => None,
         };
-        Class {
+        ErrorClass {
             failure: Failure::Recipe,
             hint,
         }
     }
 }
 
-impl Source {
+impl RecipeSource {
     /// What errors and messages call the file.
     #[must_use]
     pub fn file_name(&self) -> String {
         match &self.origin {
-            Origin::File(path) => path.display().to_string(),
-            Origin::Builtin { .. } => format!("{}.toml (built in)", self.name),
+            RecipeOrigin::File(path) => path.display().to_string(),
+            RecipeOrigin::Builtin { .. } => format!("{}.toml (built in)", self.name),
         }
     }
 
@@ -72,8 +72,8 @@ impl Source {
     #[must_use]
     pub fn lock_path(&self) -> Option<PathBuf> {
         match &self.origin {
-            Origin::File(path) => Some(path.with_extension("lock")),
-            Origin::Builtin { .. } => None,
+            RecipeOrigin::File(path) => Some(path.with_extension("lock")),
+            RecipeOrigin::Builtin { .. } => None,
         }
     }
 
@@ -103,8 +103,8 @@ impl Source {
             text: &self.text,
             name,
             path: match &self.origin {
-                Origin::File(path) => Some(path),
-                Origin::Builtin { .. } => None,
+                RecipeOrigin::File(path) => Some(path),
+                RecipeOrigin::Builtin { .. } => None,
             },
         }
     }
@@ -112,10 +112,10 @@ impl Source {
     /// What its lock was made for, if there is one that can be read.
     fn locked_inputs(&self) -> Option<LockInputs> {
         match &self.origin {
-            Origin::File(path) => {
+            RecipeOrigin::File(path) => {
                 inputs(&fs_err::read_to_string(path.with_extension("lock")).ok()?)
             }
-            Origin::Builtin { lock } => inputs(lock),
+            RecipeOrigin::Builtin { lock } => inputs(lock),
         }
     }
 
@@ -137,8 +137,8 @@ impl Source {
 /// been meant.
 ///
 /// # Errors
-/// [`FindError`] when there is none, listing what there is, or the file cannot be read.
-pub fn find(name: &str, dir: &Path) -> Result<Source, FindError> {
+/// [`FindRecipeError`] when there is none, listing what there is, or the file cannot be read.
+pub fn find(name: &str, dir: &Path) -> Result<RecipeSource, FindRecipeError> {
     let is_path = is_path(name);
     if is_path && dir.join(name).exists() {
         return read_recipe(dir, Path::new(name));
@@ -160,7 +160,7 @@ pub fn find(name: &str, dir: &Path) -> Result<Source, FindError> {
     let all = list(dir)?;
     let names = || all.iter().map(|source| source.name.as_str());
     let known = format!("available: {}", names().collect::<Vec<_>>().join(", "));
-    Err(FindError::Unknown {
+    Err(FindRecipeError::Unknown {
         name: name.to_owned(),
         help: match nearest(stem, names()) {
             Some(near) => format!("did you mean {near}? {known}"),
@@ -182,12 +182,12 @@ fn own_files(name: &str) -> [PathBuf; 2] {
 }
 
 /// Reads the recipe at `path` below `dir`.
-fn read_recipe(dir: &Path, path: &Path) -> Result<Source, FindError> {
+fn read_recipe(dir: &Path, path: &Path) -> Result<RecipeSource, FindRecipeError> {
     let source = read(&dir.join(path), path)?;
     let known: Vec<&str> = keys::RECIPE.keys().map(|key| key.spec.name).collect();
     match recognise(&source.text, &known) {
         None => Ok(source),
-        Some(foreign) => Err(FindError::Foreign {
+        Some(foreign) => Err(FindRecipeError::Foreign {
             path: path.to_owned(),
             foreign,
         }),
@@ -198,8 +198,8 @@ fn read_recipe(dir: &Path, path: &Path) -> Result<Source, FindError> {
 /// built-in one is what that directory is for; one next to other files may be there by chance, until it has
 /// a lock.
 #[must_use]
-pub fn doubt(name: &str, dir: &Path, found: &Source) -> Option<Warning> {
-    let Origin::File(used) = &found.origin else {
+pub fn doubt(name: &str, dir: &Path, found: &RecipeSource) -> Option<Warning> {
+    let RecipeOrigin::File(used) = &found.origin else {
         return None;
     };
     let [first, second] = own_files(name);
@@ -225,8 +225,8 @@ pub fn doubt(name: &str, dir: &Path, found: &Source) -> Option<Warning> {
 ///
 /// # Errors
 /// When a file there cannot be read.
-pub fn list(dir: &Path) -> Result<Vec<Source>, FindError> {
-    let mut all: BTreeMap<String, Source> = builtin::ALL
+pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
+    let mut all: BTreeMap<String, RecipeSource> = builtin::ALL
         .iter()
         .map(|one| (one.name.to_owned(), one.source()))
         .collect();
@@ -264,8 +264,8 @@ pub fn list(dir: &Path) -> Result<Vec<Source>, FindError> {
 /// Warnings of the recipes next to this one whose cluster has the same name: they would share its
 /// keys. Files that cannot be read or are not recipes are passed over.
 #[must_use]
-pub fn same_cluster(source: &Source, name: &ClusterName) -> Vec<Warning> {
-    let Origin::File(own) = &source.origin else {
+pub fn same_cluster(source: &RecipeSource, name: &ClusterName) -> Vec<Warning> {
+    let RecipeOrigin::File(own) = &source.origin else {
         return Vec::new();
     };
     let dir = match own.parent() {
@@ -303,15 +303,15 @@ fn toml_files(dir: &Path) -> Vec<PathBuf> {
 const LARGEST: ByteSize = ByteSize::mib(64);
 
 /// Reads the file at `path`, which is called `shown`.
-fn read(path: &Path, shown: &Path) -> Result<Source, FindError> {
+fn read(path: &Path, shown: &Path) -> Result<RecipeSource, FindRecipeError> {
     let mut text = Vec::new();
     let file = fs_err::File::open(path)?;
     Bounded::new(file, LARGEST, shown.display().to_string()).read_to_end(&mut text)?;
-    let text = String::from_utf8(text).map_err(|_| FindError::NoText(shown.to_owned()))?;
+    let text = String::from_utf8(text).map_err(|_| FindRecipeError::NoText(shown.to_owned()))?;
     let stem = shown.file_stem().unwrap_or_default();
-    Ok(Source {
+    Ok(RecipeSource {
         name: stem.to_string_lossy().into_owned(),
-        origin: Origin::File(shown.to_owned()),
+        origin: RecipeOrigin::File(shown.to_owned()),
         text,
     })
 }

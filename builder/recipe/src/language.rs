@@ -103,7 +103,7 @@ pub struct DefaultPerWord<W: 'static>(pub fn(W) -> &'static str);
 #[derive(Clone, Copy)]
 pub struct OptionalDefaultPerWord<W: 'static>(pub fn(W) -> Option<&'static str>);
 
-impl<W: Word> Cases for DefaultPerWord<W> {
+impl<W: RecipeWord> Cases for DefaultPerWord<W> {
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)> {
         let all = W::ALL.iter();
         all.map(|&word| (word.word(), Some((self.0)(word))))
@@ -111,7 +111,7 @@ impl<W: Word> Cases for DefaultPerWord<W> {
     }
 }
 
-impl<W: Word> Cases for OptionalDefaultPerWord<W> {
+impl<W: RecipeWord> Cases for OptionalDefaultPerWord<W> {
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)> {
         let all = W::ALL.iter();
         all.map(|&word| (word.word(), (self.0)(word))).collect()
@@ -142,7 +142,7 @@ fn case_words(cases: &[(&'static str, Option<&'static str>)]) -> String {
 pub(crate) const OFF: [&str; 4] = ["none", "off", "no", "false"];
 
 /// A type whose values are words of the language.
-pub trait Word: Copy + Sync + 'static {
+pub trait RecipeWord: Copy + Sync + 'static {
     /// Every value, in the order of the reference.
     const ALL: &'static [Self];
 
@@ -172,20 +172,20 @@ impl fmt::Debug for dyn HasShape {
 #[derive(Clone, Debug)]
 pub enum Shape {
     /// A string of a certain form.
-    Text(&'static Text),
+    Text(&'static TextForm),
     Integer {
         min: u64,
         max: u64,
     },
     Flag,
-    Choice(Vec<Choice>),
+    Choice(Vec<ChoiceWord>),
     List(Box<Shape>),
     Table(&'static Section),
     /// Sections of one kind (`[[name]]`): at least one, or any number where they may be left
     /// out.
     Tables(&'static Section),
     /// A section whose keys are names that the user chooses.
-    Map(&'static Map),
+    Map(&'static MapSection),
     /// A section whose keys are etcd's own options ([`crate::etcd_options`]).
     EtcdOptions(&'static EtcdOptions),
     /// A section whose keys the user chooses; a dotted key may stand without quotes.
@@ -194,12 +194,12 @@ pub enum Shape {
 
 /// A section whose keys are names that the user chooses.
 #[derive(Debug)]
-pub struct Map {
+pub struct MapSection {
     /// What it is about, as a sentence.
     pub doc: &'static str,
-    pub names: &'static Text,
+    pub names: &'static TextForm,
     /// The form of every value.
-    pub values: &'static Text,
+    pub values: &'static TextForm,
 }
 
 /// A section whose keys are etcd's own options.
@@ -221,7 +221,7 @@ pub struct Pairs {
 
 /// A form of string.
 #[derive(Debug)]
-pub struct Text {
+pub struct TextForm {
     /// Its name in the reference and in errors.
     pub what: &'static str,
     /// A regular expression (ECMA 262) for editors. It may allow more than the reader does.
@@ -233,7 +233,7 @@ pub struct Text {
 
 /// A word of a choice.
 #[derive(Clone, Copy, Debug)]
-pub struct Choice {
+pub struct ChoiceWord {
     pub name: &'static str,
     pub doc: &'static str,
 }

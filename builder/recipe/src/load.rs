@@ -32,13 +32,13 @@ mod without_etcd;
 use crate::checker::{Checker, Reported, Table};
 use crate::error::RecipeErrors;
 use crate::etcd_options::OptionValue;
-use crate::extend::source_files::Chain;
+use crate::extend::source_files::ExtendsChain;
 use crate::extend::{self, SourceText};
 use crate::keys;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Cluster, Console, Encryption, Node, Recipe, Warning, majority};
-use crate::write::print::{Places, print};
+use crate::resolved::{Cluster, ConsoleAccess, Encryption, Node, Recipe, Warning, majority};
+use crate::write::print::{KeyLocations, print};
 use imgbuild_base::{Arch, ByteSize, HostName, NodeName};
 use serde::Deserialize as _;
 use toml::Spanned;
@@ -51,7 +51,7 @@ pub struct LoadedRecipe {
     /// The same as one text that extends nothing: what is written, where that is all.
     pub text: String,
     /// Where everything is written; nothing, where the recipe extends no other file.
-    pub places: Places,
+    pub places: KeyLocations,
     /// What its lock decides where it is silent.
     pub defaults: LockedDefaults,
 }
@@ -81,7 +81,7 @@ pub(crate) fn resolve(
             return LoadedRecipe {
                 recipe,
                 text: written.text.to_owned(),
-                places: Places::new(),
+                places: KeyLocations::new(),
                 defaults,
             };
         }
@@ -95,7 +95,7 @@ pub(crate) fn resolve(
         let about: String = about.map(|line| format!("{line}\n")).collect();
         LoadedRecipe {
             recipe,
-            text: format!("{about}{}", print(&document, &Places::new())),
+            text: format!("{about}{}", print(&document, &KeyLocations::new())),
             places,
             defaults,
         }
@@ -111,9 +111,9 @@ fn defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults
 fn check<T>(
     written: SourceText<'_>,
     lock: Option<&LockInputs>,
-    make: impl FnOnce(&Chain, Recipe, Spanned<DeTable<'_>>) -> T,
+    make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>) -> T,
 ) -> Result<T, RecipeErrors> {
-    let (checker, chain) = (Checker::default(), Chain::default());
+    let (checker, chain) = (Checker::default(), ExtendsChain::default());
     let document = extend::document(&checker, &chain, written);
     let locked = document
         .as_ref()
@@ -276,7 +276,7 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
             majority: majority(members),
         });
     }
-    let open = |node: &Node| node.access.console == Console::Shell;
+    let open = |node: &Node| node.access.console == ConsoleAccess::Shell;
     if recipe.nodes.iter().any(open) {
         warnings.push(Warning::OpenConsole);
     }

@@ -1,11 +1,11 @@
 //! Mistakes that are known only once a node is put together, underlined where the recipe says what
 //! they are about.
 
-use crate::checker::{Checker, Declared, Reported, Table, TablesKey, mistake};
+use crate::checker::{Checker, KeyDeclaration, Reported, Table, TablesKey, mistake};
 use crate::error::RecipeErrors;
 use crate::extend;
-use crate::extend::source_files::Chain;
-use crate::find::source::Source;
+use crate::extend::source_files::ExtendsChain;
+use crate::find::source::RecipeSource;
 use crate::keys::{self, file, node, unit};
 use imgbuild_base::{NodeName, TreePath};
 use std::ops::Range;
@@ -18,12 +18,12 @@ pub struct NodeMistake {
     pub instead: String,
 }
 
-impl Source {
+impl RecipeSource {
     /// The mistakes underlined in the recipe, as far as a section of it brings the file; nothing, where
     /// none does.
     #[must_use]
     pub fn underline(&self, name: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
-        let (checker, chain) = (Checker::default(), Chain::default());
+        let (checker, chain) = (Checker::default(), ExtendsChain::default());
         let file_name = self.file_name();
         let document = extend::document(&checker, &chain, self.written(&file_name)).ok()?;
         let root = Table::root(&checker, &keys::RECIPE, &document);
@@ -57,21 +57,21 @@ impl Source {
     }
 }
 
-type Place = (Range<usize>, String);
+type LabelledSpan = (Range<usize>, String);
 
 /// Where the first of these keys is written, and its name.
-fn written(table: &Table<'_>, keys: &[&'static dyn Declared]) -> Option<Place> {
+fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<LabelledSpan> {
     let mut keys = keys.iter();
     keys.find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
 }
 
-fn file_at(table: &Table<'_>, path: &TreePath) -> Option<Place> {
+fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
     let is_it = own.value.0 == *path;
     is_it.then(|| written(table, &[&file::CONTENT, &file::SOURCE, &file::PATH]))?
 }
 
-fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<Place> {
+fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let name = table.get(&unit::NAME).ok()?.value;
     let drop_in = table.given(&unit::DROP_IN).ok()?;
     let own = match drop_in {
@@ -89,7 +89,7 @@ fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<Place> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::find::source::Origin;
+    use crate::find::source::RecipeOrigin;
 
     #[test]
     fn the_section_of_the_node_is_underlined_before_the_clusters() {
@@ -98,9 +98,9 @@ mod tests {
                     [[unit]]\nname = \"a.service\"\ndrop_in = \"x\"\ncontent = \"[Service]\\nUser=a\"\n\
                     [[node]]\nname = \"one\"\naddress = \"10.0.0.10\"\n\
                     [[node.file]]\npath = \"/etc/own\"\ncontent = \"own\"\n";
-        let source = Source {
+        let source = RecipeSource {
             name: "a".to_owned(),
-            origin: Origin::Builtin { lock: "" },
+            origin: RecipeOrigin::Builtin { lock: "" },
             text: text.to_owned(),
         };
         let underlined = |path: &str| {

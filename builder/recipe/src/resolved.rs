@@ -22,34 +22,40 @@ mod system;
 mod updates;
 mod warning;
 
-pub use access::{Access, Console, Ssh};
-pub use base::Base;
+pub use access::{Access, ConsoleAccess, Ssh};
+pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
-pub use bundle::{BondMode, Bundle, BundleKind};
+pub use bundle::{BondMode, BundleKind, InterfaceBundle};
 pub use etcd::{
-    Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, Run, Tuning,
+    Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
 pub use firewall::Firewall;
-pub use image::{Board, Component, DiskSize, Firmware, Format, Image, ModuleSet, NodeImage, Suite};
+pub use image::{
+    ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
+};
 pub use network::{
     Addressing, Extra, ExtraAddressing, Interface, Neighbours, Network, PassphraseSource, Route,
     Wifi, WifiSecurity,
 };
 pub use node::{MemberNode, Node};
-pub use part::{Member, Part, Programs};
+pub use part::{ClusterRole, MemberSettings, Programs};
 pub use pki::{
     ClientPlace, FilePair, KeyKind, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient,
     PkiFiles, PkiLayout, PkiServer,
 };
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
 pub use repository::Repository;
-pub use rights::{API_SERVER, ClientAccess, EtcdAccess, HEALTHCHECK, Permission, ROOT, Role, User};
+pub use rights::{
+    API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, Permission, ROOT, Role,
+};
 pub use snapshots::{Period, Snapshots, Upload};
-pub use system::{Account, Content, File, Kernel, Start, System, Unit, UnitAction};
-pub use updates::Updates;
+pub use system::{
+    Account, ContentSource, KernelSettings, Start, System, UnitAction, UnitChange, UserFile,
+};
+pub use updates::UpdateSettings;
 pub use warning::{Warning, majority};
 
-use crate::values::Token;
+use crate::values::ClusterToken;
 use imgbuild_base::ClusterName;
 use ipnet::IpNet;
 use serde::Serialize;
@@ -59,7 +65,7 @@ use serde::Serialize;
 pub struct Recipe {
     pub cluster: Cluster,
     /// What the images are made of, as far as that is the same for every node.
-    pub image: Image,
+    pub image: ImageSpec,
     /// The CA, and the certificates that belong to no single node.
     pub pki: Pki,
     /// Permissions on the data; without them, every client certificate may do everything.
@@ -67,7 +73,7 @@ pub struct Recipe {
     /// Copies of the data that each node makes by itself, if any.
     pub snapshots: Option<Snapshots>,
     /// Releases that nodes fetch by themselves, if any.
-    pub updates: Option<Updates>,
+    pub updates: Option<UpdateSettings>,
     /// Apt repositories of others than Debian.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repositories: Vec<Repository>,
@@ -114,14 +120,15 @@ impl Recipe {
     /// Whether some node asks for a password on its console.
     #[must_use]
     pub fn any_login(&self) -> bool {
-        let asks = |node: &Node| matches!(node.access.console, Console::Login { .. });
+        let asks = |node: &Node| matches!(node.access.console, ConsoleAccess::Login { .. });
         self.nodes.iter().any(asks)
     }
 
     /// Whether some node runs etcd in a container.
     #[must_use]
     pub fn any_static_pod(&self) -> bool {
-        self.members().any(|node| node.etcd.run == Run::StaticPod)
+        self.members()
+            .any(|node| node.etcd.run == RunMode::StaticPod)
     }
 
     /// Whether a PC's BIOS starts some node.
@@ -190,8 +197,8 @@ impl Recipe {
 
     /// The distinct base layers that nodes have, in the order of the nodes.
     #[must_use]
-    pub fn bases(&self) -> Vec<&Base> {
-        let mut bases: Vec<&Base> = Vec::new();
+    pub fn bases(&self) -> Vec<&BaseSpec> {
+        let mut bases: Vec<&BaseSpec> = Vec::new();
         for node in &self.nodes {
             if !bases.contains(&&node.system.base) {
                 bases.push(&node.system.base);
@@ -206,5 +213,5 @@ pub struct Cluster {
     /// Every derived name and key starts from it; also names the secret's file.
     pub name: ClusterName,
     /// etcd's `initial-cluster-token`.
-    pub token: Token,
+    pub token: ClusterToken,
 }

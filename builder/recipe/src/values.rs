@@ -24,11 +24,11 @@ mod web;
 mod wifi;
 
 pub use access::{PasswordHash, SshKey};
-pub use certificate::{BesidePath, FileName, SubjectName};
+pub use certificate::{BesidePath, PkiFileName, SubjectName};
 pub use config_txt::ConfigLine;
 pub use debconf::{DebconfAnswer, DebconfQuestion};
 pub use debian::{KernelPackage, MirrorUrl, PackageName};
-pub use etcd::{AutoCompaction, EtcdVersion, Token};
+pub use etcd::{AutoCompaction, ClusterToken, EtcdVersion};
 pub use file::{AccountName, DebPath, FileMode, FileText, SourcePath};
 pub use imgbuild_systemd::UnitName;
 pub use kernel::{KernelArg, ModuleName, SysctlName, SysctlValue};
@@ -41,7 +41,7 @@ pub use repository::{RepositoryComponent, RepositoryName, RepositorySuite, Signi
 pub use rights::{KeyPattern, RoleName};
 pub use timezone::TimeZone;
 pub use unit::DropInName;
-pub use update::{CheckCommand, DirectoryUrl, Region, ReleaseKey, Window};
+pub use update::{CheckCommand, DirectoryUrl, Region, ReleaseKey, UpdateWindow};
 pub use variable::{VariableName, VariableValue};
 pub use wifi::{Country, EnvName, HostPath, Ssid};
 

@@ -5,7 +5,7 @@
 
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_debian::deb::unpack;
-use imgbuild_scripts::install::{Request, install};
+use imgbuild_scripts::install::{InstallRequest, install};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -20,7 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let packages = archives.par_iter().map(|deb| unpack(deb, &|_| true));
     let packages: Vec<_> = packages.collect::<Result<_, _>>()?;
     let started = Instant::now();
-    let installed = install(&Request {
+    let installed = install(&InstallRequest {
         packages: &packages,
         arch: Arch::Amd64,
         now: Epoch::from_u32(1_765_000_000),

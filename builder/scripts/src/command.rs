@@ -1,14 +1,16 @@
 //! Commands as functions, and the names they are called by.
 
-use crate::{FileError, InterpretError, Process, Reason, Span, Uninterpretable, World, encode};
+use crate::{
+    FileError, InterpretError, Process, RefusalReason, ScriptLine, Uninterpretable, World, encode,
+};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// How a command ended: 0 for success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Status(pub u8);
+pub struct CommandStatus(pub u8);
 
-impl Status {
+impl CommandStatus {
     /// 0.
     pub const SUCCESS: Self = Self(0);
     /// 1.
@@ -40,7 +42,7 @@ pub trait Launcher {
         world: &mut World,
         process: &mut Process,
         words: &[String],
-    ) -> Result<Status, InterpretError>;
+    ) -> Result<CommandStatus, InterpretError>;
 
     /// The path of the program that [`Launcher::launch`] would call.
     fn locate(&self, world: &mut World, process: &Process, name: &str) -> Option<String>;
@@ -138,13 +140,13 @@ impl Invocation<'_> {
     }
 
     /// Calls another command with this command's directory, variables and streams.
-    pub fn launch(&mut self, words: &[String]) -> Result<Status, InterpretError> {
+    pub fn launch(&mut self, words: &[String]) -> Result<CommandStatus, InterpretError> {
         self.launcher.launch(self.world, self.process, words)
     }
 
     /// The line that calls it.
     #[must_use]
-    pub const fn at(&self) -> &Span {
+    pub const fn at(&self) -> &ScriptLine {
         &self.process.at
     }
 
@@ -160,7 +162,7 @@ impl Invocation<'_> {
 
     /// This call cannot be interpreted, for `reason`.
     #[must_use]
-    pub fn uninterpretable(&self, reason: Reason) -> InterpretError {
+    pub fn uninterpretable(&self, reason: RefusalReason) -> InterpretError {
         let mut command = self.name.to_owned();
         for argument in self.arguments {
             command.push(' ');
@@ -177,7 +179,7 @@ impl Invocation<'_> {
     /// This call has an option or argument that the built-in command does not know.
     #[must_use]
     pub fn unknown_argument(&self, argument: &str) -> InterpretError {
-        self.uninterpretable(Reason::Argument {
+        self.uninterpretable(RefusalReason::Argument {
             command: self.name.to_owned(),
             argument: argument.to_owned(),
         })
@@ -186,12 +188,12 @@ impl Invocation<'_> {
     /// This call asks for what cannot be while an image is built.
     #[must_use]
     pub fn impossible(&self, why: impl Into<String>) -> InterpretError {
-        self.uninterpretable(Reason::Impossible(why.into()))
+        self.uninterpretable(RefusalReason::Impossible(why.into()))
     }
 }
 
 /// The function behind a command.
-pub type Run = fn(&mut Invocation<'_>) -> Result<Status, InterpretError>;
+pub type CommandFn = fn(&mut Invocation<'_>) -> Result<CommandStatus, InterpretError>;
 
 /// When a command can be called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,7 +206,7 @@ pub enum Presence {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
-    pub run: Run,
+    pub run: CommandFn,
     /// When it can be called.
     pub presence: Presence,
 }
@@ -212,18 +214,18 @@ pub struct Command {
 #[derive(Clone, Debug, Default)]
 pub struct Registry {
     commands: BTreeMap<&'static str, Command>,
-    sourced: BTreeMap<&'static str, Run>,
+    sourced: BTreeMap<&'static str, CommandFn>,
 }
 
 impl Registry {
     /// Adds a command: a name that is searched in `PATH`, or the absolute path of a program
     /// outside of it.
-    pub fn add(&mut self, name: &'static str, presence: Presence, run: Run) {
+    pub fn add(&mut self, name: &'static str, presence: Presence, run: CommandFn) {
         self.commands.insert(name, Command { run, presence });
     }
 
     /// Has `. PATH` call `run` instead of reading that file (debconf's `confmodule`).
-    pub fn replace_sourced(&mut self, path: &'static str, run: Run) {
+    pub fn replace_sourced(&mut self, path: &'static str, run: CommandFn) {
         self.sourced.insert(path, run);
     }
 
@@ -235,7 +237,7 @@ impl Registry {
 
     /// What stands in for sourcing the file at `path`.
     #[must_use]
-    pub fn sourced(&self, path: &str) -> Option<Run> {
+    pub fn sourced(&self, path: &str) -> Option<CommandFn> {
         self.sourced.get(path).copied()
     }
 

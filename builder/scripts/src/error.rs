@@ -22,13 +22,13 @@ impl fmt::Display for Script {
 
 /// A line of a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct ScriptLine {
     pub script: Script,
     /// The line, counted from 1.
     pub line: u32,
 }
 
-impl fmt::Display for Span {
+impl fmt::Display for ScriptLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, line {}", self.script, self.line)
     }
@@ -36,7 +36,7 @@ impl fmt::Display for Span {
 
 /// Why a command cannot be interpreted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Reason {
+pub enum RefusalReason {
     #[error("{path} is a compiled program, which imgbuild neither runs nor emulates")]
     Compiled {
         /// Where it lies in the tree.
@@ -69,17 +69,17 @@ pub enum Reason {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{at}: `{command}` cannot be interpreted: {reason}")]
 pub struct Uninterpretable {
-    pub at: Span,
+    pub at: ScriptLine,
     /// The command with its arguments, after expansion.
     pub command: String,
-    pub reason: Reason,
+    pub reason: RefusalReason,
 }
 
 /// A script used more than it may.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{at}: the script was stopped after {amount} {what}: it seems to run forever")]
 pub struct LimitReached {
-    pub at: Span,
+    pub at: ScriptLine,
     pub amount: u64,
     /// The unit: `steps`, `bytes of output`, ...
     pub what: &'static str,

@@ -1,10 +1,10 @@
 //! Limits on the resources that one script may use.
 
-use crate::error::{InterpretError, LimitReached, Span};
+use crate::error::{InterpretError, LimitReached, ScriptLine};
 
 /// What one script may use at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct ScriptLimits {
     /// Commands executed, words expanded, lines read by a utility.
     pub steps: u64,
     /// Bytes of variables, captured output and files written, in total.
@@ -13,7 +13,7 @@ pub struct Limits {
     pub depth: u32,
 }
 
-impl Default for Limits {
+impl Default for ScriptLimits {
     /// A hundred times what the largest of Debian's maintainer scripts use.
     fn default() -> Self {
         Self {
@@ -24,10 +24,10 @@ impl Default for Limits {
     }
 }
 
-/// What is left of the [`Limits`] of the running script.
+/// What is left of the [`ScriptLimits`] of the running script.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    limits: Limits,
+    limits: ScriptLimits,
     steps: u64,
     bytes: u64,
     depth: u32,
@@ -35,7 +35,7 @@ pub struct Budget {
 
 impl Budget {
     #[must_use]
-    pub const fn new(limits: Limits) -> Self {
+    pub const fn new(limits: ScriptLimits) -> Self {
         Self {
             limits,
             steps: 0,
@@ -48,7 +48,7 @@ impl Budget {
     ///
     /// # Errors
     /// [`InterpretError::Limit`] when there are not so many left.
-    pub fn step(&mut self, count: usize, at: &Span) -> Result<(), InterpretError> {
+    pub fn step(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.steps = self.steps.saturating_add(count as u64);
         if self.steps > self.limits.steps {
             return Err(reached(at, self.limits.steps, "steps"));
@@ -60,7 +60,7 @@ impl Budget {
     ///
     /// # Errors
     /// [`InterpretError::Limit`] when there are not so many left.
-    pub fn bytes(&mut self, count: usize, at: &Span) -> Result<(), InterpretError> {
+    pub fn bytes(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.bytes = self.bytes.saturating_add(count as u64);
         if self.bytes > self.limits.bytes {
             return Err(reached(at, self.limits.bytes, "bytes written"));
@@ -72,7 +72,7 @@ impl Budget {
     ///
     /// # Errors
     /// [`InterpretError::Limit`] when the script is too deep already.
-    pub fn enter(&mut self, at: &Span) -> Result<(), InterpretError> {
+    pub fn enter(&mut self, at: &ScriptLine) -> Result<(), InterpretError> {
         self.depth += 1;
         if self.depth > self.limits.depth {
             let depth = u64::from(self.limits.depth);
@@ -87,12 +87,12 @@ impl Budget {
     }
 
     #[must_use]
-    pub const fn limits(&self) -> Limits {
+    pub const fn limits(&self) -> ScriptLimits {
         self.limits
     }
 }
 
-fn reached(at: &Span, amount: u64, what: &'static str) -> InterpretError {
+fn reached(at: &ScriptLine, amount: u64, what: &'static str) -> InterpretError {
     InterpretError::Limit(Box::new(LimitReached {
         at: at.clone(),
         amount,

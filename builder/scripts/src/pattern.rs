@@ -12,17 +12,20 @@ enum Atom {
     Char(char),
     One,
     Any,
-    Set { negated: bool, members: Vec<Member> },
+    Set {
+        negated: bool,
+        members: Vec<BracketItem>,
+    },
 }
 
 #[derive(Clone, Debug)]
-enum Member {
+enum BracketItem {
     Range(char, char),
-    Class(Class),
+    Class(CharClass),
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Class {
+enum CharClass {
     Alnum,
     Alpha,
     Blank,
@@ -37,7 +40,7 @@ enum Class {
     Xdigit,
 }
 
-impl Class {
+impl CharClass {
     fn named(name: &str) -> Option<Self> {
         Some(match name {
             "alnum" => Self::Alnum,
@@ -81,8 +84,8 @@ impl Atom {
             Self::One | Self::Any => true,
             Self::Set { negated, members } => {
                 let inside = members.iter().any(|member| match member {
-                    Member::Range(first, last) => (*first..=*last).contains(&char),
-                    Member::Class(class) => class.has(char),
+                    BracketItem::Range(first, last) => (*first..=*last).contains(&char),
+                    BracketItem::Class(class) => class.has(char),
                 });
                 inside != *negated
             }
@@ -212,7 +215,7 @@ fn set(chars: &[char]) -> Option<(Atom, usize)> {
                     .windows(2)
                     .position(|pair| pair == [':', ']'])?;
                 let name: String = chars[at + 2..at + 2 + length].iter().collect();
-                members.push(Member::Class(Class::named(&name)?));
+                members.push(BracketItem::Class(CharClass::named(&name)?));
                 at += length + 4;
             }
             _ => {
@@ -223,9 +226,9 @@ fn set(chars: &[char]) -> Option<(Atom, usize)> {
                 if is_range {
                     let (last, next) = member(chars, at + 1)?;
                     at = next;
-                    members.push(Member::Range(first, last));
+                    members.push(BracketItem::Range(first, last));
                 } else {
-                    members.push(Member::Range(first, first));
+                    members.push(BracketItem::Range(first, first));
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! What a running command has of its own: directory, umask, variables, streams, place.
 
-use crate::{Span, Streams};
+use crate::{ScriptLine, Streams};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -116,14 +116,14 @@ pub struct Process {
     pub umask: u16,
     /// Open files by descriptor.
     pub streams: Streams,
-    pub at: Span,
+    pub at: ScriptLine,
 }
 
 impl Process {
     /// In `/`, umask 022, with the environment dpkg gives scripts (PATH, deb-postinst(5)'s
     /// variables are the caller's to add).
     #[must_use]
-    pub fn new(at: Span, streams: Streams) -> Self {
+    pub fn new(at: ScriptLine, streams: Streams) -> Self {
         let mut variables = Variables::default();
         for (name, value) in [
             ("HOME", "/root"),

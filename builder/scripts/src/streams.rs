@@ -1,7 +1,7 @@
 //! Open files and the table of their descriptors.
 
-use crate::{Budget, Span};
-use crate::{FileError, Files, InterpretError};
+use crate::{Budget, ScriptLine};
+use crate::{FileError, FileSystem, InterpretError};
 use bytes::Bytes;
 use imgbuild_base::TreePath;
 use std::cell::RefCell;
@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// The number of an open file: 0 input, 1 output, 2 errors.
-pub type Descriptor = u32;
+pub type FileDescriptor = u32;
 
 #[derive(Debug)]
-enum Open {
+enum OpenStream {
     Null,
     Reader {
         data: Bytes,
@@ -30,36 +30,36 @@ enum Open {
 
 /// An open file. Copies share one position, as duplicated descriptors do.
 #[derive(Clone, Debug)]
-pub struct Stream(Rc<RefCell<Open>>);
+pub struct Stream(Rc<RefCell<OpenStream>>);
 
 impl Stream {
-    fn of(open: Open) -> Self {
+    fn of(open: OpenStream) -> Self {
         Self(Rc::new(RefCell::new(open)))
     }
 
     /// Ends at once when read, forgets what is written.
     #[must_use]
     pub fn null() -> Self {
-        Self::of(Open::Null)
+        Self::of(OpenStream::Null)
     }
 
     /// Gives `data` when read.
     #[must_use]
     pub fn reader(data: impl Into<Bytes>) -> Self {
         let data = data.into();
-        Self::of(Open::Reader { data, position: 0 })
+        Self::of(OpenStream::Reader { data, position: 0 })
     }
 
     /// Collects what is written, for [`Stream::take`].
     #[must_use]
     pub fn sink() -> Self {
-        Self::of(Open::Sink(Vec::new()))
+        Self::of(OpenStream::Sink(Vec::new()))
     }
 
     /// A file of the tree opened for writing.
     #[must_use]
     pub fn file(path: TreePath, append: bool, readable: bool) -> Self {
-        Self::of(Open::File {
+        Self::of(OpenStream::File {
             path,
             position: 0,
             append,
@@ -70,14 +70,14 @@ impl Stream {
     /// A device that never ends, such as `/dev/zero`: reading it ends the script.
     #[must_use]
     pub fn endless(device: &'static str) -> Self {
-        Self::of(Open::Endless(device))
+        Self::of(OpenStream::Endless(device))
     }
 
     /// What was written to a sink so far; the sink is empty afterwards.
     #[must_use]
     pub fn take(&self) -> Vec<u8> {
         match &mut *self.0.borrow_mut() {
-            Open::Sink(data) => std::mem::take(data),
+            OpenStream::Sink(data) => std::mem::take(data),
             _ => Vec::new(),
         }
     }
@@ -85,14 +85,14 @@ impl Stream {
     /// Whether writing to it has no effect.
     #[must_use]
     pub fn is_null(&self) -> bool {
-        matches!(&*self.0.borrow(), Open::Null)
+        matches!(&*self.0.borrow(), OpenStream::Null)
     }
 
     /// The endless device behind it.
     #[must_use]
     pub fn endless_device(&self) -> Option<&'static str> {
         match &*self.0.borrow() {
-            Open::Endless(device) => Some(device),
+            OpenStream::Endless(device) => Some(device),
             _ => None,
         }
     }
@@ -101,15 +101,15 @@ impl Stream {
     ///
     /// # Errors
     /// [`FileError`] when it cannot be read.
-    pub fn read_all(&self, files: &mut Files) -> Result<Bytes, FileError> {
+    pub fn read_all(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         match &mut *self.0.borrow_mut() {
-            Open::Null => Ok(Bytes::new()),
-            Open::Reader { data, position } => {
+            OpenStream::Null => Ok(Bytes::new()),
+            OpenStream::Reader { data, position } => {
                 let rest = data.slice((*position).min(data.len())..);
                 *position = data.len();
                 Ok(rest)
             }
-            Open::File {
+            OpenStream::File {
                 path,
                 position,
                 readable: true,
@@ -120,7 +120,9 @@ impl Stream {
                 *position = data.len();
                 Ok(rest)
             }
-            Open::Sink(_) | Open::File { .. } | Open::Endless(_) => Err(FileError::BadDescriptor),
+            OpenStream::Sink(_) | OpenStream::File { .. } | OpenStream::Endless(_) => {
+                Err(FileError::BadDescriptor)
+            }
         }
     }
 
@@ -128,24 +130,24 @@ impl Stream {
     ///
     /// # Errors
     /// [`FileError`] when it cannot be read.
-    pub fn read_line(&self, files: &mut Files) -> Result<Bytes, FileError> {
+    pub fn read_line(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         let (data, position) = match &mut *self.0.borrow_mut() {
-            Open::Null => return Ok(Bytes::new()),
-            Open::Reader { data, position } => (data.clone(), *position),
-            Open::File {
+            OpenStream::Null => return Ok(Bytes::new()),
+            OpenStream::Reader { data, position } => (data.clone(), *position),
+            OpenStream::File {
                 path,
                 position,
                 readable: true,
                 ..
             } => (files.content(path)?, *position),
-            Open::Sink(_) | Open::File { .. } | Open::Endless(_) => {
+            OpenStream::Sink(_) | OpenStream::File { .. } | OpenStream::Endless(_) => {
                 return Err(FileError::BadDescriptor);
             }
         };
         let rest = data.slice(position.min(data.len())..);
         let end = rest.iter().position(|byte| *byte == b'\n');
         let line = rest.slice(..end.map_or(rest.len(), |end| end + 1));
-        if let Open::Reader { position, .. } | Open::File { position, .. } =
+        if let OpenStream::Reader { position, .. } | OpenStream::File { position, .. } =
             &mut *self.0.borrow_mut()
         {
             *position += line.len();
@@ -154,18 +156,18 @@ impl Stream {
     }
 
     /// Writes at the position, or at the end of a file opened for appending. Returns how many
-    /// bytes it copied beside those ([`Files::write_at`]).
+    /// bytes it copied beside those ([`FileSystem::write_at`]).
     ///
     /// # Errors
     /// [`FileError`] when it is not open for writing.
-    pub fn write(&self, bytes: &[u8], files: &mut Files) -> Result<usize, FileError> {
+    pub fn write(&self, bytes: &[u8], files: &mut FileSystem) -> Result<usize, FileError> {
         match &mut *self.0.borrow_mut() {
-            Open::Null => Ok(0),
-            Open::Sink(data) => {
+            OpenStream::Null => Ok(0),
+            OpenStream::Sink(data) => {
                 data.extend_from_slice(bytes);
                 Ok(0)
             }
-            Open::File {
+            OpenStream::File {
                 path,
                 position,
                 append,
@@ -175,9 +177,9 @@ impl Stream {
                 *position += bytes.len();
                 Ok(files.write_at(path, at, bytes))
             }
-            Open::Reader { .. } => Err(FileError::BadDescriptor),
-            Open::Endless("/dev/full") => Err(FileError::NoSpace),
-            Open::Endless(_) => Ok(0),
+            OpenStream::Reader { .. } => Err(FileError::BadDescriptor),
+            OpenStream::Endless("/dev/full") => Err(FileError::NoSpace),
+            OpenStream::Endless(_) => Ok(0),
         }
     }
 }
@@ -185,7 +187,7 @@ impl Stream {
 /// Open files by descriptor.
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
-    table: BTreeMap<Descriptor, Stream>,
+    table: BTreeMap<FileDescriptor, Stream>,
 }
 
 impl Streams {
@@ -198,17 +200,17 @@ impl Streams {
 
     /// The open file behind a descriptor.
     #[must_use]
-    pub fn get(&self, descriptor: Descriptor) -> Option<&Stream> {
+    pub fn get(&self, descriptor: FileDescriptor) -> Option<&Stream> {
         self.table.get(&descriptor)
     }
 
     /// Opens or replaces a descriptor; returns what was there.
-    pub fn set(&mut self, descriptor: Descriptor, stream: Stream) -> Option<Stream> {
+    pub fn set(&mut self, descriptor: FileDescriptor, stream: Stream) -> Option<Stream> {
         self.table.insert(descriptor, stream)
     }
 
     /// Closes a descriptor; returns what was there.
-    pub fn close(&mut self, descriptor: Descriptor) -> Option<Stream> {
+    pub fn close(&mut self, descriptor: FileDescriptor) -> Option<Stream> {
         self.table.remove(&descriptor)
     }
 
@@ -219,11 +221,11 @@ impl Streams {
     /// writing.
     pub fn write(
         &self,
-        descriptor: Descriptor,
+        descriptor: FileDescriptor,
         bytes: &[u8],
-        files: &mut Files,
+        files: &mut FileSystem,
         budget: &mut Budget,
-        at: &Span,
+        at: &ScriptLine,
     ) -> Result<Result<(), FileError>, InterpretError> {
         budget.bytes(bytes.len(), at)?;
         let written = match self.get(descriptor) {

@@ -1,14 +1,14 @@
 //! Everything a script can read or change.
 
-use crate::{Budget, Files, Limits, State};
+use crate::{Budget, DpkgState, FileSystem, ScriptLimits};
 use imgbuild_base::{Arch, Epoch, Tree};
 
 /// The world of a script.
 #[derive(Clone, Debug)]
 pub struct World {
     /// The tree of files, as the root directory.
-    pub files: Files,
-    pub state: State,
+    pub files: FileSystem,
+    pub state: DpkgState,
     /// The instant that is "now" for the whole run.
     pub now: Epoch,
     pub arch: Arch,
@@ -21,11 +21,11 @@ impl World {
     #[must_use]
     pub fn new(tree: Tree, now: Epoch, arch: Arch) -> Self {
         Self {
-            files: Files::new(tree, now),
-            state: State::default(),
+            files: FileSystem::new(tree, now),
+            state: DpkgState::default(),
             now,
             arch,
-            budget: Budget::new(Limits::default()),
+            budget: Budget::new(ScriptLimits::default()),
         }
     }
 }

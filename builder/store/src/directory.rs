@@ -2,9 +2,9 @@
 
 use crate::error::StoreError;
 use crate::files::{create_dir_all, remove, rename};
-use crate::layout::Layout;
+use crate::layout::StoreLayout;
 use crate::lock;
-use crate::object::{self, Damage, Expected, VerifiedObject};
+use crate::object::{self, Damage, ExpectedObject, VerifiedObject};
 use fs_err::File;
 use imgbuild_base::{Digest, Events};
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT};
@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// An open store's directory, and what keeps others from removing it under our feet.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    pub(crate) layout: Layout,
+    pub(crate) layout: StoreLayout,
     pub(crate) events: Events,
     /// Held shared, so that gc leaves the store alone; nothing to hold in a store that was
     /// made read-only before anybody collected in it.
@@ -35,7 +35,7 @@ pub(crate) struct ScratchDirectory {
 
 impl ScratchDirectory {
     /// Makes it. `tmp.lock` must be held.
-    pub(crate) fn begin(layout: &Layout) -> Result<Self, StoreError> {
+    pub(crate) fn begin(layout: &StoreLayout) -> Result<Self, StoreError> {
         // The same process id can be alive elsewhere: in another container, on another host.
         let mut number = 0_u32;
         let directory = loop {
@@ -49,7 +49,7 @@ impl ScratchDirectory {
             }
         };
         let file = lock::open(&directory.join("lock"))?;
-        lock::wait(&file, lock::Mode::Exclusive)?;
+        lock::wait(&file, lock::LockMode::Exclusive)?;
         Ok(Self {
             directory,
             _lock: file,
@@ -112,7 +112,7 @@ impl Directory {
 
     /// Whether a file of the object's name and length is there; its content is not looked at.
     /// What is visibly damaged is discarded.
-    pub(crate) fn holds(&self, expected: &Expected<'_>) -> Result<bool, StoreError> {
+    pub(crate) fn holds(&self, expected: &ExpectedObject<'_>) -> Result<bool, StoreError> {
         let path = self.layout.object(expected.digest);
         let found = match fs_err::symlink_metadata(&path) {
             Ok(found) => found,
@@ -131,7 +131,7 @@ impl Directory {
     /// as absent.
     pub(crate) fn read(
         &self,
-        expected: &Expected<'_>,
+        expected: &ExpectedObject<'_>,
     ) -> Result<Option<VerifiedObject>, StoreError> {
         if !self.holds(expected)? {
             return Ok(None);
@@ -149,7 +149,7 @@ impl Directory {
     }
 
     /// Says that an object is damaged and removes it, so that it can be made again.
-    fn discard(&self, expected: &Expected<'_>, damage: &Damage) -> Result<(), StoreError> {
+    fn discard(&self, expected: &ExpectedObject<'_>, damage: &Damage) -> Result<(), StoreError> {
         let path = self.layout.object(expected.digest);
         self.events.warn(format!(
             "the stored result of {} is damaged: {damage} ({}). It will be rebuilt. The disk may be \
@@ -177,7 +177,7 @@ impl Directory {
         digest: Digest,
         len: u64,
     ) -> Result<VerifiedObject, StoreError> {
-        let there = self.read(&Expected {
+        let there = self.read(&ExpectedObject {
             digest,
             len: Some(len),
             what: "an earlier build",

@@ -1,4 +1,4 @@
-use imgbuild_base::{Class, Classified, Digest, Failure};
+use imgbuild_base::{Classified, Digest, ErrorClass, Failure};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -133,7 +133,7 @@ impl StoreError {
 }
 
 impl Classified for StoreError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Mismatch { .. } => Failure::Verify.into(),
             _ => Failure::Storage.into(),

@@ -2,7 +2,7 @@
 
 use crate::error::StoreError;
 use crate::files::{entries, remove};
-use crate::lock::{self, Mode};
+use crate::lock::{self, LockMode};
 use crate::result::{StepKey, StepKind, StepResult};
 use crate::roots::{RootContent, Roots};
 use crate::store::Store;
@@ -46,7 +46,7 @@ pub struct GcReport {
 
 /// What the store holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Usage {
+pub struct StoreContents {
     /// By kind of step. An object that several results name counts for each of them.
     pub kinds: BTreeMap<StepKind, KindUsage>,
     /// All objects, each once.
@@ -152,14 +152,14 @@ impl Store {
         let lease = self.directory.lease.as_ref().ok_or_else(in_use)?;
         // What a handle that already holds a lock gets is unspecified, so it is given up first.
         lock::release(lease)?;
-        let alone = lock::attempt(lease, Mode::Exclusive)?;
+        let alone = lock::attempt(lease, LockMode::Exclusive)?;
         let collected = if alone {
             self.collect(policy)
         } else {
             Err(in_use())
         };
         lock::release(lease)?;
-        lock::wait(lease, Mode::Shared)?;
+        lock::wait(lease, LockMode::Shared)?;
         collected
     }
 
@@ -213,9 +213,9 @@ impl Store {
     ///
     /// # Errors
     /// When the file system refuses to say.
-    pub fn du(&self) -> Result<Usage, StoreError> {
+    pub fn du(&self) -> Result<StoreContents, StoreError> {
         let all = Inventory::take(self)?;
-        let mut usage = Usage::default();
+        let mut usage = StoreContents::default();
         let mut named = BTreeSet::new();
         for (key, (_, result)) in &all.results {
             let kind = usage.kinds.entry(key.kind().clone()).or_default();

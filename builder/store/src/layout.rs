@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 pub(crate) const VERSION: &str = "imgbuild store 1";
 
 #[derive(Clone, Debug)]
-pub(crate) struct Layout {
+pub(crate) struct StoreLayout {
     root: PathBuf,
 }
 
-impl Layout {
+impl StoreLayout {
     pub(crate) fn new(root: &Path) -> Self {
         Self {
             root: root.to_owned(),

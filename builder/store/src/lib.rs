@@ -9,7 +9,7 @@
 //!   [`VerifiedObject`], whose [`VerifiedObject::bytes`] are mapped into memory, never copied.
 //! - [`Store::read`] and [`Store::output`] give the content of an object of an earlier run, as a
 //!   [`VerifiedObject`] too: it is hashed when it is read. [`Store::holds`] only looks whether
-//!   there is one ([`Expected`]).
+//!   there is one ([`ExpectedObject`]).
 //! - A [`StepKey`] names a step of a plan; [`Store::record`] remembers its [`StepResult`],
 //!   [`Store::result`] finds it again, [`Store::lock`] keeps two imgbuilds from doing the
 //!   same work twice, and [`Store::realise`] is the three of them together.
@@ -85,10 +85,10 @@ mod verify;
 mod writer;
 
 pub use error::StoreError;
-pub use gc::{GcPolicy, GcReport, KindUsage, Usage};
+pub use gc::{GcPolicy, GcReport, KindUsage, StoreContents};
 pub use lock::StepLock;
-pub use object::{Expected, VerifiedObject};
-pub use result::{KindError, Output, Realised, StepKey, StepKind, StepResult};
+pub use object::{ExpectedObject, VerifiedObject};
+pub use result::{KindError, Realised, StepKey, StepKind, StepOutput, StepResult};
 pub use roots::{Coverage, RootContent, RootOwner};
 pub use store::{Scratch, Store};
 pub use verify::{CorruptObject, VerifyReport};

@@ -16,7 +16,7 @@ pub struct StepLock {
 
 /// How a lock is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum LockMode {
     Shared,
     Exclusive,
 }
@@ -33,12 +33,12 @@ pub(crate) fn open(path: &Path) -> Result<File, StoreError> {
 }
 
 /// Takes the lock if it is free, and returns whether it did.
-pub(crate) fn attempt(file: &File, mode: Mode) -> Result<bool, StoreError> {
+pub(crate) fn attempt(file: &File, mode: LockMode) -> Result<bool, StoreError> {
     let lock = file.file();
     loop {
         let tried = match mode {
-            Mode::Shared => lock.try_lock_shared(),
-            Mode::Exclusive => lock.try_lock(),
+            LockMode::Shared => lock.try_lock_shared(),
+            LockMode::Exclusive => lock.try_lock(),
         };
         return match tried {
             Ok(()) => Ok(true),
@@ -50,12 +50,12 @@ pub(crate) fn attempt(file: &File, mode: Mode) -> Result<bool, StoreError> {
 }
 
 /// Takes the lock, waiting as long as it takes.
-pub(crate) fn wait(file: &File, mode: Mode) -> Result<(), StoreError> {
+pub(crate) fn wait(file: &File, mode: LockMode) -> Result<(), StoreError> {
     let lock = file.file();
     loop {
         let taken = match mode {
-            Mode::Shared => lock.lock_shared(),
-            Mode::Exclusive => lock.lock(),
+            LockMode::Shared => lock.lock_shared(),
+            LockMode::Exclusive => lock.lock(),
         };
         return match taken {
             Err(error) if is_interruption(&error) => continue,
@@ -78,7 +78,7 @@ fn is_interruption(error: &io::Error) -> bool {
 /// holder wrote about itself.
 pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<StepLock, StoreError> {
     let mut file = open(path)?;
-    if !attempt(&file, Mode::Exclusive)? {
+    if !attempt(&file, LockMode::Exclusive)? {
         let mut holder = String::new();
         // Only for the message: the holder may be about to write it, or may not be able to.
         let _ = Read::by_ref(&mut file)
@@ -91,7 +91,7 @@ pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<Step
         events.note(format!(
             "waiting for another imgbuild process{by} to finish {what}"
         ));
-        wait(&file, Mode::Exclusive)?;
+        wait(&file, LockMode::Exclusive)?;
     }
     // Best effort: on a full disk the lock works without its label.
     let _ = file

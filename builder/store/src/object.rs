@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// An object that is looked for. Nothing is said about whether it is there, or undamaged.
 #[derive(Clone, Copy, Debug)]
-pub struct Expected<'a> {
+pub struct ExpectedObject<'a> {
     /// The SHA-256 of its content, which is its name.
     pub digest: Digest,
     /// Its length in bytes, where that is known.

@@ -3,8 +3,8 @@
 use crate::directory::{Directory, ScratchDirectory};
 use crate::error::StoreError;
 use crate::files::{create_dir_all, entries, rename, write_synced};
-use crate::layout::{Layout, VERSION};
-use crate::lock::{self, Mode};
+use crate::layout::{StoreLayout, VERSION};
+use crate::lock::{self, LockMode};
 use crate::store::Store;
 use fs_err::File;
 use imgbuild_base::Events;
@@ -33,7 +33,7 @@ impl Store {
     /// # Errors
     /// When there is no store of this version.
     pub fn open_read_only(path: &Path, events: &Events) -> Result<Self, StoreError> {
-        let layout = Layout::new(path);
+        let layout = StoreLayout::new(path);
         check_version(&layout)?;
         let lease = match File::open(layout.gc_lock()) {
             Ok(file) => Some(file),
@@ -54,13 +54,13 @@ impl Store {
     }
 
     fn open_writable(path: &Path, events: &Events) -> Result<Self, StoreError> {
-        let layout = Layout::new(path);
+        let layout = StoreLayout::new(path);
         create_dir_all(path)?;
         if !layout.version().exists() {
             refuse_other_directories(&layout)?;
         }
         let tmp_lock = lock::open(&layout.tmp_lock())?;
-        lock::wait(&tmp_lock, Mode::Exclusive)?;
+        lock::wait(&tmp_lock, LockMode::Exclusive)?;
         match check_version(&layout) {
             Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
                 let new = path.join("VERSION.new");
@@ -88,7 +88,7 @@ impl Store {
     }
 }
 
-fn check_version(layout: &Layout) -> Result<(), StoreError> {
+fn check_version(layout: &StoreLayout) -> Result<(), StoreError> {
     let path = layout.version();
     let text = fs_err::read(&path).map_err(StoreError::at("reading", &path))?;
     let text = String::from_utf8_lossy(&text);
@@ -103,7 +103,7 @@ fn check_version(layout: &Layout) -> Result<(), StoreError> {
 }
 
 /// A directory without `VERSION` may become a store only if it has no foreign files.
-fn refuse_other_directories(layout: &Layout) -> Result<(), StoreError> {
+fn refuse_other_directories(layout: &StoreLayout) -> Result<(), StoreError> {
     let ours = ["VERSION", "VERSION.new", "tmp.lock"];
     let mut names = entries(layout.root())?.into_iter().map(|(name, _)| name);
     // Another process may have turned it into a store since the caller looked.
@@ -117,19 +117,19 @@ fn refuse_other_directories(layout: &Layout) -> Result<(), StoreError> {
 }
 
 fn take_lease(lease: &File, events: &Events) -> Result<(), StoreError> {
-    if !lock::attempt(lease, Mode::Shared)? {
+    if !lock::attempt(lease, LockMode::Shared)? {
         events.note("waiting for another imgbuild process to finish `store gc`");
-        lock::wait(lease, Mode::Shared)?;
+        lock::wait(lease, LockMode::Shared)?;
     }
     Ok(())
 }
 
 /// Removes what processes that have ended left under `tmp/`. `tmp.lock` must be held, so
 /// that a directory without a locked file in it belongs to no running process.
-fn remove_leftovers(layout: &Layout, events: &Events) -> Result<(), StoreError> {
+fn remove_leftovers(layout: &StoreLayout, events: &Events) -> Result<(), StoreError> {
     for (name, path) in entries(&layout.tmp())? {
         let alive = match File::open(path.join("lock")) {
-            Ok(file) => !lock::attempt(&file, Mode::Exclusive)?,
+            Ok(file) => !lock::attempt(&file, LockMode::Exclusive)?,
             Err(_) => false,
         };
         if alive {

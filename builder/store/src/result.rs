@@ -120,14 +120,14 @@ impl FromStr for StepKey {
 /// An object a step gave: its name only. Whether it is still there and undamaged shows when it
 /// is read ([`crate::Store::output`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Output {
+pub struct StepOutput {
     /// The object's SHA-256.
     pub digest: Digest,
     /// Its length in bytes.
     pub len: u64,
 }
 
-impl From<&VerifiedObject> for Output {
+impl From<&VerifiedObject> for StepOutput {
     fn from(object: &VerifiedObject) -> Self {
         Self {
             digest: object.digest(),
@@ -147,7 +147,7 @@ pub struct StepResult {
     pub inputs: BTreeMap<String, String>,
     /// The objects that came out, by name.
     #[serde(default)]
-    pub outputs: BTreeMap<String, Output>,
+    pub outputs: BTreeMap<String, StepOutput>,
     /// Short texts that came out, by name: a version, a count.
     #[serde(default)]
     pub values: BTreeMap<String, String>,
@@ -216,7 +216,7 @@ mod tests {
     /// Whichever bit is flipped, a result is what it was, or none.
     #[test]
     fn damaged_files_say_nothing() {
-        let output = Output {
+        let output = StepOutput {
             digest: Digest::of(b"layer"),
             len: 5,
         };

@@ -2,7 +2,7 @@
 
 use crate::error::StoreError;
 use crate::files::{entries, remove, write_synced};
-use crate::layout::Layout;
+use crate::layout::StoreLayout;
 use crate::lock;
 use crate::result::{KindError, StepKey};
 use crate::store::Store;
@@ -56,15 +56,15 @@ pub struct RootContent {
 struct Root {
     owner: RootOwner,
     /// What the last build of the whole owner used.
-    whole: Option<Entry>,
+    whole: Option<RootEntry>,
     /// What builds of parts used since then with other inputs.
-    part: Option<Entry>,
+    part: Option<RootEntry>,
 }
 
 /// What was used with one state of the inputs.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct RootEntry {
     /// A digest of the inputs: of the lock, for example.
     state: Digest,
     /// Keys of steps as text.
@@ -83,20 +83,21 @@ impl Root {
 
     /// Takes in what a build used.
     fn add(&mut self, state: Digest, coverage: Coverage, content: &RootContent) {
-        let is_same = |entry: &Option<Entry>| entry.as_ref().is_some_and(|it| it.state == state);
+        let is_same =
+            |entry: &Option<RootEntry>| entry.as_ref().is_some_and(|it| it.state == state);
         let entry = match coverage {
             Coverage::Whole => {
                 self.part = None;
-                self.whole.insert(Entry::empty(state))
+                self.whole.insert(RootEntry::empty(state))
             }
             // The same inputs: the whole has grown by a part that it did not have.
             Coverage::Part if is_same(&self.whole) => {
-                self.whole.get_or_insert_with(|| Entry::empty(state))
+                self.whole.get_or_insert_with(|| RootEntry::empty(state))
             }
             Coverage::Part if is_same(&self.part) => {
-                self.part.get_or_insert_with(|| Entry::empty(state))
+                self.part.get_or_insert_with(|| RootEntry::empty(state))
             }
-            Coverage::Part => self.part.insert(Entry::empty(state)),
+            Coverage::Part => self.part.insert(RootEntry::empty(state)),
         };
         entry
             .steps
@@ -105,7 +106,7 @@ impl Root {
     }
 }
 
-impl Entry {
+impl RootEntry {
     fn empty(state: Digest) -> Self {
         Self {
             state,
@@ -203,7 +204,10 @@ pub(crate) struct Roots {
 
 impl Roots {
     /// Reads them. `forget` has names, or identities.
-    pub(crate) fn read(layout: &Layout, forget: &BTreeSet<String>) -> Result<Self, StoreError> {
+    pub(crate) fn read(
+        layout: &StoreLayout,
+        forget: &BTreeSet<String>,
+    ) -> Result<Self, StoreError> {
         let all = read_all(layout)?;
         let mut forgotten = BTreeSet::new();
         for name in forget {
@@ -222,7 +226,7 @@ impl Roots {
     }
 }
 
-fn read_all(layout: &Layout) -> Result<Vec<RootFile>, StoreError> {
+fn read_all(layout: &StoreLayout) -> Result<Vec<RootFile>, StoreError> {
     let files = entries(&layout.roots())?.into_iter();
     files
         .map(|(name, path)| RootFile::read(name, path))

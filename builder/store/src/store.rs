@@ -1,9 +1,9 @@
 use crate::directory::Directory;
 use crate::error::StoreError;
 use crate::files::entries;
-use crate::lock::{self, Mode, StepLock};
-use crate::object::{Expected, VerifiedObject};
-use crate::result::{Output, Realised, StepKey, StepKind, StepResult};
+use crate::lock::{self, LockMode, StepLock};
+use crate::object::{ExpectedObject, VerifiedObject};
+use crate::result::{Realised, StepKey, StepKind, StepOutput, StepResult};
 use crate::writer::{ObjectWriter, SeekWriter};
 use imgbuild_base::Digest;
 use std::io::{self, Write as _};
@@ -36,7 +36,7 @@ impl Store {
     ///
     /// # Errors
     /// When the file system refuses to say.
-    pub fn holds(&self, expected: &Expected<'_>) -> Result<bool, StoreError> {
+    pub fn holds(&self, expected: &ExpectedObject<'_>) -> Result<bool, StoreError> {
         self.directory.holds(expected)
     }
 
@@ -46,7 +46,10 @@ impl Store {
     ///
     /// # Errors
     /// When the file system refuses to say, or to remove what is damaged.
-    pub fn read(&self, expected: &Expected<'_>) -> Result<Option<VerifiedObject>, StoreError> {
+    pub fn read(
+        &self,
+        expected: &ExpectedObject<'_>,
+    ) -> Result<Option<VerifiedObject>, StoreError> {
         self.directory.read(expected)
     }
 
@@ -60,7 +63,7 @@ impl Store {
         let Some(output) = result.outputs.get(name) else {
             return Ok(None);
         };
-        self.read(&Expected {
+        self.read(&ExpectedObject {
             digest: output.digest,
             len: Some(output.len),
             what: &result.what,
@@ -100,7 +103,7 @@ impl Store {
         let path = self.directory.layout.partial(digest);
         loop {
             let file = lock::open(&path)?;
-            if !lock::attempt(&file, Mode::Exclusive)? {
+            if !lock::attempt(&file, LockMode::Exclusive)? {
                 return self.writer();
             }
             // Between opening and locking, its writer may have finished: then the file we
@@ -203,8 +206,8 @@ impl Store {
             .replace("recording a result", &path, &text, write)
     }
 
-    fn holds_output(&self, result: &StepResult, output: &Output) -> Result<bool, StoreError> {
-        self.holds(&Expected {
+    fn holds_output(&self, result: &StepResult, output: &StepOutput) -> Result<bool, StoreError> {
+        self.holds(&ExpectedObject {
             digest: output.digest,
             len: Some(output.len),
             what: &result.what,

@@ -4,7 +4,9 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 use imgbuild_base::{Digest, Events};
-use imgbuild_store::{Expected, Output, StepKey, StepKind, StepResult, Store, StoreError};
+use imgbuild_store::{
+    ExpectedObject, StepKey, StepKind, StepOutput, StepResult, Store, StoreError,
+};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -82,7 +84,7 @@ fn play(part: &str, path: &Path) {
                 let object = store.put(b"etcd")?;
                 Ok::<_, StoreError>(StepResult {
                     what: "etcd".to_owned(),
-                    outputs: [("out".to_owned(), Output::from(&object))].into(),
+                    outputs: [("out".to_owned(), StepOutput::from(&object))].into(),
                     ..StepResult::default()
                 })
             });
@@ -92,7 +94,7 @@ fn play(part: &str, path: &Path) {
         "reader" => {
             let store = open(path);
             assert!(store.is_read_only());
-            let content = Expected {
+            let content = ExpectedObject {
                 digest: Digest::of(b"content"),
                 len: None,
                 what: "a test",
@@ -115,7 +117,7 @@ fn play(part: &str, path: &Path) {
             let object = store.put(b"content").unwrap();
             let none = std::fs::Permissions::from_mode(0o000);
             fs_err::set_permissions(object.path(), none).unwrap();
-            let content = Expected {
+            let content = ExpectedObject {
                 digest: object.digest(),
                 len: Some(7),
                 what: "a test",

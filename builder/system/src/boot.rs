@@ -11,16 +11,16 @@ mod uefi;
 
 pub use bios::{BiosError, CORE_SECTOR, start as bios_start};
 pub use error::BootError;
-pub use options::Options;
+pub use options::BootOptions;
 pub use partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE};
 pub use raspberry_pi::start as raspberry_pi_start;
 pub use uefi::{KernelFiles, entry as loader_entry};
 
-use crate::{Base, Board, initramfs};
+use crate::{BaseSystem, Board, initramfs};
 use imgbuild_base::{Arch, Tree};
-use imgbuild_formats::grub::Loader;
+use imgbuild_formats::grub::GrubLoader;
 use options::command_line;
-use partition::Files;
+use partition::BootPartition;
 
 /// The name of the boot partition's file system; the initramfs looks for it.
 pub const LABEL: &str = "BOOT";
@@ -31,11 +31,11 @@ pub struct Boot {
     /// The files of the boot partition.
     pub files: Tree,
     /// What a PC's BIOS starts, where it shall.
-    pub loader: Option<Loader>,
+    pub loader: Option<GrubLoader>,
 }
 
 /// What starts the board.
-pub fn make(base: &Base, options: &Options<'_>) -> Result<Boot, BootError> {
+pub fn make(base: &BaseSystem, options: &BootOptions<'_>) -> Result<Boot, BootError> {
     let initramfs = initramfs::pack(base, options.arch, options.overlays, options.epoch)?;
     match options.board {
         Board::Vm => vm(base, options, initramfs),
@@ -46,7 +46,7 @@ pub fn make(base: &Base, options: &Options<'_>) -> Result<Boot, BootError> {
     }
 }
 
-fn vm(base: &Base, options: &Options<'_>, initramfs: Vec<u8>) -> Result<Boot, BootError> {
+fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Result<Boot, BootError> {
     let console = match options.arch {
         Arch::Arm64 => "ttyAMA0",
         _ => "ttyS0",
@@ -54,7 +54,7 @@ fn vm(base: &Base, options: &Options<'_>, initramfs: Vec<u8>) -> Result<Boot, Bo
     // `no_timer_check` is among its words because a busy host delivers a translated guest's
     // timer late, which the kernel takes for a broken board and logs as an error.
     let command_line = command_line(options, "vm/cmdline.txt")?.replace("{console}", console);
-    let mut files = Files {
+    let mut files = BootPartition {
         tree: Tree::new(),
         epoch: options.epoch,
     };
@@ -91,8 +91,8 @@ mod tests {
         arch: Arch,
         overlays: &'a Overlays,
         words: &'a [String],
-    ) -> Options<'a> {
-        Options {
+    ) -> BootOptions<'a> {
+        BootOptions {
             board,
             arch,
             epoch: Epoch::from_u32(1_700_000_000),
@@ -148,7 +148,7 @@ mod tests {
         let lines = ["gpu_mem=16", "dtoverlay=mine,speed=1", "dtoverlay=debians"];
         let lines = lines.map(|line| line.parse().unwrap());
         let trees = [("mine".to_owned(), Bytes::from_static(b"own"))].into();
-        let mut options = Options {
+        let mut options = BootOptions {
             config: &lines,
             device_trees: &trees,
             ..options(Board::RaspberryPi, Arch::Arm64, &overlays, &[])
@@ -181,7 +181,7 @@ mod tests {
     fn a_vm_starts_by_what_its_packages_have() {
         let overlays = Overlays::builtin();
         let mut base = testing::base();
-        let made = |base: &Base, arch| {
+        let made = |base: &BaseSystem, arch| {
             let boot = make(base, &options(Board::Vm, arch, &overlays, &[])).unwrap();
             let paths = boot.files.iter().map(|(path, _)| path.as_str());
             let efi = paths.filter(|path| path.starts_with("EFI/"));

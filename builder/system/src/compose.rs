@@ -8,7 +8,7 @@ mod services;
 mod state;
 
 pub use error::ComposeError;
-pub use kernel::{EfiPrograms, Kernel};
+pub use kernel::{EfiPrograms, InstalledKernel};
 pub use request::{BaseRequest, PackageChoices};
 
 use crate::packages::Feature;
@@ -35,7 +35,7 @@ fn done_here(skipped: &BTreeSet<String>) -> BTreeSet<String> {
 
 /// A composed root file system and what starts it.
 #[derive(Clone, Debug)]
-pub struct Base {
+pub struct BaseSystem {
     /// The content of the base layer.
     pub tree: Tree,
     /// What the packages' scripts could not do.
@@ -48,7 +48,7 @@ pub struct Base {
     /// Units that start because packages which the recipe names enable them.
     pub services: BTreeSet<String>,
     pub features: BTreeSet<Feature>,
-    pub kernel: Kernel,
+    pub kernel: InstalledKernel,
     /// The statically linked busybox of the initramfs.
     pub busybox: Bytes,
     /// What UEFI firmware starts, where the packages have it.
@@ -60,7 +60,7 @@ pub struct Base {
 }
 
 /// Composes packages and our own files into a base layer and what boots it.
-pub fn compose(request: &BaseRequest<'_>) -> Result<Base, ComposeError> {
+pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     let BaseRequest {
         epoch,
         overlays,
@@ -72,7 +72,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<Base, ComposeError> {
         mut tree,
         problems,
         unasked,
-    } = install(&install::Request {
+    } = install(&install::InstallRequest {
         packages,
         arch: request.arch,
         now: epoch,
@@ -110,7 +110,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<Base, ComposeError> {
         let cache = ld_so::cache(&tree, request.arch);
         tree.put_file(known(ld_so::CACHE), Meta::root(0o644, epoch), cache);
     }
-    Ok(Base {
+    Ok(BaseSystem {
         tree,
         problems,
         unasked,

@@ -2,7 +2,7 @@
 
 use crate::packages::Feature;
 use crate::resolve::resolve;
-use crate::{Base, OverlayError, Overlays, elf, kmod};
+use crate::{BaseSystem, OverlayError, Overlays, elf, kmod};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::cpio::{self, CpioError};
@@ -73,7 +73,7 @@ pub enum InitramfsError {
 /// names of those that every machine loads, in their order. The others are for hardware that a machine
 /// may have; `/modules` is also where modprobe looks for them.
 pub fn build(
-    base: &Base,
+    base: &BaseSystem,
     arch: Arch,
     overlays: &Overlays,
     epoch: Epoch,
@@ -174,7 +174,7 @@ fn with_libraries(
 
 /// Builds it and packs it as the kernel reads it: a cpio archive compressed with zstd.
 pub fn pack(
-    base: &Base,
+    base: &BaseSystem,
     arch: Arch,
     overlays: &Overlays,
     epoch: Epoch,

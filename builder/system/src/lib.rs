@@ -2,7 +2,7 @@
 //! Nothing is run, nothing is mounted, nothing is read from the host: trees go in, trees come out.
 //!
 //! The way through it:
-//! 1. [`packages::Selection`] names the packages of a board, and those that are cut.
+//! 1. [`packages::PackageSelection`] names the packages of a board, and those that are cut.
 //! 2. [`prune::Keep`] tells which files an image has no use for.
 //! 3. [`compose()`] installs the packages as dpkg would, their maintainer scripts interpreted
 //!    ([`imgbuild_scripts`]), and makes of that what a node is: the base's own packages are pruned
@@ -36,7 +36,9 @@ mod users;
 
 pub use accounts::with_accounts;
 pub use base_outline::outline;
-pub use compose::{Base, BaseRequest, ComposeError, EfiPrograms, Kernel, PackageChoices, compose};
+pub use compose::{
+    BaseRequest, BaseSystem, ComposeError, EfiPrograms, InstalledKernel, PackageChoices, compose,
+};
 pub use imgbuild_recipe::resolved::Board;
 pub use imgbuild_scripts::install::Problem;
 pub use overlays::{OverlayError, Overlays};

@@ -63,7 +63,7 @@ impl Feature {
 
 /// Packages to install and packages to leave out.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selection {
+pub struct PackageSelection {
     /// What is asked for by name; what those depend on comes with them.
     pub roots: BTreeSet<String>,
     /// What is left out though others of these depend on it. A name that is also a root stays.
@@ -75,7 +75,7 @@ pub struct Selection {
     pub recommended: BTreeSet<String>,
 }
 
-impl Selection {
+impl PackageSelection {
     /// Whether the recipe has something else in a root's place.
     pub fn is_replaced(&self, root: &str, named: impl Fn(&str) -> bool) -> bool {
         let others = self.replaceable.get(root).into_iter().flatten();
@@ -95,7 +95,7 @@ pub enum PackagesError {
 
 /// What decides which packages there are, beside those that a recipe names.
 #[derive(Clone, Debug)]
-pub struct Machine<'a> {
+pub struct PackageCriteria<'a> {
     pub board: Board,
     pub arch: Arch,
     pub kernel: &'a KernelPackage,
@@ -104,14 +104,14 @@ pub struct Machine<'a> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct File {
-    all: List,
-    vm: BTreeMap<Arch, List>,
-    raspberry_pi: BTreeMap<Arch, List>,
+struct PackagesFile {
+    all: PackageList,
+    vm: BTreeMap<Arch, PackageList>,
+    raspberry_pi: BTreeMap<Arch, PackageList>,
     kernel: Kernels,
     replaceable: BTreeMap<String, BTreeSet<String>>,
-    recommended: List,
-    feature: BTreeMap<String, List>,
+    recommended: PackageList,
+    feature: BTreeMap<String, PackageList>,
 }
 
 #[derive(Deserialize)]
@@ -123,16 +123,19 @@ struct Kernels {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct List {
+struct PackageList {
     packages: Vec<String>,
     #[serde(default)]
     exclude: Vec<String>,
 }
 
 /// The packages for a machine.
-pub fn select(overlays: &Overlays, machine: &Machine<'_>) -> Result<Selection, PackagesError> {
+pub fn select(
+    overlays: &Overlays,
+    machine: &PackageCriteria<'_>,
+) -> Result<PackageSelection, PackagesError> {
     let (board, arch) = (machine.board, machine.arch);
-    let file: File = toml::from_str(overlays.text(FILE)?)?;
+    let file: PackagesFile = toml::from_str(overlays.text(FILE)?)?;
     let (boards, name) = match board {
         Board::Vm => (&file.vm, "vm"),
         Board::RaspberryPi => (&file.raspberry_pi, "raspberry-pi"),
@@ -146,7 +149,7 @@ pub fn select(overlays: &Overlays, machine: &Machine<'_>) -> Result<Selection, P
     };
     let wished = machine.features.iter();
     let wished = wished.filter_map(|feature| file.feature.get(feature.key()));
-    let mut selection = Selection {
+    let mut selection = PackageSelection {
         roots: BTreeSet::from([kernel]),
         exclude: BTreeSet::new(),
         replaceable: file.replaceable,
@@ -172,8 +175,8 @@ mod tests {
         arch: Arch,
         kernel: &KernelPackage,
         features: &BTreeSet<Feature>,
-    ) -> Result<Selection, PackagesError> {
-        let machine = Machine {
+    ) -> Result<PackageSelection, PackagesError> {
+        let machine = PackageCriteria {
             board,
             arch,
             kernel,

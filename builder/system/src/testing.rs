@@ -2,7 +2,7 @@
 //! compiler: they carry what real ones carry, for depmod to judge.
 
 use crate::prune::{Keep, PruneOptions};
-use crate::{Base, BaseRequest, Board, Overlays, PackageChoices, compose};
+use crate::{BaseRequest, BaseSystem, Board, Overlays, PackageChoices, compose};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_debian::deb::{UnpackedDeb, unpack};
@@ -245,12 +245,12 @@ pub(crate) fn packages() -> Vec<UnpackedDeb> {
 }
 
 /// They composed for a VM.
-pub(crate) fn base() -> Base {
+pub(crate) fn base() -> BaseSystem {
     base_with(&[]).unwrap()
 }
 
 /// The same with modules that a recipe names.
-pub(crate) fn base_with(modules: &[&str]) -> Result<Base, crate::ComposeError> {
+pub(crate) fn base_with(modules: &[&str]) -> Result<BaseSystem, crate::ComposeError> {
     let modules: Vec<_> = modules.iter().map(|name| name.parse().unwrap()).collect();
     base_of(&packages(), &PackageChoices::default(), &modules)
 }
@@ -260,7 +260,7 @@ pub(crate) fn base_of(
     packages: &[UnpackedDeb],
     choices: &PackageChoices,
     modules: &[ModuleName],
-) -> Result<Base, crate::ComposeError> {
+) -> Result<BaseSystem, crate::ComposeError> {
     let overlays = Overlays::builtin();
     compose(&BaseRequest {
         board: Board::Vm,

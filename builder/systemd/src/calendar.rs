@@ -34,22 +34,22 @@ const DAYS: [&str; 7] = [
 
 /// One value or a range of a component, with the step between its values.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct ValueRange {
     start: u32,
     stop: Option<u32>,
     step: Option<u32>,
 }
 
 /// The values of a component; none are all.
-type Chain = Vec<Part>;
+type ComponentValues = Vec<ValueRange>;
 
 /// What `OnCalendar=` of a timer says.
 #[derive(Clone, Debug, Default)]
-pub struct Calendar {
+pub struct CalendarSpec {
     weekdays: [bool; 7],
-    year: Chain,
-    month: Chain,
-    day: Chain,
+    year: ComponentValues,
+    month: ComponentValues,
+    day: ComponentValues,
     /// Whether days are counted from the month's end.
     from_end: bool,
     /// One single instant, in seconds since 1970.
@@ -57,7 +57,7 @@ pub struct Calendar {
     zone: Option<String>,
 }
 
-impl Calendar {
+impl CalendarSpec {
     /// Reads a specification; `None` where systemd refuses it.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -188,7 +188,7 @@ impl Calendar {
         };
         self.year = first
             .into_iter()
-            .map(|part| Part {
+            .map(|part| ValueRange {
                 start: of_century(part.start),
                 stop: part.stop.map(of_century),
                 ..part
@@ -212,7 +212,7 @@ fn time(text: &str) -> Option<()> {
     let (hours, rest) = chain(text, false)?;
     let (minutes, rest) = chain(rest.strip_prefix(':')?, false)?;
     let seconds = match rest {
-        "" => Chain::new(),
+        "" => ComponentValues::new(),
         rest => match chain(rest.strip_prefix(':')?, true)? {
             (seconds, "") => seconds,
             _ => return None,
@@ -225,11 +225,11 @@ fn time(text: &str) -> Option<()> {
 }
 
 /// Reads the values of a component. Fractions are for seconds alone, and are cut off.
-fn chain(text: &str, fractions: bool) -> Option<(Chain, &str)> {
+fn chain(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
-        return Some((Chain::new(), rest));
+        return Some((ComponentValues::new(), rest));
     }
-    let (mut parts, mut rest) = (Chain::new(), text);
+    let (mut parts, mut rest) = (ComponentValues::new(), text);
     loop {
         let (start, mut after) = number(rest, fractions)?;
         let (mut stop, mut step) = (None, None);
@@ -249,7 +249,7 @@ fn chain(text: &str, fractions: bool) -> Option<(Chain, &str)> {
         if stop == Some(start) {
             (stop, step) = (None, None);
         }
-        parts.push(Part { start, stop, step });
+        parts.push(ValueRange { start, stop, step });
         match after.strip_prefix(',') {
             Some(next) => rest = next,
             None => return Some((parts, after)),
@@ -270,7 +270,7 @@ fn number(text: &str, fractions: bool) -> Option<(u32, &str)> {
 }
 
 /// Whether every value is one of the component's, and every step leads to a further one.
-fn is_valid(chain: &Chain, from: u32, to: u32, from_end: bool) -> bool {
+fn is_valid(chain: &ComponentValues, from: u32, to: u32, from_end: bool) -> bool {
     chain.iter().all(|part| {
         let range = from..=to;
         let step = part.step.or(part.stop.map(|_| 1)).unwrap_or(0);
@@ -283,7 +283,7 @@ fn is_valid(chain: &Chain, from: u32, to: u32, from_end: bool) -> bool {
     })
 }
 
-fn has(chain: &Chain, value: u32, from_end: bool) -> bool {
+fn has(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
     chain.is_empty()
         || chain.iter().any(|part| {
             let step = part.step.or(part.stop.map(|_| 1));
@@ -330,7 +330,7 @@ mod tests {
     /// What `systemd-analyze calendar` of systemd 257 says at the end of 2026.
     #[test]
     fn specifications_are_what_systemd_takes() {
-        let kind = |text: &str| match Calendar::parse(text) {
+        let kind = |text: &str| match CalendarSpec::parse(text) {
             None => "bad",
             Some(calendar) if calendar.comes() => "comes",
             Some(_) => "never",
@@ -339,14 +339,14 @@ mod tests {
             let (expected, text) = line.split_once(' ').unwrap();
             assert_eq!(kind(text), expected, "{text:?}");
         }
-        let zone = Calendar::parse("daily Europe/Prague").unwrap();
+        let zone = CalendarSpec::parse("daily Europe/Prague").unwrap();
         assert_eq!(zone.zone(), Some("Europe/Prague"));
     }
 
     proptest! {
         #[test]
         fn no_text_panics(text in "[0-9*/.,:~ @a-dmonMT-]{0,24}") {
-            let _ = Calendar::parse(&text).map(|calendar| calendar.comes());
+            let _ = CalendarSpec::parse(&text).map(|calendar| calendar.comes());
         }
     }
 }

@@ -3,7 +3,7 @@
 
 /// A word of a command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Word {
+struct CommandWord {
     text: String,
     /// Whether some of it is in quotes or escaped: then it is meant as it is.
     quoted: bool,
@@ -128,9 +128,9 @@ pub fn program(line: &str) -> Option<String> {
 }
 
 /// Words between blanks; `None` where quotes are left open.
-fn words(line: &str) -> Option<Vec<Word>> {
+fn words(line: &str) -> Option<Vec<CommandWord>> {
     let mut words = Vec::new();
-    let mut word: Option<Word> = None;
+    let mut word: Option<CommandWord> = None;
     let mut quote: Option<char> = None;
     let mut letters = line.chars();
     while let Some(letter) = letters.next() {

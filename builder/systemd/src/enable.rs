@@ -1,7 +1,7 @@
 //! Enabling units, as `systemctl enable` does.
 
-use crate::files::{Definition, FindError, UnitFiles, find};
-use crate::install::{Install, InstallError};
+use crate::files::{AliasLoopError, Definition, UnitFiles, find};
+use crate::install::{Install, InstallSectionError};
 use crate::{ADMIN_DIR, NameParts};
 use std::collections::BTreeSet;
 
@@ -29,10 +29,10 @@ pub enum EnableError {
     )]
     NoInstance(String),
     #[error(transparent)]
-    Find(#[from] FindError),
+    Find(#[from] AliasLoopError),
     /// Its `[Install]` section.
     #[error(transparent)]
-    Install(#[from] InstallError),
+    Install(#[from] InstallSectionError),
 }
 
 /// The links that enable a unit as its own `[Install]` section says, and the units that its

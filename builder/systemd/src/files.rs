@@ -36,7 +36,7 @@ impl UnitFiles for BTreeMap<String, UnitEntry> {
 /// Aliases that lead to each other.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the aliases of the unit {0} form a cycle")]
-pub struct FindError(pub String);
+pub struct AliasLoopError(pub String);
 
 /// What defines a unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,19 +56,19 @@ pub enum Definition {
 /// target, or for an instance that of its template.
 ///
 /// # Errors
-/// [`FindError`] when aliases lead to each other.
-pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, FindError> {
+/// [`AliasLoopError`] when aliases lead to each other.
+pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, AliasLoopError> {
     let mut seen = BTreeSet::new();
     let mut unit = unit.to_owned();
     loop {
         if !seen.insert(unit.clone()) {
-            return Err(FindError(unit));
+            return Err(AliasLoopError(unit));
         }
         match look_up(files, &unit) {
-            Step::Alias(other) => unit = other,
-            Step::Masked => return Ok(Some(Definition::Masked)),
-            Step::Missing => return Ok(None),
-            Step::File { path, text } => {
+            UnitLookup::Alias(other) => unit = other,
+            UnitLookup::Masked => return Ok(Some(Definition::Masked)),
+            UnitLookup::Missing => return Ok(None),
+            UnitLookup::File { path, text } => {
                 let mut file = UnitFile::parse(&text);
                 for drop_in in drop_ins(files, &unit) {
                     file.add(&drop_in);
@@ -83,14 +83,14 @@ pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, Fi
     }
 }
 
-enum Step {
+enum UnitLookup {
     File { path: String, text: String },
     Alias(String),
     Masked,
     Missing,
 }
 
-fn look_up(files: &impl UnitFiles, unit: &str) -> Step {
+fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
     let parts = NameParts::of(unit);
     let template = parts.filter(NameParts::is_instance);
     let template = template.and_then(|parts| parts.template());
@@ -99,24 +99,26 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> Step {
             let path = format!("{dir}/{name}");
             match files.entry(&path) {
                 None => {}
-                Some(UnitEntry::File(text)) if text.is_empty() => return Step::Masked,
-                Some(UnitEntry::File(text)) => return Step::File { path, text },
-                Some(UnitEntry::Link(target)) if target == "/dev/null" => return Step::Masked,
+                Some(UnitEntry::File(text)) if text.is_empty() => return UnitLookup::Masked,
+                Some(UnitEntry::File(text)) => return UnitLookup::File { path, text },
+                Some(UnitEntry::Link(target)) if target == "/dev/null" => {
+                    return UnitLookup::Masked;
+                }
                 Some(UnitEntry::Link(target)) => {
                     let other = target.rsplit('/').next().unwrap_or_default();
                     if other != name {
-                        return Step::Alias(as_instance(unit, other));
+                        return UnitLookup::Alias(as_instance(unit, other));
                     }
                     // The same name elsewhere: a unit that is linked in.
                     let path = from_root(dir, &target);
                     if let Some(UnitEntry::File(text)) = files.entry(&path) {
-                        return Step::File { path, text };
+                        return UnitLookup::File { path, text };
                     }
                 }
             }
         }
     }
-    Step::Missing
+    UnitLookup::Missing
 }
 
 /// The target of an alias: of an instance's, the same instance.

@@ -5,7 +5,7 @@ use crate::syntax::UnitFile;
 
 /// Why the `[Install]` section of a unit cannot be followed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InstallError {
+pub enum InstallSectionError {
     #[error(
         "{text:?} in the [Install] section of {unit}: expected no specifier but %i, %j, %n, %N, %p and %%"
     )]
@@ -76,7 +76,7 @@ impl Install {
     }
 
     /// Units that are enabled with `unit`.
-    pub fn also(&self, unit: &str) -> Result<Vec<String>, InstallError> {
+    pub fn also(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let specifiers = Specifiers { unit };
         let names = self.also.iter().map(|text| specifiers.name(text));
         names.collect()
@@ -85,7 +85,7 @@ impl Install {
     /// The links by which `systemctl enable` would enable `unit`, as paths below
     /// /etc/systemd/system; each leads to the unit's file. A template without an instance is
     /// enabled as its default one, and not started by anything without one.
-    pub fn links(&self, unit: &str) -> Result<Vec<String>, InstallError> {
+    pub fn links(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let parts = NameParts::of(unit);
         let template = parts.filter(NameParts::is_template);
         // What is linked below other units: never a bare template.
@@ -118,7 +118,7 @@ impl Install {
     }
 }
 
-fn check_alias(unit: &str, alias: &str) -> Result<(), InstallError> {
+fn check_alias(unit: &str, alias: &str) -> Result<(), InstallSectionError> {
     let fits = match (NameParts::of(unit), NameParts::of(alias)) {
         (Some(unit), Some(alias)) => {
             unit.kind == alias.kind && (unit.instance.is_some() || alias.instance.is_none())
@@ -127,7 +127,7 @@ fn check_alias(unit: &str, alias: &str) -> Result<(), InstallError> {
     };
     match fits {
         true => Ok(()),
-        false => Err(InstallError::Alias {
+        false => Err(InstallSectionError::Alias {
             unit: unit.to_owned(),
             alias: alias.to_owned(),
         }),
@@ -140,8 +140,8 @@ struct Specifiers<'a> {
 }
 
 impl Specifiers<'_> {
-    fn expand(&self, text: &str) -> Result<String, InstallError> {
-        let refuse = || InstallError::Specifier {
+    fn expand(&self, text: &str) -> Result<String, InstallSectionError> {
+        let refuse = || InstallSectionError::Specifier {
             unit: self.unit.to_owned(),
             text: text.to_owned(),
         };
@@ -170,11 +170,11 @@ impl Specifiers<'_> {
     }
 
     /// The same where a unit's name is expected.
-    fn name(&self, text: &str) -> Result<String, InstallError> {
+    fn name(&self, text: &str) -> Result<String, InstallSectionError> {
         let name = self.expand(text)?;
         match name.parse::<UnitName>() {
             Ok(_) => Ok(name),
-            Err(_) => Err(InstallError::Name {
+            Err(_) => Err(InstallSectionError::Name {
                 unit: self.unit.to_owned(),
                 name,
             }),
@@ -222,19 +222,19 @@ mod tests {
         let text = "%H.target".to_owned();
         assert_eq!(
             links("[Install]\nWantedBy=%H.target\n"),
-            InstallError::Specifier { unit: unit(), text }
+            InstallSectionError::Specifier { unit: unit(), text }
         );
         let name = "../x".to_owned();
         assert_eq!(
             links("[Install]\nWantedBy=../x\n"),
-            InstallError::Name { unit: unit(), name }
+            InstallSectionError::Name { unit: unit(), name }
         );
         for alias in ["a.socket", "b@.service"] {
             let text = format!("[Install]\nAlias={alias}\n");
             let alias = alias.to_owned();
             assert_eq!(
                 links(&text),
-                InstallError::Alias {
+                InstallSectionError::Alias {
                     unit: unit(),
                     alias
                 }

@@ -6,7 +6,7 @@
 //!   lines, repeated keys, empty assignments that reset a list.
 //! - [`check()`]: what systemd would refuse or ignore in a text that a person wrote;
 //!   [`check_settings`] does the same for networks and the settings of systemd's programs.
-//! - [`Calendar`]: the times of `OnCalendar=`; [`program`]: what a command line starts.
+//! - [`CalendarSpec`]: the times of `OnCalendar=`; [`program`]: what a command line starts.
 //! - [`Install`]: an `[Install]` section; [`enable()`]: the links by which `systemctl enable`
 //!   would enable a unit, given the [`UnitFiles`] of a root file system; [`find()`]: the file
 //!   that defines a unit, through aliases and templates.
@@ -44,12 +44,12 @@ mod span;
 mod syntax;
 mod value;
 
-pub use calendar::Calendar;
+pub use calendar::CalendarSpec;
 pub use check::{SettingsFile, UnitTextError, check, check_settings};
 pub use command::program;
 pub use enable::{EnableError, EnableLink, enable, links};
-pub use files::{Definition, FindError, UnitEntry, UnitFiles, find};
-pub use install::{Install, InstallError, is_starting_dir};
+pub use files::{AliasLoopError, Definition, UnitEntry, UnitFiles, find};
+pub use install::{Install, InstallSectionError, is_starting_dir};
 pub use load::{escaped, refusal};
 pub use name::{NameParts, UnitName, UnitNameError};
 pub use preset::{Preset, Presets};

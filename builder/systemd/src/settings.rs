@@ -6,11 +6,11 @@ use std::sync::LazyLock;
 const TABLE: &str = include_str!("settings.txt");
 
 /// Names of settings, each with the form of its value; an empty form is any text.
-type Settings = BTreeMap<&'static str, &'static str>;
+type SettingForms = BTreeMap<&'static str, &'static str>;
 
 /// By file and section.
-static KNOWN: LazyLock<BTreeMap<(&str, &str), Settings>> = LazyLock::new(|| {
-    let mut known: BTreeMap<(&str, &str), Settings> = BTreeMap::new();
+static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| {
+    let mut known: BTreeMap<(&str, &str), SettingForms> = BTreeMap::new();
     let mut inside: Vec<(&str, &str)> = Vec::new();
     for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
         let header = line

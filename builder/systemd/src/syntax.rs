@@ -18,7 +18,7 @@ pub(crate) enum Meaning {
 
 /// A line of meaning; comments and empty lines have none.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Line {
+pub(crate) struct UnitLine {
     /// Where it begins, counted from 1.
     pub(crate) number: usize,
     pub(crate) meaning: Meaning,
@@ -26,7 +26,7 @@ pub(crate) struct Line {
 
 /// The lines of a text. A backslash at the end of a line joins it to the next with a blank in
 /// its place, and comments between the two are left out.
-pub(crate) fn lines(text: &str) -> Vec<Line> {
+pub(crate) fn lines(text: &str) -> Vec<UnitLine> {
     let mut found = Vec::new();
     let mut pending: Option<(usize, String)> = None;
     for (line, number) in text.lines().zip(1..) {
@@ -43,11 +43,11 @@ pub(crate) fn lines(text: &str) -> Vec<Line> {
             whole.push(' ');
             pending = Some((number, whole));
         } else {
-            found.extend(meaning(&whole).map(|meaning| Line { number, meaning }));
+            found.extend(meaning(&whole).map(|meaning| UnitLine { number, meaning }));
         }
     }
     if let Some((number, whole)) = pending {
-        found.extend(meaning(&whole).map(|meaning| Line { number, meaning }));
+        found.extend(meaning(&whole).map(|meaning| UnitLine { number, meaning }));
     }
     found
 }
@@ -80,7 +80,7 @@ fn meaning(line: &str) -> Option<Meaning> {
 
 /// One setting of a unit file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Setting {
+struct UnitSetting {
     section: String,
     key: String,
     value: String,
@@ -90,7 +90,7 @@ struct Setting {
 /// systemd ignores is left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnitFile {
-    settings: Vec<Setting>,
+    settings: Vec<UnitSetting>,
 }
 
 impl UnitFile {
@@ -107,11 +107,13 @@ impl UnitFile {
         for line in lines(text) {
             match (line.meaning, &inside) {
                 (Meaning::Section(name), _) => inside = Some(name),
-                (Meaning::Setting { key, value }, Some(section)) => self.settings.push(Setting {
-                    section: section.clone(),
-                    key,
-                    value,
-                }),
+                (Meaning::Setting { key, value }, Some(section)) => {
+                    self.settings.push(UnitSetting {
+                        section: section.clone(),
+                        key,
+                        value,
+                    })
+                }
                 (Meaning::Setting { .. }, None) | (Meaning::Neither(_), _) => {}
             }
         }

@@ -1,7 +1,7 @@
 //! Values of settings, as far as their form is known: a value of another form is ignored, or the
 //! unit is not loaded.
 
-use crate::calendar::Calendar;
+use crate::calendar::CalendarSpec;
 use crate::name::{NameParts, UnitName};
 use crate::span::is_span;
 use crate::syntax::split_words;
@@ -100,7 +100,7 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
     let is_good = match form {
         "command" => return command::problem(value),
         "calendar" => {
-            return match Calendar::parse(value) {
+            return match CalendarSpec::parse(value) {
                 None => wrong("a time such as daily, Mon 03:00 or *-*-01 04:30"),
                 Some(calendar) if !calendar.comes() => Some((
                     format!("{name}={value}: that day never comes"),

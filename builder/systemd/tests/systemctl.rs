@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use imgbuild_systemd::{
-    Calendar, EnableLink, UnitEntry, UnitFile, UnitName, check, enable, escaped, refusal,
+    CalendarSpec, EnableLink, UnitEntry, UnitFile, UnitName, check, enable, escaped, refusal,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -343,7 +343,7 @@ fn calendars_are_read_as_systemd_does() {
             false => None,
             true => Some(!String::from_utf8_lossy(&ran.stdout).contains("Next elapse: never")),
         };
-        let found = Calendar::parse(text).map(|calendar| calendar.comes());
+        let found = CalendarSpec::parse(text).map(|calendar| calendar.comes());
         assert_eq!(found, expected, "{text:?}");
     }
 }

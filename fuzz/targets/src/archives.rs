@@ -20,10 +20,10 @@ pub fn squashfs(data: &[u8]) {
     let read = layer::read(data);
     outcome::note(&read);
     let Ok(tree) = read else { return };
-    let options = layer::Options {
+    let options = layer::SquashOptions {
         block_size: BlockSize::new(4096).expect("a power of two"),
         level: Level::new(1).expect("a level"),
-        ..layer::Options::new(Epoch::from_u32(1))
+        ..layer::SquashOptions::new(Epoch::from_u32(1))
     };
     let mut written = Cursor::new(Vec::new());
     let summary = layer::write(&tree, &options, &mut written);

@@ -93,7 +93,7 @@ pub fn fat(data: &[u8]) {
         }
     }
     // Not every tree fits a volume of this size, and names may need what this writer lacks.
-    let options = fat::Options {
+    let options = fat::VolumeOptions {
         volume_id: 1,
         label: "FUZZ".parse::<Label>().expect("a label"),
         size: volume.size().clamp(fat::SMALLEST, ByteSize::mib(64)),

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_golang::BuildInfo;
 use imgbuild_system::check;
-use imgbuild_system::kmod::{Module, index};
+use imgbuild_system::kmod::{KernelModule, index};
 
 /// A program: for which machine it is, and which libraries it needs.
 pub fn elf(data: &[u8]) {
@@ -43,7 +43,7 @@ pub fn kernel_module(data: &[u8]) {
         [0x28, 0xB5, 0x2F, 0xFD, ..] => "kernel/a-b.ko.zst",
         _ => "kernel/a-b.ko",
     };
-    let module = Module::read(file, &Bytes::copy_from_slice(data));
+    let module = KernelModule::read(file, &Bytes::copy_from_slice(data));
     outcome::note(&module);
     if let Ok(module) = module {
         let names: usize = module.exports.iter().map(String::len).sum();

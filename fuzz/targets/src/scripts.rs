@@ -4,12 +4,13 @@ use crate::outcome;
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_scripts::{
-    Budget, Call, Interpreter, Limits, Outcome, Registry, Script, World, debian, utilities,
+    Budget, Call, Interpreter, Registry, Script, ScriptLimits, ScriptOutcome, World, debian,
+    utilities,
 };
 use std::sync::LazyLock;
 
 /// What a script may use here: enough for a long one, and over in a moment.
-const LIMITS: Limits = Limits {
+const LIMITS: ScriptLimits = ScriptLimits {
     steps: 20_000,
     bytes: 4 << 20,
     depth: 60,
@@ -24,7 +25,7 @@ pub fn script(data: &[u8]) {
     assert!(tree == tree_again, "the same script made other files");
 }
 
-fn interpret(source: &[u8]) -> (Result<Outcome, String>, Tree) {
+fn interpret(source: &[u8]) -> (Result<ScriptOutcome, String>, Tree) {
     static INTERPRETER: LazyLock<Interpreter> = LazyLock::new(|| {
         let mut registry = Registry::default();
         utilities::register(&mut registry);

@@ -5,7 +5,7 @@ use imgbuild_base::{Arch, ByteSize, ClusterName, Digest, Epoch, HostName, NodeNa
 use imgbuild_fetch::Location;
 use imgbuild_formats::fat::Label;
 use imgbuild_formats::gpt::Guid;
-use imgbuild_formats::{FileName, oci::Reference};
+use imgbuild_formats::{FileName, oci::ImageReference};
 use imgbuild_golang::{GoSum, GoVersion};
 use imgbuild_recipe::{LockInputs, load};
 use imgbuild_systemd::{Install, UnitFile, check};
@@ -123,7 +123,7 @@ pub fn names(data: &[u8]) {
     written_and_read::<HostName>(text);
     written_and_read::<Label>(text);
     written_and_read::<NodeName>(text);
-    written_and_read::<Reference>(text);
+    written_and_read::<ImageReference>(text);
     written_and_read::<TreePath>(text);
     // Written rounded, for people.
     outcome::note(&text.parse::<ByteSize>());

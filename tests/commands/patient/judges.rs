@@ -373,9 +373,9 @@ fn linux_reads_every_block_of_a_layer_on_a_loop_device() {
             content(),
         );
     }
-    let options = squashfs::Options {
+    let options = squashfs::SquashOptions {
         block_size: squashfs::BlockSize::new(4096).unwrap(),
-        ..squashfs::Options::new(meta.mtime)
+        ..squashfs::SquashOptions::new(meta.mtime)
     };
     squashfs::write(&tree, &options, &mut fs_err::File::create(&image).unwrap()).unwrap();
     let device = Loop::of(&image, 512);

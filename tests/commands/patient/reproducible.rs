@@ -199,7 +199,7 @@ fn inject(store: &Path, path: &str) {
         "127.0.0.1 evil\n",
     );
     let mut changed = Cursor::new(Vec::new());
-    squashfs::write(&tree, &squashfs::Options::new(epoch), &mut changed).unwrap();
+    squashfs::write(&tree, &squashfs::SquashOptions::new(epoch), &mut changed).unwrap();
     let changed = changed.into_inner();
     let digest = Digest::of(&changed).to_string();
     layer["digest"] = digest.clone().into();

@@ -11,7 +11,7 @@ const PROMETHEUS: &str = "prometheus";
 
 /// The files of one kind of machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Copies {
+pub struct ClientCopies {
     /// Which machines, and where they have the files.
     pub machines: String,
     /// The files' paths in the bundle.
@@ -41,7 +41,7 @@ fn identity(name: &str) -> Vec<String> {
 
 /// Which machines have copies of which files.
 #[must_use]
-pub fn copies(recipe: &Recipe) -> Vec<Copies> {
+pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
     let kubeadm = [
         "etcd/ca.crt",
         "apiserver-etcd-client.crt",
@@ -51,12 +51,12 @@ pub fn copies(recipe: &Recipe) -> Vec<Copies> {
     let mut prometheus = identity(prometheus_client(recipe));
     prometheus.push("prometheus/alerts.yml".to_owned());
     let of_etcd = vec![
-        Copies {
+        ClientCopies {
             machines: "control planes of Kubernetes, in /etc/kubernetes/pki".to_owned(),
             files: kubeadm.map(|file| format!("kubeadm/pki/{file}")).into(),
             reload: "restart the API servers, one at a time, if the CA was replaced",
         },
-        Copies {
+        ClientCopies {
             machines: "Prometheus".to_owned(),
             files: prometheus,
             reload: "reload its rules",
@@ -65,12 +65,12 @@ pub fn copies(recipe: &Recipe) -> Vec<Copies> {
     let mut all = if has_etcd { of_etcd } else { Vec::new() };
     let others = clients(recipe);
     let others = others.filter(|client| !has_etcd || client.name.as_str() != PROMETHEUS);
-    all.extend(others.map(|client| Copies {
+    all.extend(others.map(|client| ClientCopies {
         machines: format!("machines of the client {}", client.name),
         files: identity(client.name.as_str()),
         reload: "restart what reads its files only once",
     }));
-    all.push(Copies {
+    all.push(ClientCopies {
         machines: "other administrators, and machines that use --admin".to_owned(),
         files: identity("client"),
         reload: "",

@@ -1,9 +1,9 @@
 //! With what kubeadm makes a Kubernetes on this cluster: its configuration, and the files that the API
 //! server shows to etcd, laid out as they are copied.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
-use crate::layout::{IssueContext, Subject};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
+use crate::layout::{CertificateHolder, IssueContext};
 use crate::template::{Template, overlay};
 use imgbuild_pki::KeyLabel;
 use imgbuild_recipe::Recipe;
@@ -29,18 +29,21 @@ pub(super) fn takes(recipe: &Recipe) -> bool {
 
 /// Adds the directory `kubeadm`.
 pub(super) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
     endpoints: &[String],
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     if takes(recipe) {
         let cluster = recipe.cluster.name.as_str();
         let text = CONFIGURATION.render(context! { cluster, endpoints })?;
         layer.text("kubeadm/kubeadm.yaml", text)?;
     }
     let label = KeyLabel::new(["admin", API_SERVER]);
-    let client = issuing.issue(Subject::client(label, API_SERVER), recipe.pki.leaf)?;
+    let client = issuing.issue(
+        CertificateHolder::client(label, API_SERVER),
+        recipe.pki.leaf,
+    )?;
     layer.certificates("kubeadm/pki/etcd/ca.crt", issuing.trusted)?;
     layer.text("kubeadm/pki/apiserver-etcd-client.crt", client.pem())?;
     let key = "kubeadm/pki/apiserver-etcd-client.key";

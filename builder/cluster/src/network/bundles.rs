@@ -1,9 +1,9 @@
 //! Bonds and bridges: a systemd.netdev(5) file for each, and a systemd.network(5) file for each interface
 //! that is in one.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
-use imgbuild_recipe::resolved::{Bundle, BundleKind, Network};
+use imgbuild_recipe::resolved::{BundleKind, InterfaceBundle, Network};
 use imgbuild_recipe::values::{InterfaceName, Mtu};
 use minijinja::context;
 
@@ -11,7 +11,7 @@ const BUNDLE: Template = overlay!("node/bundle.netdev");
 const PORT: Template = overlay!("node/port.network");
 
 /// The files' names and texts. What has an address has its file from `links`.
-pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeError> {
+pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeNodeError> {
     let mut files = Vec::new();
     for bundle in &network.bundles {
         let (kind, mode) = match bundle.kind {
@@ -42,8 +42,8 @@ fn has_address(network: &Network, name: &InterfaceName) -> bool {
 fn port(
     network: &Network,
     interface: &InterfaceName,
-    bundle: Option<&Bundle>,
-) -> Result<(String, String), ComposeError> {
+    bundle: Option<&InterfaceBundle>,
+) -> Result<(String, String), ComposeNodeError> {
     let master = bundle.map(|bundle| {
         let kind = match bundle.kind {
             BundleKind::Bond { .. } => "Bond",

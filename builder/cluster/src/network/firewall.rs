@@ -1,6 +1,6 @@
 //! The firewall: one table for nftables (nft(8)), loaded before the network is up.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Firewall, Node};
@@ -18,12 +18,12 @@ const SSH: u16 = 22;
 
 /// What lets some in, and why.
 #[derive(Serialize)]
-struct Rule {
+struct FirewallRule {
     about: String,
     lines: Vec<String>,
 }
 
-impl Rule {
+impl FirewallRule {
     /// TCP to these ports from networks; `None` when there are none of either.
     fn tcp(about: &str, mut ports: Vec<u16>, networks: &[IpNet]) -> Option<Self> {
         ports.sort_unstable();
@@ -81,8 +81,12 @@ fn sources(networks: &[IpNet]) -> Vec<String> {
 /// The node's `/etc/nftables.conf`.
 ///
 /// # Errors
-/// [`ComposeError::Template`] when the template is broken.
-pub fn ruleset(recipe: &Recipe, node: &Node, firewall: &Firewall) -> Result<String, ComposeError> {
+/// [`ComposeNodeError::Template`] when the template is broken.
+pub fn ruleset(
+    recipe: &Recipe,
+    node: &Node,
+    firewall: &Firewall,
+) -> Result<String, ComposeNodeError> {
     let nodes = recipe.nodes.iter().map(|node| IpNet::from(node.address));
     let clients: Vec<IpNet> = nodes.chain(firewall.clients.iter().copied()).collect();
     let members = recipe.members().map(|node| IpNet::from(node.address));
@@ -92,7 +96,7 @@ pub fn ruleset(recipe: &Recipe, node: &Node, firewall: &Firewall) -> Result<Stri
         let reachable = reachable.filter(|at| !at.ip().is_loopback());
         reachable.map(|at| at.port()).collect()
     };
-    let mut rules: Vec<Rule> = Vec::new();
+    let mut rules: Vec<FirewallRule> = Vec::new();
     if let Some(member) = node.member() {
         let listeners = &member.tuning.listeners;
         let client_ports = [vec![CLIENTS], ports(&listeners.client)].concat();
@@ -101,15 +105,23 @@ pub fn ruleset(recipe: &Recipe, node: &Node, firewall: &Firewall) -> Result<Stri
         let metrics = metrics.filter(|at| !at.ip().is_loopback());
         let metrics = metrics.map(|at| at.port());
         let metrics_ports = metrics.chain(ports(&listeners.metrics)).collect();
-        rules.extend(Rule::tcp("etcd's members.", peer_ports, &peers));
-        rules.extend(Rule::tcp("etcd's clients.", client_ports, &clients));
-        rules.extend(Rule::tcp("etcd's metrics.", metrics_ports, &clients));
+        rules.extend(FirewallRule::tcp("etcd's members.", peer_ports, &peers));
+        rules.extend(FirewallRule::tcp("etcd's clients.", client_ports, &clients));
+        rules.extend(FirewallRule::tcp(
+            "etcd's metrics.",
+            metrics_ports,
+            &clients,
+        ));
     }
     let ssh_ports = node.access.ssh.iter().map(|_| SSH).collect();
-    rules.extend(Rule::tcp("The ssh server.", ssh_ports, &firewall.ssh));
+    rules.extend(FirewallRule::tcp(
+        "The ssh server.",
+        ssh_ports,
+        &firewall.ssh,
+    ));
     if !firewall.open.is_empty() {
         let lines = firewall.open.iter();
-        rules.push(Rule {
+        rules.push(FirewallRule {
             about: "Open to everyone.".to_owned(),
             lines: lines
                 .map(|open| format!("{} dport {} accept", open.protocol.as_str(), open.port))

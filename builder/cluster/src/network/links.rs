@@ -5,7 +5,7 @@
 //! A virtual machine with a static address has additional files for clouds whose networks are
 //! routed: networkd takes the first that fits, and these fit only there.
 
-use crate::ComposeError;
+use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
@@ -95,7 +95,10 @@ fn links(network: &Network) -> Vec<Link<'_>> {
 }
 
 /// The files' names and texts.
-pub(super) fn files(recipe: &Recipe, node: &Node) -> Result<Vec<(String, String)>, ComposeError> {
+pub(super) fn files(
+    recipe: &Recipe,
+    node: &Node,
+) -> Result<Vec<(String, String)>, ComposeNodeError> {
     let all = links(&node.network);
     let mut files = Vec::new();
     for link in &all {
@@ -193,7 +196,7 @@ fn text(
     link: &Link<'_>,
     vlans: &[String],
     cloud: Option<&RoutedCloud>,
-) -> Result<String, ComposeError> {
+) -> Result<String, ComposeNodeError> {
     let network = &node.network;
     let name = link.name();
     let wireless = network

@@ -1,7 +1,7 @@
 //! Wi-Fi: wpa_supplicant's configuration (wpa_supplicant.conf(5)) and what starts it.
 
-use crate::ComposeError;
-use crate::layer::{Layer, Owner};
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use hmac::{Hmac, KeyInit, Mac};
 use imgbuild_recipe::resolved::{Node, PassphraseSource, Wifi, WifiSecurity};
@@ -92,14 +92,14 @@ impl std::fmt::Debug for Passphrase {
 
 /// Adds what connects the node to its wireless network.
 pub(super) fn add(
-    layer: &mut Layer,
+    layer: &mut LayerTree,
     node: &Node,
     wifi: &Wifi,
     passphrases: &Passphrases,
-) -> Result<(), ComposeError> {
+) -> Result<(), ComposeNodeError> {
     let passphrase = passphrases
         .get(&wifi.passphrase)
-        .ok_or_else(|| ComposeError::NoPassphrase(node.name.clone()))?;
+        .ok_or_else(|| ComposeNodeError::NoPassphrase(node.name.clone()))?;
     let interface = &wifi.interface;
     layer.file(
         &format!("etc/wpa_supplicant/wpa_supplicant-{interface}.conf"),
@@ -128,7 +128,7 @@ fn configuration(
     node: &Node,
     wifi: &Wifi,
     passphrase: &Passphrase,
-) -> Result<String, ComposeError> {
+) -> Result<String, ComposeNodeError> {
     let clear = passphrase.0.as_str();
     // Protected management frames: WPA3 demands them, a mixed network may use them.
     let (key_mgmt, pmf, key) = match wifi.security {

@@ -1,7 +1,7 @@
 //! What a node's layer holds, so that every change of it shows in review.
 use crate::common::*;
 use imgbuild_base::Arch;
-use imgbuild_recipe::resolved::{Addressing, Board, ConfigStyle, Console};
+use imgbuild_recipe::resolved::{Addressing, Board, ConfigStyle, ConsoleAccess};
 use std::fmt::Write as _;
 
 #[test]
@@ -30,7 +30,7 @@ fn pi_2node_layer() {
 }
 
 /// What starts with the system, of a recipe whose console offers `console`.
-fn started(board: Board, arch: Arch, console: Console) -> String {
+fn started(board: Board, arch: Arch, console: ConsoleAccess) -> String {
     let mut recipe = vm_3node();
     (recipe.image.board, recipe.image.arch) = (board, arch);
     recipe.nodes[0].access.console = console;
@@ -50,9 +50,9 @@ fn console_shell() {
         (Board::RaspberryPi, Arch::Arm64),
         (Board::RaspberryPi, Arch::Armhf),
     ] {
-        let shells = started(board, arch, Console::Shell);
+        let shells = started(board, arch, ConsoleAccess::Shell);
         writeln!(all, "{} {arch}\n{shells}", board.as_str()).unwrap();
-        assert_eq!(started(board, arch, Console::Log), "");
+        assert_eq!(started(board, arch, ConsoleAccess::Log), "");
     }
     insta::assert_snapshot!("console.shell", all);
 }
@@ -64,7 +64,7 @@ fn consoles_that_a_recipe_names() {
     let words = ["console=ttyS1,115200n8", "console=tty0", "quiet"];
     let node = &mut recipe.nodes[0];
     node.system.kernel.args = words.map(|word| word.parse().unwrap()).into();
-    node.access.console = Console::Shell;
+    node.access.console = ConsoleAccess::Shell;
     let listing = listing(&layers(&recipe)[0].1);
     let ports: Vec<&str> = listing
         .lines()

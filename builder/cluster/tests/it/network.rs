@@ -2,7 +2,7 @@
 use crate::common::*;
 use fs_err as fs;
 use imgbuild_base::{Arch, Kind, Tree};
-use imgbuild_cluster::{ComposeError, Passphrase, Passphrases};
+use imgbuild_cluster::{ComposeNodeError, Passphrase, Passphrases};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Board;
 use std::fmt::Write as _;
@@ -168,7 +168,10 @@ fn a_node_on_wifi_needs_its_passphrase() {
     let error = with(&recipe, |composer| {
         composer.node(&recipe.nodes[0], &below()).unwrap_err()
     });
-    assert!(matches!(error, ComposeError::NoPassphrase(_)), "{error}");
+    assert!(
+        matches!(error, ComposeNodeError::NoPassphrase(_)),
+        "{error}"
+    );
 }
 
 /// What wpa_supplicant says to a configuration, run on a loopback interface, where no radio is.

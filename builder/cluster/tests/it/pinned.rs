@@ -3,12 +3,12 @@
 
 use crate::common::{self, NOW};
 use imgbuild_base::{Digest, Epoch, Tree};
-use imgbuild_formats::squashfs::{self, Options};
+use imgbuild_formats::squashfs::{self, SquashOptions};
 use std::io::Cursor;
 
 fn image(tree: &Tree) -> Vec<u8> {
     let mut image = Cursor::new(Vec::new());
-    let options = Options::new(Epoch::from_u32(NOW));
+    let options = SquashOptions::new(Epoch::from_u32(NOW));
     let summary = squashfs::write(tree, &options, &mut image).unwrap();
     assert_eq!(summary.unprotected.get(), 0, "every block has a checksum");
     image.into_inner()

@@ -1,7 +1,7 @@
 //! What a recipe's own files, units, kernel settings and console become in a node's layer.
 use crate::common::*;
 use imgbuild_base::{Kind, Tree};
-use imgbuild_cluster::{ComposeError, LowerLayers};
+use imgbuild_cluster::{ComposeNodeError, LowerLayers};
 use imgbuild_recipe::{Recipe, load};
 use std::fmt::Write as _;
 
@@ -21,7 +21,7 @@ fn layer(rest: &str) -> Tree {
 }
 
 /// Why the layer of a recipe cannot be made.
-fn refused(rest: &str) -> ComposeError {
+fn refused(rest: &str) -> ComposeNodeError {
     let recipe = recipe(rest);
     with(&recipe, |composer| {
         composer.node(&recipe.nodes[0], &below()).unwrap_err()
@@ -128,7 +128,7 @@ fn a_unit_of_a_package_is_replaced_when_the_recipe_says_so() {
     let own =
         "[[unit]]\nname = \"ssh.service\"\ncontent = \"[Service]\\nExecStart=/bin/false\\n\"\n";
     assert!(
-        matches!(refused(own), ComposeError::UnitExists(name) if name.as_str() == "ssh.service")
+        matches!(refused(own), ComposeNodeError::UnitExists(name) if name.as_str() == "ssh.service")
     );
     let tree = layer(&format!("{own}replace = true\n"));
     let unit = text(&tree, "etc/systemd/system/ssh.service");

@@ -13,15 +13,15 @@ const MEMORY_LIMIT: u64 = 256 << 20;
 
 /// One compressed tar within a `.deb`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Member<'a> {
+pub(super) struct DebMember<'a> {
     /// Its whole name, as in `data.tar.xz`.
     pub(super) name: &'a str,
     bytes: &'a [u8],
-    codec: Codec,
+    codec: MemberCodec,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Codec {
+enum MemberCodec {
     None,
     Gzip,
     Xz,
@@ -30,12 +30,12 @@ enum Codec {
 
 /// The two members that matter, in the order deb(5) demands.
 #[derive(Debug)]
-pub(super) struct Container<'a> {
-    pub(super) control: Member<'a>,
-    pub(super) data: Member<'a>,
+pub(super) struct DebArchive<'a> {
+    pub(super) control: DebMember<'a>,
+    pub(super) data: DebMember<'a>,
 }
 
-impl<'a> Container<'a> {
+impl<'a> DebArchive<'a> {
     /// Splits a `.deb`. Members whose name begins with `_` are skipped, as are any after the
     /// data member: deb(5) reserves both for future use.
     pub(super) fn split(deb: &'a [u8]) -> Result<Self, DebError> {
@@ -63,13 +63,13 @@ impl<'a> Container<'a> {
                 expected: prefix,
             })?;
             let codec = match suffix {
-                "" => Codec::None,
-                ".gz" => Codec::Gzip,
-                ".xz" => Codec::Xz,
-                ".zst" => Codec::Zstd,
+                "" => MemberCodec::None,
+                ".gz" => MemberCodec::Gzip,
+                ".xz" => MemberCodec::Xz,
+                ".zst" => MemberCodec::Zstd,
                 _ => return Err(DebError::Compression(name.to_owned())),
             };
-            return Ok(Member { name, bytes, codec });
+            return Ok(DebMember { name, bytes, codec });
         };
         Ok(Self {
             control: tar("control.tar")?,
@@ -104,15 +104,15 @@ fn next_member<'a>(rest: &mut &'a [u8], total: usize) -> Result<(&'a str, &'a [u
     Ok((name, body))
 }
 
-impl<'a> Member<'a> {
+impl<'a> DebMember<'a> {
     /// The decompressed bytes, as a stream.
     pub(super) fn reader(&self) -> io::Result<Box<dyn Read + 'a>> {
         let bytes = self.bytes;
         let raw: Box<dyn Read + 'a> = match self.codec {
-            Codec::None => return Ok(Box::new(bytes)),
-            Codec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes)),
-            Codec::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(bytes)?),
-            Codec::Xz => {
+            MemberCodec::None => return Ok(Box::new(bytes)),
+            MemberCodec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes)),
+            MemberCodec::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(bytes)?),
+            MemberCodec::Xz => {
                 let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(8));
                 Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes, threads)?))
             }

@@ -24,7 +24,7 @@
 //! decoding and encoding again gives the same bytes. Changing the format changes the magic.
 
 use super::control_file::ControlFile;
-use super::{DebError, Row, RowKind, UnpackedDeb, Window, unpack::check_parents};
+use super::{DebError, PackEntry, PackRange, RowKind, UnpackedDeb, unpack::check_parents};
 use crate::control::{ControlError, Stanza};
 use bytes::Bytes;
 use imgbuild_base::{Digest, Epoch, Meta, TreePath};
@@ -34,7 +34,7 @@ const MAGIC: &[u8; 8] = b"IMGDEB\x00\x03";
 
 /// Why bytes are not a manifest, or not that of this pack.
 #[derive(Debug, thiserror::Error)]
-pub enum ManifestError {
+pub enum PackManifestError {
     #[error("not a package manifest of this version of the format")]
     Magic,
     #[error("the manifest ends at byte {0}, within a value")]
@@ -74,7 +74,7 @@ impl UnpackedDeb {
         }
         put_len(&mut to, self.pack.len());
         put_len(&mut to, self.rows.len());
-        for Row { path, meta, kind } in &self.rows {
+        for PackEntry { path, meta, kind } in &self.rows {
             put_text(&mut to, path.as_str());
             put(&mut to, meta.mode.into());
             put(&mut to, meta.uid.into());
@@ -107,15 +107,15 @@ impl UnpackedDeb {
     /// a store that vouches for its objects.
     ///
     /// # Errors
-    /// [`ManifestError`] when the bytes do not follow the format, or a body would lie outside
+    /// [`PackManifestError`] when the bytes do not follow the format, or a body would lie outside
     /// the pack.
-    pub fn decode(package: &Bytes) -> Result<Self, ManifestError> {
-        let mut from = Reader {
+    pub fn decode(package: &Bytes) -> Result<Self, PackManifestError> {
+        let mut from = ManifestReader {
             bytes: package,
             at: 0,
         };
         if from.take(MAGIC.len()).ok() != Some(MAGIC.as_slice()) {
-            return Err(ManifestError::Magic);
+            return Err(PackManifestError::Magic);
         }
         let text = from.text()?;
         let control = Stanza::parse(text.as_bytes())?;
@@ -128,7 +128,7 @@ impl UnpackedDeb {
         }
         let control_files = from.control_files()?;
         let expected = from.number()?;
-        let mut rows: Vec<Row> = Vec::new();
+        let mut rows: Vec<PackEntry> = Vec::new();
         for _ in 0..from.number()? {
             let path = from.path()?;
             if rows.last().is_some_and(|last| last.path >= path) {
@@ -136,17 +136,17 @@ impl UnpackedDeb {
             }
             let meta = from.meta()?;
             let kind = from.kind(expected)?;
-            rows.push(Row { path, meta, kind });
+            rows.push(PackEntry { path, meta, kind });
         }
         let pack = package.slice(from.at..);
         if u64::try_from(pack.len()).ok() != Some(expected) {
-            return Err(ManifestError::Pack {
+            return Err(PackManifestError::Pack {
                 expected,
                 found: pack.len(),
             });
         }
         check_parents(rows.iter().map(|row| (&row.path, row.kind.describe())))
-            .map_err(|error| ManifestError::Entries(Box::new(error)))?;
+            .map_err(|error| PackManifestError::Entries(Box::new(error)))?;
         Ok(Self {
             control,
             conffiles,
@@ -178,33 +178,33 @@ fn put_text(to: &mut Vec<u8>, text: &str) {
     to.extend_from_slice(text.as_bytes());
 }
 
-struct Reader<'a> {
+struct ManifestReader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
-impl<'a> Reader<'a> {
-    const fn bad(&self, what: &'static str) -> ManifestError {
-        ManifestError::Value {
+impl<'a> ManifestReader<'a> {
+    const fn bad(&self, what: &'static str) -> PackManifestError {
+        PackManifestError::Value {
             what,
             offset: self.at,
         }
     }
 
-    fn take(&mut self, len: usize) -> Result<&'a [u8], ManifestError> {
+    fn take(&mut self, len: usize) -> Result<&'a [u8], PackManifestError> {
         let end = self.at.checked_add(len);
         let taken = end
             .and_then(|end| self.bytes.get(self.at..end))
-            .ok_or(ManifestError::Truncated(self.bytes.len()))?;
+            .ok_or(PackManifestError::Truncated(self.bytes.len()))?;
         self.at += len;
         Ok(taken)
     }
 
-    fn byte(&mut self) -> Result<u8, ManifestError> {
+    fn byte(&mut self) -> Result<u8, PackManifestError> {
         Ok(self.take(1)?[0])
     }
 
-    fn number(&mut self) -> Result<u64, ManifestError> {
+    fn number(&mut self) -> Result<u64, PackManifestError> {
         let mut number = 0_u64;
         for place in 0..10_u32 {
             let byte = self.byte()?;
@@ -223,18 +223,18 @@ impl<'a> Reader<'a> {
         Err(self.bad("a number of more than 64 bits"))
     }
 
-    fn narrow<T: TryFrom<u64>>(&mut self, what: &'static str) -> Result<T, ManifestError> {
+    fn narrow<T: TryFrom<u64>>(&mut self, what: &'static str) -> Result<T, PackManifestError> {
         let number = self.number()?;
         T::try_from(number).map_err(|_| self.bad(what))
     }
 
-    fn text(&mut self) -> Result<&'a str, ManifestError> {
+    fn text(&mut self) -> Result<&'a str, PackManifestError> {
         let len = self.narrow("a length out of range")?;
         let bytes = self.take(len)?;
         std::str::from_utf8(bytes).map_err(|_| self.bad("a text that is not UTF-8"))
     }
 
-    fn path(&mut self) -> Result<TreePath, ManifestError> {
+    fn path(&mut self) -> Result<TreePath, PackManifestError> {
         let text = self.text()?;
         TreePath::new(text)
             .ok()
@@ -242,7 +242,7 @@ impl<'a> Reader<'a> {
             .ok_or_else(|| self.bad("a path that is not normalised"))
     }
 
-    fn control_files(&mut self) -> Result<BTreeMap<ControlFile, Bytes>, ManifestError> {
+    fn control_files(&mut self) -> Result<BTreeMap<ControlFile, Bytes>, PackManifestError> {
         let mut files = BTreeMap::new();
         for _ in 0..self.number()? {
             let name = self.text()?;
@@ -255,7 +255,7 @@ impl<'a> Reader<'a> {
         Ok(files)
     }
 
-    fn meta(&mut self) -> Result<Meta, ManifestError> {
+    fn meta(&mut self) -> Result<Meta, PackManifestError> {
         let mode: u16 = self.narrow("a mode out of range")?;
         if mode > 0o7777 {
             return Err(self.bad("a mode out of range"));
@@ -269,7 +269,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn kind(&mut self, pack: u64) -> Result<RowKind, ManifestError> {
+    fn kind(&mut self, pack: u64) -> Result<RowKind, PackManifestError> {
         Ok(match self.byte()? {
             b'd' => RowKind::Directory,
             b'f' => {
@@ -283,7 +283,7 @@ impl<'a> Reader<'a> {
                     .take(32)?
                     .try_into()
                     .map_err(|_| self.bad("half a digest"))?;
-                RowKind::File(Window {
+                RowKind::File(PackRange {
                     offset,
                     len,
                     digest: Digest::from_bytes(digest),

@@ -16,7 +16,7 @@ mod manifest;
 mod unpack;
 
 pub use control_file::ControlFile;
-pub use manifest::ManifestError;
+pub use manifest::PackManifestError;
 pub use unpack::unpack;
 
 use crate::control::{ControlError, Stanza};
@@ -102,14 +102,14 @@ pub struct UnpackedDeb {
     /// The members of its control archive that take part in an installation.
     control_files: BTreeMap<ControlFile, Bytes>,
     /// What was kept, in path order.
-    rows: Vec<Row>,
+    rows: Vec<PackEntry>,
     /// The kept bodies, one after the other.
     pack: Bytes,
 }
 
 /// One kept entry; a file's body is a window on the pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Row {
+struct PackEntry {
     path: TreePath,
     meta: Meta,
     kind: RowKind,
@@ -118,14 +118,14 @@ struct Row {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum RowKind {
     Directory,
-    File(Window),
+    File(PackRange),
     Symlink(String),
     CharDevice { major: u32, minor: u32 },
 }
 
 /// Where in the pack a body lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Window {
+struct PackRange {
     offset: usize,
     len: usize,
     digest: Digest,
@@ -190,7 +190,7 @@ impl UnpackedDeb {
     #[must_use]
     pub fn tree(&self) -> Tree {
         let mut tree = Tree::new();
-        for Row { path, meta, kind } in &self.rows {
+        for PackEntry { path, meta, kind } in &self.rows {
             let kind = match kind {
                 RowKind::Directory => Kind::Directory,
                 RowKind::File(window) => {

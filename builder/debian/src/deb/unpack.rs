@@ -1,8 +1,8 @@
 //! From the bytes of a `.deb` to kept entries and their bodies, in one pass.
 
-use super::container::{Container, Member};
+use super::container::{DebArchive, DebMember};
 use super::control_file::ControlFile;
-use super::{DebError, Row, RowKind, UnpackedDeb, Window, merged};
+use super::{DebError, PackEntry, PackRange, RowKind, UnpackedDeb, merged};
 use crate::control::Stanza;
 use bytes::Bytes;
 use imgbuild_base::{Digest, Epoch, Meta, TreePath};
@@ -22,17 +22,17 @@ use tar::{Archive, EntryType};
 /// an entry leads out of the tree, appears twice, lies below what is not a directory, or is of
 /// a kind that packages do not ship.
 pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDeb, DebError> {
-    let container = Container::split(deb)?;
+    let container = DebArchive::split(deb)?;
     let Control {
         control,
         conffiles,
         files,
     } = read_control(&container.control)?;
-    let mut data = Data::read(&container.data, keep, &BTreeSet::new())?;
+    let mut data = UnpackedData::read(&container.data, keep, &BTreeSet::new())?;
     if !data.wanted.is_empty() {
         // A hard link is kept whose first name is not: read again, holding on to that body.
         let wanted = data.wanted;
-        data = Data::read(&container.data, keep, &wanted)?;
+        data = UnpackedData::read(&container.data, keep, &wanted)?;
     }
     check_parents(data.seen.iter().map(|(path, seen)| (path, seen.describe())))?;
     let rows = data.rows();
@@ -55,7 +55,7 @@ struct Control {
     files: BTreeMap<ControlFile, Bytes>,
 }
 
-fn read_control(member: &Member<'_>) -> Result<Control, DebError> {
+fn read_control(member: &DebMember<'_>) -> Result<Control, DebError> {
     let failed = |source| read_error(member, source);
     let mut archive = Archive::new(member.reader().map_err(failed)?);
     let (mut control, mut conffiles, mut files) = (None, Vec::new(), BTreeMap::new());
@@ -96,7 +96,7 @@ fn parse_conffiles(text: &str) -> Result<Vec<TreePath>, DebError> {
 }
 
 /// What has been read of the data member.
-struct Data {
+struct UnpackedData {
     /// Entries by path; `None` for those that are not kept.
     seen: BTreeMap<TreePath, SeenEntry>,
     pack: Vec<u8>,
@@ -116,9 +116,9 @@ enum SeenKind {
     DroppedFile(TreePath),
 }
 
-impl Data {
+impl UnpackedData {
     fn read(
-        member: &Member<'_>,
+        member: &DebMember<'_>,
         keep: &dyn Fn(&TreePath) -> bool,
         wanted: &BTreeSet<TreePath>,
     ) -> Result<Self, DebError> {
@@ -141,7 +141,7 @@ impl Data {
     fn add<R: Read>(
         &mut self,
         mut entry: tar::Entry<'_, R>,
-        member: &Member<'_>,
+        member: &DebMember<'_>,
         keep: &dyn Fn(&TreePath) -> bool,
         wanted: &BTreeSet<TreePath>,
     ) -> Result<(), DebError> {
@@ -167,7 +167,7 @@ impl Data {
                     let offset = self.pack.len();
                     read_body(&mut entry, size, &mut self.pack, member, &name)?;
                     let body = &self.pack[offset..];
-                    SeenKind::Row(RowKind::File(Window {
+                    SeenKind::Row(RowKind::File(PackRange {
                         offset,
                         len: body.len(),
                         digest: Digest::of(body),
@@ -237,12 +237,12 @@ impl Data {
     }
 
     /// The kept entries, in path order.
-    fn rows(&mut self) -> Vec<Row> {
+    fn rows(&mut self) -> Vec<PackEntry> {
         std::mem::take(&mut self.seen)
             .into_iter()
             .filter(|(_, seen)| seen.keep)
             .filter_map(|(path, seen)| match seen.kind {
-                SeenKind::Row(kind) => Some(Row {
+                SeenKind::Row(kind) => Some(PackEntry {
                     path,
                     meta: seen.meta,
                     kind,
@@ -288,7 +288,7 @@ pub(super) fn check_parents<'a>(
     Ok(())
 }
 
-fn read_error(member: &Member<'_>, source: io::Error) -> DebError {
+fn read_error(member: &DebMember<'_>, source: io::Error) -> DebError {
     DebError::Read {
         member: member.name.to_owned(),
         source,
@@ -300,7 +300,7 @@ fn read_body(
     from: &mut impl Read,
     size: u64,
     to: &mut Vec<u8>,
-    member: &Member<'_>,
+    member: &DebMember<'_>,
     name: &str,
 ) -> Result<(), DebError> {
     let read = from

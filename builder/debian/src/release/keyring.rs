@@ -41,9 +41,9 @@ const BUILTIN: [(&str, &str); 6] = [
 
 /// The fingerprint of an OpenPGP key, in lower-case hexadecimal.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Fingerprint(String);
+pub struct PgpFingerprint(String);
 
-impl Fingerprint {
+impl PgpFingerprint {
     pub(super) fn of(key: &impl KeyDetails) -> Self {
         Self(format!("{:x}", key.fingerprint()))
     }
@@ -55,13 +55,13 @@ impl Fingerprint {
     }
 }
 
-impl fmt::Display for Fingerprint {
+impl fmt::Display for PgpFingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
 }
 
-impl fmt::Debug for Fingerprint {
+impl fmt::Debug for PgpFingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -75,7 +75,7 @@ pub enum KeyringError {
     Empty,
     #[error("a built-in key has the fingerprint {found} where {pinned} is pinned")]
     Pin {
-        found: Fingerprint,
+        found: PgpFingerprint,
         pinned: &'static str,
     },
 }
@@ -88,12 +88,12 @@ pub struct Keyring {
 
 /// A primary key or subkey that may sign at the time it was asked for.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Signer<'a> {
+pub(super) enum PgpSigner<'a> {
     Primary(&'a PublicKey),
     Sub(&'a SignedPublicSubKey),
 }
 
-impl Signer<'_> {
+impl PgpSigner<'_> {
     /// Whether `signature` over `text` is this key's.
     pub(super) fn made(&self, signature: &Signature, text: &[u8]) -> bool {
         let checked = match self {
@@ -126,7 +126,7 @@ impl Keyring {
         let mut keys = Vec::new();
         for (armored, pinned) in BUILTIN {
             for key in Self::from_armored(armored.as_bytes())?.keys {
-                let found = Fingerprint::of(&key.primary_key);
+                let found = PgpFingerprint::of(&key.primary_key);
                 if found.as_str() != pinned {
                     return Err(KeyringError::Pin { found, pinned });
                 }
@@ -174,26 +174,26 @@ impl Keyring {
     }
 
     /// The fingerprints of the primary keys.
-    pub fn fingerprints(&self) -> impl Iterator<Item = Fingerprint> {
+    pub fn fingerprints(&self) -> impl Iterator<Item = PgpFingerprint> {
         self.keys
             .iter()
-            .map(|key| Fingerprint::of(&key.primary_key))
+            .map(|key| PgpFingerprint::of(&key.primary_key))
     }
 
     /// Every key that may sign at `now`, with its primary's fingerprint.
-    pub(super) fn signers(&self, now: Epoch) -> Vec<(Fingerprint, Signer<'_>)> {
+    pub(super) fn signers(&self, now: Epoch) -> Vec<(PgpFingerprint, PgpSigner<'_>)> {
         let mut signers = Vec::new();
         for key in &self.keys {
             let Some(own) = standing(key, now) else {
                 continue;
             };
-            let fingerprint = Fingerprint::of(&key.primary_key);
+            let fingerprint = PgpFingerprint::of(&key.primary_key);
             if own.key_flags().sign() {
-                signers.push((fingerprint.clone(), Signer::Primary(&key.primary_key)));
+                signers.push((fingerprint.clone(), PgpSigner::Primary(&key.primary_key)));
             }
             for sub in &key.public_subkeys {
                 if may_sign(&key.primary_key, sub, now) {
-                    signers.push((fingerprint.clone(), Signer::Sub(sub)));
+                    signers.push((fingerprint.clone(), PgpSigner::Sub(sub)));
                 }
             }
         }

@@ -1,12 +1,12 @@
 //! Signed releases: from the bytes of an `InRelease` to hashes that can be trusted.
 //!
-//! [`verify_inrelease`] and [`verify_foreign`] are the only ways to a [`Release`], and only the text
-//! that was signed is parsed. [`Release::index`] then names an index by hash, and [`IndexRef::verify`] turns
+//! [`verify_inrelease`] and [`verify_foreign`] are the only ways to a [`DebianRelease`], and only the text
+//! that was signed is parsed. [`DebianRelease::index`] then names an index by hash, and [`IndexRef::verify`] turns
 //! downloaded bytes into a [`VerifiedIndex`](crate::index::VerifiedIndex).
 
 mod keyring;
 
-pub use keyring::{Fingerprint, Keyring, KeyringError};
+pub use keyring::{Keyring, KeyringError, PgpFingerprint};
 
 use crate::control::{self, ControlError, Stanza};
 use crate::lock::{Component, SuiteName};
@@ -19,7 +19,7 @@ use time::PrimitiveDateTime;
 use time::macros::format_description;
 
 #[derive(Debug, thiserror::Error)]
-pub enum ReleaseError {
+pub enum DebianReleaseError {
     #[error("not a clear-signed InRelease file: {0}")]
     Malformed(String),
     #[error(
@@ -79,12 +79,12 @@ pub enum ReleaseError {
 
 /// A release whose signature was verified.
 #[derive(Clone, Debug)]
-pub struct Release {
+pub struct DebianRelease {
     suite: SuiteName,
     stanza: Stanza,
     date: Epoch,
     valid_until: Option<Epoch>,
-    signed_by: Vec<Fingerprint>,
+    signed_by: Vec<PgpFingerprint>,
     files: BTreeMap<String, (Digest, ByteSize)>,
 }
 
@@ -144,13 +144,13 @@ impl IndexRef {
 /// `Suite` or `Codename`), not dated after `now`, and, where it says so, still valid.
 ///
 /// # Errors
-/// [`ReleaseError`] says which of this does not hold.
+/// [`DebianReleaseError`] says which of this does not hold.
 pub fn verify_inrelease(
     bytes: &[u8],
     keyring: &Keyring,
     now: Epoch,
     asked: &SuiteName,
-) -> Result<Release, ReleaseError> {
+) -> Result<DebianRelease, DebianReleaseError> {
     let release = SignedRelease::Inline(bytes).read(keyring, now, asked)?;
     release.check_name(asked)?;
     release.check_time(now)?;
@@ -173,13 +173,13 @@ pub enum SignedRelease<'a> {
 /// likes. The release's suite is `name`, which is only for messages and locks.
 ///
 /// # Errors
-/// [`ReleaseError`] says what does not hold.
+/// [`DebianReleaseError`] says what does not hold.
 pub fn verify_foreign(
     signed: SignedRelease<'_>,
     keyring: &Keyring,
     now: Epoch,
     name: &SuiteName,
-) -> Result<Release, ReleaseError> {
+) -> Result<DebianRelease, DebianReleaseError> {
     let release = signed.read(keyring, now, name)?;
     release.check_time(now)?;
     Ok(release)
@@ -191,8 +191,9 @@ impl SignedRelease<'_> {
         keyring: &Keyring,
         now: Epoch,
         asked: &SuiteName,
-    ) -> Result<Release, ReleaseError> {
-        let malformed = |error: pgp::errors::Error| ReleaseError::Malformed(error.to_string());
+    ) -> Result<DebianRelease, DebianReleaseError> {
+        let malformed =
+            |error: pgp::errors::Error| DebianReleaseError::Malformed(error.to_string());
         let (text, all) = match self {
             Self::Inline(bytes) => {
                 let (message, _) = CleartextSignedMessage::from_armor(bytes).map_err(malformed)?;
@@ -213,14 +214,14 @@ impl SignedRelease<'_> {
         };
         let signed_by = valid_signatures(&all, &text, keyring, now);
         if signed_by.is_empty() {
-            return Err(ReleaseError::Untrusted {
+            return Err(DebianReleaseError::Untrusted {
                 signatures: all.len(),
                 found: issuers(&all),
             });
         }
         let text = control::text(&text)?.replace("\r\n", "\n");
         let stanza = Stanza::parse(text.as_bytes())?;
-        Release::read(stanza, asked, signed_by)
+        DebianRelease::read(stanza, asked, signed_by)
     }
 }
 
@@ -230,7 +231,7 @@ fn valid_signatures(
     text: &[u8],
     keyring: &Keyring,
     now: Epoch,
-) -> Vec<Fingerprint> {
+) -> Vec<PgpFingerprint> {
     let signers = keyring.signers(now);
     let mut valid = Vec::new();
     for signature in all {
@@ -272,12 +273,12 @@ fn issuers(signatures: &[Signature]) -> String {
     names.join(", ")
 }
 
-impl Release {
+impl DebianRelease {
     fn read(
         stanza: Stanza,
         asked: &SuiteName,
-        signed_by: Vec<Fingerprint>,
-    ) -> Result<Self, ReleaseError> {
+        signed_by: Vec<PgpFingerprint>,
+    ) -> Result<Self, DebianReleaseError> {
         let view = stanza.view();
         let date = date("Date", view.require("Date")?)?;
         let valid_until = view
@@ -290,7 +291,7 @@ impl Release {
             if line.is_empty() {
                 continue;
             }
-            let bad = || ReleaseError::File(line.to_owned());
+            let bad = || DebianReleaseError::File(line.to_owned());
             let mut words = line.split_whitespace();
             let (Some(digest), Some(size), Some(path), None) =
                 (words.next(), words.next(), words.next(), words.next())
@@ -316,10 +317,10 @@ impl Release {
         self.stanza.get(field).unwrap_or_default().to_owned()
     }
 
-    fn check_name(&self, asked: &SuiteName) -> Result<(), ReleaseError> {
+    fn check_name(&self, asked: &SuiteName) -> Result<(), DebianReleaseError> {
         let (suite, codename) = (self.written("Suite"), self.written("Codename"));
         if suite != asked.as_str() && codename != asked.as_str() {
-            return Err(ReleaseError::Suite {
+            return Err(DebianReleaseError::Suite {
                 asked: asked.clone(),
                 suite,
                 codename,
@@ -328,16 +329,16 @@ impl Release {
         Ok(())
     }
 
-    fn check_time(&self, now: Epoch) -> Result<(), ReleaseError> {
+    fn check_time(&self, now: Epoch) -> Result<(), DebianReleaseError> {
         if self.date > now {
-            return Err(ReleaseError::Future {
+            return Err(DebianReleaseError::Future {
                 suite: self.suite.clone(),
                 date: self.written("Date"),
                 now,
             });
         }
         if self.valid_until.is_some_and(|until| until < now) {
-            return Err(ReleaseError::Expired {
+            return Err(DebianReleaseError::Expired {
                 suite: self.suite.clone(),
                 until: self.written("Valid-Until"),
                 now,
@@ -366,7 +367,7 @@ impl Release {
 
     /// The pinned keys by which it is validly signed; at least one.
     #[must_use]
-    pub fn signed_by(&self) -> &[Fingerprint] {
+    pub fn signed_by(&self) -> &[PgpFingerprint] {
         &self.signed_by
     }
 
@@ -380,12 +381,12 @@ impl Release {
     /// archive has. All have the same content; a mirror may lack some.
     ///
     /// # Errors
-    /// [`ReleaseError::NoIndex`] when the release has no such component or architecture.
+    /// [`DebianReleaseError::NoIndex`] when the release has no such component or architecture.
     pub fn index(
         &self,
         component: &Component,
         arch: Arch,
-    ) -> Result<(IndexRef, Vec<IndexRef>), ReleaseError> {
+    ) -> Result<(IndexRef, Vec<IndexRef>), DebianReleaseError> {
         self.index_in(&format!("{component}/binary-{arch}/"), component)
     }
 
@@ -403,11 +404,11 @@ impl Release {
     /// The list of all packages of a repository without suites.
     ///
     /// # Errors
-    /// [`ReleaseError::NoIndex`] when the release has none.
+    /// [`DebianReleaseError::NoIndex`] when the release has none.
     pub fn flat_index(
         &self,
         component: &Component,
-    ) -> Result<(IndexRef, Vec<IndexRef>), ReleaseError> {
+    ) -> Result<(IndexRef, Vec<IndexRef>), DebianReleaseError> {
         self.index_in("", component)
     }
 
@@ -416,7 +417,7 @@ impl Release {
         &self,
         dir: &str,
         component: &Component,
-    ) -> Result<(IndexRef, Vec<IndexRef>), ReleaseError> {
+    ) -> Result<(IndexRef, Vec<IndexRef>), DebianReleaseError> {
         let yes = |name: &str| self.stanza.get(name) == Some("yes");
         let form = |compression: Compression| {
             let path = format!("{dir}Packages{}", compression.ending());
@@ -438,7 +439,7 @@ impl Release {
             return Ok((smallest, forms.collect()));
         }
         let field = |name: &str| self.stanza.get(name).unwrap_or("nothing").to_owned();
-        Err(ReleaseError::NoIndex {
+        Err(DebianReleaseError::NoIndex {
             suite: self.suite.clone(),
             path: format!("{dir}Packages"),
             components: field("Components"),
@@ -448,8 +449,8 @@ impl Release {
 }
 
 /// A date as RFC 5322 writes it, always in UTC.
-fn date(field: &'static str, text: &str) -> Result<Epoch, ReleaseError> {
-    let bad = || ReleaseError::Date {
+fn date(field: &'static str, text: &str) -> Result<Epoch, DebianReleaseError> {
+    let bad = || DebianReleaseError::Date {
         field,
         text: text.to_owned(),
     };

@@ -14,7 +14,7 @@ use std::collections::{HashMap, VecDeque};
 const MOST: usize = 4000;
 
 /// A package on the way, and the wish that led to it.
-struct Step {
+struct DependencyLink {
     package: usize,
     wish: usize,
 }
@@ -22,7 +22,7 @@ struct Step {
 /// What stands in the way of `wishes`, none of which can be left out; nothing where it is not a
 /// single conflict.
 pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option<String> {
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<DependencyLink> = Vec::new();
     let mut seen: HashMap<usize, usize> = HashMap::new();
     let mut open: VecDeque<(usize, Dependency, Option<usize>)> = wishes
         .iter()
@@ -52,7 +52,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
                 let fields = [record.pre_depends, record.depends].into_iter();
                 let needed = fields.flat_map(|field| parse_list(field).unwrap_or_default());
                 open.extend(needed.map(|needed| (wish, needed, Some(steps.len()))));
-                steps.push(Step { package, wish });
+                steps.push(DependencyLink { package, wish });
             }
         }
     }
@@ -76,9 +76,9 @@ fn there(universe: &Universe<'_>, dependency: &Dependency) -> String {
 fn conflict(
     universe: &Universe<'_>,
     wishes: &[&Dependency],
-    steps: &[Step],
+    steps: &[DependencyLink],
     seen: &HashMap<usize, usize>,
-    step: &Step,
+    step: &DependencyLink,
 ) -> Option<String> {
     let record = universe.package(step.package).record;
     let fields = [
@@ -115,7 +115,7 @@ fn conflict(
 }
 
 /// The package, and which requested one needs it.
-fn name(universe: &Universe<'_>, wishes: &[&Dependency], step: &Step) -> String {
+fn name(universe: &Universe<'_>, wishes: &[&Dependency], step: &DependencyLink) -> String {
     let name = universe.package(step.package).record.name;
     let wish = wishes[step.wish].to_string();
     match name == wish {

@@ -15,7 +15,7 @@ mod similar;
 mod universe;
 
 pub use error::ResolveError;
-pub use options::{Options, Pin};
+pub use options::{Pin, ResolveOptions};
 pub use resolution::Resolution;
 
 use crate::index::Index;
@@ -38,7 +38,7 @@ use universe::Universe;
 pub fn resolve(
     indexes: &[Index<'_>],
     wanted: &[Dependency],
-    options: &Options,
+    options: &ResolveOptions,
 ) -> Result<Resolution, ResolveError> {
     let universe = Universe::new(indexes, options)?;
     let mut requirements = Vec::new();
@@ -123,7 +123,7 @@ fn core(
 }
 
 fn lock(
-    package: &universe::Package<'_>,
+    package: &universe::PackageVersion<'_>,
     indexes: &[Index<'_>],
 ) -> Result<LockedPackage, ResolveError> {
     let index = &indexes[package.index];
@@ -140,7 +140,7 @@ fn lock(
     let arch: PackageArch = record
         .architecture
         .parse()
-        .map_err(|error: crate::lock::LockError| bad(error.to_string()))?;
+        .map_err(|error: crate::lock::LockNameError| bad(error.to_string()))?;
     Ok(LockedPackage {
         name: record
             .name

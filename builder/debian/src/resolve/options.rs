@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Constraints on the resolution.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct ResolveOptions {
     /// The architecture packages are chosen for.
     pub arch: Arch,
     /// Names left out on purpose: these packages are never chosen, and a dependency that
@@ -26,7 +26,7 @@ pub enum Pin {
     Suite(SuiteName),
 }
 
-impl Options {
+impl ResolveOptions {
     /// No exclusions and no pins.
     #[must_use]
     pub const fn new(arch: Arch) -> Self {

@@ -7,27 +7,26 @@
 //! hits, the set of that package's other versions.
 
 pub(super) mod queries;
+mod solver;
 
 use super::error::ResolveError;
-use super::options::{Options, Pin};
-use crate::index::{Index, Priority, Record};
+use super::options::{Pin, ResolveOptions};
+use crate::index::{Index, IndexRecord, Priority};
 use crate::relation::{Dependency, Relation, RelationError, parse_list};
 use crate::version::Version;
 use imgbuild_base::Arch;
 use resolvo::{
-    Candidates, Condition, ConditionId, ConditionalRequirement, DenseIndex, Dependencies,
-    DependencyProvider, HintDependenciesAvailable, Interner, KnownDependencies, NameId,
-    Requirement, SolvableId, SolverCache, StringId, VersionSetId, VersionSetUnionId,
+    ConditionalRequirement, DenseIndex, KnownDependencies, Requirement, StringId, VersionSetId,
+    VersionSetUnionId,
 };
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::fmt::Display;
 
 /// One version of a package.
 #[derive(Debug)]
-pub(super) struct Package<'a> {
-    pub(super) record: &'a Record<'a>,
+pub(super) struct PackageVersion<'a> {
+    pub(super) record: &'a IndexRecord<'a>,
     pub(super) version: Version,
     pub(super) index: usize,
     name: usize,
@@ -48,7 +47,7 @@ struct VersionSet {
 
 pub(super) struct Universe<'a> {
     arch: Arch,
-    packages: Vec<Package<'a>>,
+    packages: Vec<PackageVersion<'a>>,
     by_name: HashMap<&'a str, usize>,
     /// Each name's packages, the preferred one first.
     of_name: Vec<Vec<usize>>,
@@ -68,7 +67,10 @@ pub(super) struct Universe<'a> {
 }
 
 impl<'a> Universe<'a> {
-    pub(super) fn new(indexes: &'a [Index<'a>], options: &Options) -> Result<Self, ResolveError> {
+    pub(super) fn new(
+        indexes: &'a [Index<'a>],
+        options: &ResolveOptions,
+    ) -> Result<Self, ResolveError> {
         let mut universe = Self {
             arch: options.arch,
             packages: Vec::new(),
@@ -96,10 +98,10 @@ impl<'a> Universe<'a> {
 
     fn add(
         &mut self,
-        record: &'a Record<'a>,
+        record: &'a IndexRecord<'a>,
         index: usize,
         from: &Index<'_>,
-        options: &Options,
+        options: &ResolveOptions,
     ) -> Result<(), ResolveError> {
         if record.architecture != "all" && record.architecture != self.arch.debian() {
             return Ok(());
@@ -154,7 +156,7 @@ impl<'a> Universe<'a> {
             }
         }
         self.of_name[name].push(number);
-        self.packages.push(Package {
+        self.packages.push(PackageVersion {
             record,
             version,
             index,
@@ -182,7 +184,7 @@ impl<'a> Universe<'a> {
         }
     }
 
-    fn pin(&mut self, indexes: &[Index<'_>], options: &Options) {
+    fn pin(&mut self, indexes: &[Index<'_>], options: &ResolveOptions) {
         for (name, pin) in &options.pins {
             let Some(&name) = self.by_name.get(name.as_str()) else {
                 continue;
@@ -205,7 +207,7 @@ impl<'a> Universe<'a> {
         }
     }
 
-    pub(super) fn package(&self, number: usize) -> &Package<'a> {
+    pub(super) fn package(&self, number: usize) -> &PackageVersion<'a> {
         &self.packages[number]
     }
 
@@ -363,7 +365,12 @@ impl<'a> Universe<'a> {
 
     /// A package does not conflict with itself, not even by a name it provides (Policy 7.4);
     /// other versions of it cannot be chosen at the same time anyway.
-    fn conflict(&self, package: &Package<'_>, relation: &Relation, known: &mut KnownDependencies) {
+    fn conflict(
+        &self,
+        package: &PackageVersion<'_>,
+        relation: &Relation,
+        known: &mut KnownDependencies,
+    ) {
         if !relation.applies_to(self.arch) {
             return;
         }
@@ -384,7 +391,7 @@ impl<'a> Universe<'a> {
 
 /// Whether Debian's own installation takes this provider: it then provides a second name for that,
 /// as exim4 provides `default-mta` next to `mail-transport-agent`.
-fn is_default(record: &Record<'_>) -> bool {
+fn is_default(record: &IndexRecord<'_>) -> bool {
     raw_names(record.provides).any(|(name, _)| name.starts_with("default-"))
 }
 
@@ -400,100 +407,4 @@ fn raw_names(field: &str) -> impl Iterator<Item = (&str, &str)> {
                 .unwrap_or(part.len());
             part.split_at(end)
         })
-}
-
-impl Interner for Universe<'_> {
-    type NameId = NameId;
-    type SolvableId = SolvableId;
-
-    fn display_solvable(&self, solvable: SolvableId) -> impl Display + '_ {
-        let package = &self.packages[solvable.to_index()];
-        format!("{} {}", package.record.name, package.version)
-    }
-
-    fn display_merged_solvables(&self, solvables: &[SolvableId]) -> impl Display + '_ {
-        let mut shown: Vec<String> = solvables
-            .iter()
-            .map(|&one| self.display_solvable(one).to_string())
-            .collect();
-        shown.sort();
-        shown.dedup();
-        shown.join(" | ")
-    }
-
-    fn display_name(&self, name: NameId) -> impl Display + '_ {
-        self.names.borrow()[name.to_index()].clone()
-    }
-
-    fn display_version_set(&self, set: VersionSetId) -> impl Display + '_ {
-        self.sets.borrow()[set.to_index()].shown.clone()
-    }
-
-    fn display_string(&self, string: StringId) -> impl Display + '_ {
-        self.strings.borrow()[string.to_index()].clone()
-    }
-
-    fn version_set_name(&self, set: VersionSetId) -> NameId {
-        NameId::from_index(self.sets.borrow()[set.to_index()].name)
-    }
-
-    fn solvable_name(&self, solvable: SolvableId) -> NameId {
-        NameId::from_index(self.packages[solvable.to_index()].name)
-    }
-
-    fn version_sets_in_union(
-        &self,
-        union: VersionSetUnionId,
-    ) -> impl Iterator<Item = VersionSetId> {
-        self.unions.borrow()[union.to_index()].clone().into_iter()
-    }
-
-    /// Debian has no conditional dependencies: no condition is ever made, so the solver has
-    /// none to ask about; the answer only has to have the right type.
-    fn resolve_condition(&self, _: ConditionId) -> Condition {
-        Condition::Requirement(VersionSetId::from_index(0))
-    }
-}
-
-impl DependencyProvider for Universe<'_> {
-    async fn filter_candidates(
-        &self,
-        candidates: &[SolvableId],
-        set: VersionSetId,
-        inverse: bool,
-    ) -> Vec<SolvableId> {
-        let sets = self.sets.borrow();
-        let packages = &sets[set.to_index()].packages;
-        candidates
-            .iter()
-            .copied()
-            .filter(|one| packages.contains(&one.to_index()) != inverse)
-            .collect()
-    }
-
-    async fn get_candidates(&self, name: NameId) -> Option<Candidates<SolvableId>> {
-        let group = self.of_name.get(name.to_index())?;
-        Some(Candidates {
-            candidates: group.iter().copied().map(SolvableId::from_index).collect(),
-            favored: None,
-            locked: None,
-            hint_dependencies_available: HintDependenciesAvailable::None,
-            excluded: group
-                .iter()
-                .filter_map(|at| Some((SolvableId::from_index(*at), *self.ruled_out.get(at)?)))
-                .collect(),
-            allow_multiple: false,
-        })
-    }
-
-    async fn sort_candidates(&self, _: &SolverCache<Self>, solvables: &mut [SolvableId]) {
-        solvables.sort_by_key(|one| self.rank[one.to_index()]);
-    }
-
-    async fn get_dependencies(&self, solvable: SolvableId) -> Dependencies {
-        match self.known_dependencies(solvable.to_index()) {
-            Ok(known) => Dependencies::Known(known),
-            Err(error) => Dependencies::Unknown(self.string(error.to_string())),
-        }
-    }
 }

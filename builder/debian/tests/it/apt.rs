@@ -3,7 +3,7 @@
 
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_debian::release::{Compression, IndexRef};
-use imgbuild_debian::resolve::{Options, resolve};
+use imgbuild_debian::resolve::{ResolveOptions, resolve};
 use std::collections::BTreeSet;
 use std::io::Read as _;
 
@@ -43,7 +43,7 @@ fn chooses_what_apt_chooses() {
             .map(|name| name.parse().unwrap())
             .collect();
         let expected: BTreeSet<&str> = expected.split_whitespace().collect();
-        match resolve(&indexes, &wishes, &Options::new(Arch::Amd64)) {
+        match resolve(&indexes, &wishes, &ResolveOptions::new(Arch::Amd64)) {
             Ok(found) => {
                 let found: BTreeSet<&str> = found
                     .packages

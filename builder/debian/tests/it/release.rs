@@ -1,9 +1,11 @@
 //! Signatures: Debian's own, and those of keys made on the spot.
 
 use imgbuild_base::{Arch, Digest, Epoch};
-use imgbuild_debian::index::IndexError;
+use imgbuild_debian::index::PackageIndexError;
 use imgbuild_debian::lock::{Component, SuiteName};
-use imgbuild_debian::release::{Keyring, KeyringError, Release, ReleaseError, verify_inrelease};
+use imgbuild_debian::release::{
+    DebianRelease, DebianReleaseError, Keyring, KeyringError, verify_inrelease,
+};
 use pgp::composed::{
     ArmorOptions, CleartextSignedMessage, EncryptionCaps, KeyType, SecretKeyParamsBuilder,
     SignedSecretKey, SubkeyParamsBuilder,
@@ -27,7 +29,7 @@ fn updates() -> Vec<u8> {
     fs_err::read(UPDATES).unwrap()
 }
 
-fn verify(bytes: &[u8], now: Epoch) -> Result<Release, ReleaseError> {
+fn verify(bytes: &[u8], now: Epoch) -> Result<DebianRelease, DebianReleaseError> {
     verify_inrelease(
         bytes,
         &Keyring::builtin().unwrap(),
@@ -73,7 +75,7 @@ fn debian_signed_it() {
     );
     assert!(matches!(
         index.verify(b"other"),
-        Err(IndexError::Mismatch { found_size: 5, .. })
+        Err(PackageIndexError::Mismatch { found_size: 5, .. })
     ));
 }
 
@@ -93,7 +95,10 @@ fn one_changed_byte_is_enough() {
         bytes[at] ^= 1;
         let result = verify(&bytes, NOW);
         assert!(
-            matches!(result, Err(ReleaseError::Untrusted { signatures: 2, .. })),
+            matches!(
+                result,
+                Err(DebianReleaseError::Untrusted { signatures: 2, .. })
+            ),
             "byte {at}"
         );
     }
@@ -109,7 +114,7 @@ fn one_changed_byte_is_enough() {
     assert!(verify(&after, NOW).is_err());
     assert!(matches!(
         verify(b"Origin: Debian\n", NOW),
-        Err(ReleaseError::Malformed(_))
+        Err(DebianReleaseError::Malformed(_))
     ));
 }
 
@@ -119,25 +124,25 @@ fn time_and_suite_are_judged() {
     let late = Epoch::from_u32(1_795_659_175);
     assert!(matches!(
         verify(&bytes, late),
-        Err(ReleaseError::Expired { until, .. }) if until == "Thu, 26 Nov 2026 02:12:54 UTC"
+        Err(DebianReleaseError::Expired { until, .. }) if until == "Thu, 26 Nov 2026 02:12:54 UTC"
     ));
     // Before the signatures were made they say nothing.
     let early = Epoch::from_u32(1_795_000_000);
     assert!(matches!(
         verify(&bytes, early),
-        Err(ReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted { .. })
     ));
     // After the last key has expired, too.
     let never = Epoch::from_u32(2_100_000_000);
     assert!(matches!(
         verify(&bytes, never),
-        Err(ReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted { .. })
     ));
     let keys = Keyring::builtin().unwrap();
     assert!(verify_inrelease(&bytes, &keys, NOW, &suite("stable-updates")).is_ok());
     assert!(matches!(
         verify_inrelease(&bytes, &keys, NOW, &suite("trixie")),
-        Err(ReleaseError::Suite { codename, .. }) if codename == "trixie-updates"
+        Err(DebianReleaseError::Suite { codename, .. }) if codename == "trixie-updates"
     ));
 }
 
@@ -243,7 +248,7 @@ fn an_own_mirror_can_be_trusted() {
     for keys in [ring(&own_key(2)), Keyring::builtin().unwrap()] {
         assert!(matches!(
             verify_inrelease(&signed, &keys, FAR, &suite("own")),
-            Err(ReleaseError::Untrusted { signatures: 1, .. })
+            Err(DebianReleaseError::Untrusted { signatures: 1, .. })
         ));
     }
 }
@@ -256,7 +261,7 @@ fn a_key_may_only_do_what_it_says() {
     let by_primary = sign(&text(""), &key.primary_key, HashAlgorithm::Sha256);
     assert!(matches!(
         verify_inrelease(&by_primary, &keys, FAR, &own),
-        Err(ReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted { .. })
     ));
     // A subkey without its binding is nobody's.
     let mut stranger = key.to_public_key();
@@ -268,7 +273,7 @@ fn a_key_may_only_do_what_it_says() {
     let signed = sign(&text(""), &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
     assert!(matches!(
         verify_inrelease(&signed, &keys, FAR, &own),
-        Err(ReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted { .. })
     ));
 }
 
@@ -310,7 +315,10 @@ fn weak_hashes_do_not_count() {
     };
     assert!(judge(HashAlgorithm::Sha256).is_ok());
     for weak in [HashAlgorithm::Sha1, HashAlgorithm::Sha224] {
-        assert!(matches!(judge(weak), Err(ReleaseError::Untrusted { .. })));
+        assert!(matches!(
+            judge(weak),
+            Err(DebianReleaseError::Untrusted { .. })
+        ));
     }
 }
 
@@ -322,17 +330,20 @@ fn dates_of_a_signed_release_are_read_exactly() {
         verify_inrelease(&signed, &ring(&key), FAR, &suite("own"))
     };
     let expired = check(&text("Valid-Until: Wed, 02 Jan 2030 00:00:00 UTC\n"));
-    assert!(matches!(expired, Err(ReleaseError::Expired { .. })));
+    assert!(matches!(expired, Err(DebianReleaseError::Expired { .. })));
     let bad = check(&text("Valid-Until: tomorrow\n"));
     assert!(matches!(
         bad,
-        Err(ReleaseError::Date {
+        Err(DebianReleaseError::Date {
             field: "Valid-Until",
             ..
         })
     ));
     let future = text("").replace("2030", "2100").replace("Tue", "Fri");
-    assert!(matches!(check(&future), Err(ReleaseError::Future { .. })));
+    assert!(matches!(
+        check(&future),
+        Err(DebianReleaseError::Future { .. })
+    ));
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Resolution on small made-up archives.
 
 use imgbuild_base::{Arch, ByteSize, Digest};
-use imgbuild_debian::index::{IndexError, VerifiedIndex};
+use imgbuild_debian::index::{PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_debian::release::{Compression, IndexRef};
-use imgbuild_debian::resolve::{Options, Pin, ResolveError, resolve};
+use imgbuild_debian::resolve::{Pin, ResolveError, ResolveOptions, resolve};
 use std::io::Read;
 
 /// An index from lines `name version | Field: value | …`.
@@ -28,7 +28,7 @@ fn index(suite: &str, lines: &str) -> VerifiedIndex {
     raw(suite, &text).unwrap()
 }
 
-fn raw(suite: &str, text: &str) -> Result<VerifiedIndex, IndexError> {
+fn raw(suite: &str, text: &str) -> Result<VerifiedIndex, PackageIndexError> {
     let mut xz = Vec::new();
     liblzma::bufread::XzEncoder::new(text.as_bytes(), 1)
         .read_to_end(&mut xz)
@@ -49,11 +49,11 @@ fn raw(suite: &str, text: &str) -> Result<VerifiedIndex, IndexError> {
 fn solve(
     indexes: &[VerifiedIndex],
     wanted: &[&str],
-    change: impl Fn(&mut Options),
+    change: impl Fn(&mut ResolveOptions),
 ) -> Result<Vec<LockedPackage>, ResolveError> {
     let parsed: Vec<_> = indexes.iter().map(|index| index.parse().unwrap()).collect();
     let wanted: Vec<_> = wanted.iter().map(|text| text.parse().unwrap()).collect();
-    let mut options = Options::new(Arch::Amd64);
+    let mut options = ResolveOptions::new(Arch::Amd64);
     change(&mut options);
     resolve(&parsed, &wanted, &options).map(|found| found.packages)
 }
@@ -63,7 +63,7 @@ fn names(answer: Result<Vec<LockedPackage>, ResolveError>) -> Vec<String> {
     answer.unwrap().iter().map(shown).collect()
 }
 
-const NOTHING: fn(&mut Options) = |_| {};
+const NOTHING: fn(&mut ResolveOptions) = |_| {};
 
 #[test]
 fn newest_versions_and_transitive_dependencies() {
@@ -191,7 +191,7 @@ fn safe_cuts() {
          cc 1",
     );
     let main = std::slice::from_ref(&main);
-    let exclude = |options: &mut Options| {
+    let exclude = |options: &mut ResolveOptions| {
         for name in ["adduser", "debconf"] {
             options.exclude.insert(name.parse().unwrap());
         }
@@ -217,7 +217,7 @@ fn what_a_wish_needs_is_told_apart() {
     );
     let indexes = [main.parse().unwrap()];
     let wanted = ["sudo", "base"].map(|name| name.parse().unwrap());
-    let found = resolve(&indexes, &wanted, &Options::new(Arch::Amd64)).unwrap();
+    let found = resolve(&indexes, &wanted, &ResolveOptions::new(Arch::Amd64)).unwrap();
     let of = |wishes| {
         let needed = found.needed_by_first(wishes).into_iter();
         needed.map(|name| name.to_string()).collect::<Vec<_>>()
@@ -314,7 +314,7 @@ fn recommended_packages_come_along_where_they_matter() {
     let parsed = [main.parse().unwrap()];
     let recommended = |wanted: &[&str], own: usize| {
         let wanted: Vec<_> = wanted.iter().map(|text| text.parse().unwrap()).collect();
-        let found = resolve(&parsed, &wanted, &Options::new(Arch::Amd64)).unwrap();
+        let found = resolve(&parsed, &wanted, &ResolveOptions::new(Arch::Amd64)).unwrap();
         let matters = |name: &PackageName| name.as_str() != "docs";
         let further = found.recommended(&parsed, &found.needed_by_first(own), matters);
         let names: Vec<String> = further.iter().map(ToString::to_string).collect();

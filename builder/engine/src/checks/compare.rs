@@ -180,13 +180,13 @@ fn archived(archive: &Bytes) -> Option<Tree> {
 
 /// The boot partition's files; nothing when the image is too damaged to have any.
 fn boot_files(image: &Bytes) -> Option<Tree> {
-    let (first, sectors) = match mbr::Table::read(image) {
+    let (first, sectors) = match mbr::MbrTable::read(image) {
         Ok(table) => {
             let part = table.partitions.first()?;
             (u64::from(part.first), u64::from(part.sectors))
         }
         Err(_) => {
-            let table = gpt::Table::read(image).ok()?;
+            let table = gpt::GptTable::read(image).ok()?;
             let part = table.partitions.first()?;
             (part.first, part.last.checked_sub(part.first)? + 1)
         }

@@ -4,8 +4,8 @@
 //! modules, by the same flags the programs are built here, in the same sandbox as those of
 //! `etcd.source = "build"`, and compared. What is got and built is kept in the store.
 
-use crate::lock::{Etcd, Lock};
-use crate::plan::{Graph, StepHandle};
+use crate::lock::{EtcdLock, Lock};
+use crate::plan::{StepGraph, StepHandle};
 use crate::realise::fetching::fetch_to_file;
 use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
@@ -15,8 +15,8 @@ use crate::steps::reproduce::{
     AssembleRepository, CompileAsUpstream, DiscoverToolchain, UpstreamToolchain,
 };
 use imgbuild_base::{AnyError, Arch, Digest, Events, Failure};
-use imgbuild_etcd::reproduce::{Comparison, Upstream};
-use imgbuild_etcd::{BuildLock, EtcdVersion, ReleaseError, ReleaseLock, release};
+use imgbuild_etcd::reproduce::{BinaryComparison, Upstream};
+use imgbuild_etcd::{BuildLock, EtcdReleaseError, EtcdVersion, ReleaseLock, release};
 use imgbuild_golang::{GoVersion, HostPlatform};
 
 const ELSEWHERE: &str =
@@ -27,7 +27,7 @@ pub struct Reproduced {
     /// The file name of upstream's archive, and its SHA-256.
     pub archive: (String, Digest),
     pub upstream: Upstream,
-    pub programs: Vec<Comparison>,
+    pub programs: Vec<BinaryComparison>,
 }
 
 impl Reproduced {
@@ -47,7 +47,7 @@ pub fn reproduce(
     let lock = built_from_source(lock)?;
     let release = release_of_today(lock.version, arch, resources)?;
     let run = Realisation::new(resources, events);
-    let mut graph = Graph::default();
+    let mut graph = StepGraph::default();
     let unusable = |error| Failure::Verify.error(error);
     let archive = release.archive(arch).map_err(unusable)?;
     let fetch = FetchRelease {
@@ -88,8 +88,8 @@ const ANY_COST: u64 = 1;
 /// The lock of the etcd that is built from source; where nodes build several, the first.
 fn built_from_source(lock: &Lock) -> Result<&BuildLock, AnyError> {
     let built = lock.etcds().find_map(|etcd| match etcd {
-        Etcd::Build(lock) => Some(lock),
-        Etcd::Release(_) => None,
+        EtcdLock::Build(lock) => Some(lock),
+        EtcdLock::Release(_) => None,
     });
     built.ok_or_else(|| {
         Failure::Recipe
@@ -111,7 +111,7 @@ fn release_of_today(
     let fetch = fetch_to_file(&resources.fetcher);
     let resolved = release::resolve(version, &[arch], &resources.etcd, &fetch, scratch.path());
     resolved.map_err(|error| match error {
-        ReleaseError::NoArchive(arch) => Failure::Recipe
+        EtcdReleaseError::NoArchive(arch) => Failure::Recipe
             .error(format!("upstream releases no etcd for {arch}"))
             .hint("only recipes for amd64 and arm64 can be compared with upstream"),
         error => Failure::Fetch.error(error).hint(ELSEWHERE),
@@ -120,7 +120,7 @@ fn release_of_today(
 
 /// The steps that compile etcd as upstream compiled it.
 fn plan(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     lock: &BuildLock,
     upstream: &Upstream,
     arch: Arch,
@@ -145,7 +145,7 @@ fn plan(
 /// The compiler: the lock's where it is upstream's, otherwise one that Go's checksum database
 /// vouches for.
 fn toolchain(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     lock: &BuildLock,
     version: GoVersion,
 ) -> Result<UpstreamToolchain, StepError> {

@@ -4,7 +4,7 @@
 //! What is shared is in the store, and is read when a disk is put together. What needs no secret
 //! ([`Assembly::realise`], [`Assembly::shared_disks`]) asks for none.
 
-use crate::images::layout::Layer;
+use crate::images::layout::LayerFile;
 use crate::images::node_disk::NodeDisk;
 use crate::images::shared_disk::SharedDisk;
 use crate::plan::{Plan, StepName};
@@ -116,7 +116,7 @@ impl<'a> Assembly<'a> {
     ///
     /// # Errors
     /// When that fails, or gives another layer.
-    pub fn read(&self, layer: &SharedLayer) -> Result<Layer, StepError> {
+    pub fn read(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
         self.run.layer(layer)
     }
 

@@ -16,7 +16,7 @@ use imgbuild_base::{
 };
 use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::Guid;
-use imgbuild_formats::grub::Loader;
+use imgbuild_formats::grub::GrubLoader;
 use imgbuild_formats::{fat, gpt, mbr};
 use imgbuild_recipe::resolved::{Board, DiskSize, NodeImage};
 use imgbuild_system::boot::CORE_SECTOR;
@@ -24,7 +24,7 @@ use std::error::Error;
 use std::ops::Range;
 
 /// What is wrong with a part of a disk: a fault of the builder's, since the recipe decides none of them.
-type Fault = Box<dyn Error + Send + Sync>;
+type LayoutFault = Box<dyn Error + Send + Sync>;
 
 /// Where the boot partition begins.
 const fn boot_start(board: Board) -> ByteSize {
@@ -45,7 +45,7 @@ const fn tail(board: Board) -> ByteSize {
 
 /// A layer as a file of the boot partition.
 #[derive(Clone, Debug)]
-pub struct Layer {
+pub struct LayerFile {
     /// The file's name below `layers/`; layers are stacked in the order of their names.
     pub name: String,
     pub body: Body,
@@ -55,7 +55,7 @@ pub struct Layer {
 /// are equally long. One has about 12 KiB.
 const OWN_LAYER: usize = 64 << 10;
 
-impl Layer {
+impl LayerFile {
     /// A node's own layer.
     pub fn own(name: String, mut squashfs: Vec<u8>) -> Self {
         squashfs.resize(squashfs.len().next_multiple_of(OWN_LAYER), 0);
@@ -82,7 +82,7 @@ const LAYERS: &str = "layers";
 
 /// What decides how a disk is arranged, besides what is on it.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct LayoutOptions {
     pub cluster: ClusterName,
     pub board: Board,
     pub image: NodeImage,
@@ -93,20 +93,20 @@ pub struct Options {
 #[derive(Debug)]
 pub struct SharedContent {
     /// The layers, lowest first.
-    pub layers: Vec<Layer>,
+    pub layers: Vec<LayerFile>,
     /// What the board starts from.
     pub boot: Tree,
     /// What a PC's BIOS starts, where the recipe wants it.
-    pub loader: Option<Loader>,
+    pub loader: Option<GrubLoader>,
 }
 
 /// The disk of the node whose layer is `own`; without one, a disk that has the space for it.
 pub fn disk(
-    options: &Options,
+    options: &LayoutOptions,
     shared: &SharedContent,
-    own: Option<&Layer>,
+    own: Option<&LayerFile>,
 ) -> Result<Disk, AnyError> {
-    let fault = |error: Fault| Failure::Other.error(error);
+    let fault = |error: LayoutFault| Failure::Other.error(error);
     let (volume_size, volume) = volume(options, shared, own).map_err(fault)?;
     let start = boot_start(options.board);
     let least = ByteSize::bytes(start.get() + volume_size.get() + tail(options.board).get());
@@ -133,10 +133,10 @@ pub fn disk(
 
 /// The boot partition, and its size.
 fn volume(
-    options: &Options,
+    options: &LayoutOptions,
     shared: &SharedContent,
-    own: Option<&Layer>,
-) -> Result<(ByteSize, fat::FatVolume), Fault> {
+    own: Option<&LayerFile>,
+) -> Result<(ByteSize, fat::FatVolume), LayoutFault> {
     let (files, last) = files(options, shared, own)?;
     let room = match own {
         Some(_) => 0,
@@ -146,7 +146,7 @@ fn volume(
     let size = fat::min_size(&files, room)?;
     let layout = fat::layout(
         &files,
-        &fat::Options {
+        &fat::VolumeOptions {
             volume_id: number(identity(&options.cluster), 0),
             label: "BOOT".parse()?,
             size,
@@ -160,7 +160,7 @@ fn volume(
 
 /// Room for what comes later: what the recipe says, or enough for all of it once more, so that a
 /// newer system fits beside the one that runs.
-fn reserve(options: &Options, shared: &SharedContent) -> ByteSize {
+fn reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
     let boot = shared.boot.iter().map(|(_, entry)| match &entry.kind {
         Kind::File(body) => body.bytes().len(),
         _ => 0,
@@ -174,10 +174,10 @@ fn reserve(options: &Options, shared: &SharedContent) -> ByteSize {
 /// The boot partition's files, and what of them is the node's own: the directory of the layers
 /// and the node's layer.
 fn files(
-    options: &Options,
+    options: &LayoutOptions,
     shared: &SharedContent,
-    own: Option<&Layer>,
-) -> Result<(Tree, Vec<TreePath>), Fault> {
+    own: Option<&LayerFile>,
+) -> Result<(Tree, Vec<TreePath>), LayoutFault> {
     let mut files = shared.boot.clone();
     let directory = TreePath::new(LAYERS)?;
     let mut last = vec![directory.clone()];
@@ -196,11 +196,11 @@ fn files(
 }
 
 fn table(
-    options: &Options,
+    options: &LayoutOptions,
     shared: &SharedContent,
     size: ByteSize,
     volume: ByteSize,
-) -> Result<Vec<Extent>, Fault> {
+) -> Result<Vec<Extent>, LayoutFault> {
     let identity = identity(&options.cluster);
     let first = boot_start(options.board).get() / SECTOR;
     let sectors = volume.get() / SECTOR;
@@ -211,9 +211,9 @@ fn table(
             shared.loader.as_ref(),
             identity,
         ),
-        Board::RaspberryPi => Ok(mbr::Table {
+        Board::RaspberryPi => Ok(mbr::MbrTable {
             signature: number(identity, 4),
-            partitions: vec![mbr::Partition {
+            partitions: vec![mbr::MbrPartition {
                 active: true,
                 kind: mbr::FAT32,
                 first: u32::try_from(first)?,
@@ -230,10 +230,10 @@ fn table(
 fn gpt(
     size: ByteSize,
     boot: Range<u64>,
-    loader: Option<&Loader>,
+    loader: Option<&GrubLoader>,
     identity: Digest,
-) -> Result<Vec<Extent>, Fault> {
-    let partition = |kind, name: &str, sectors: Range<u64>| gpt::Partition {
+) -> Result<Vec<Extent>, LayoutFault> {
+    let partition = |kind, name: &str, sectors: Range<u64>| gpt::GptPartition {
         kind,
         guid: Guid::derived(name, identity),
         name: name.to_owned(),
@@ -241,7 +241,7 @@ fn gpt(
         last: sectors.end - 1,
         attributes: 0,
     };
-    let mut table = gpt::Table {
+    let mut table = gpt::GptTable {
         disk: Guid::derived("disk", identity),
         partitions: vec![partition(Guid::EFI_SYSTEM, "boot", boot.clone())],
     };

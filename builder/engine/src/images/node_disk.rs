@@ -2,7 +2,7 @@
 //!
 //! It is in memory only, and written to the user's output and nowhere else.
 
-use crate::images::layout::{Disk, Layer};
+use crate::images::layout::{Disk, LayerFile};
 use crate::images::node_layer::{self, NodeLayerError};
 use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
@@ -21,7 +21,7 @@ use std::sync::{Arc, OnceLock};
 pub struct NodeDisk<'a> {
     pub node: &'a Node,
     /// The node's own layer.
-    pub layer: Layer,
+    pub layer: LayerFile,
     /// The content of that layer.
     tree: Tree,
     /// What the disk is made from, as a digest that only the secret's holder can compute.
@@ -41,7 +41,7 @@ pub struct NodeSystem {
     pub boot_keys: Option<Arc<BootKeys>>,
     pub encrypt: Encryption,
     /// The layers, lowest first; the node's own is the last one.
-    pub layers: Vec<Layer>,
+    pub layers: Vec<LayerFile>,
     /// The content of the node's own layer.
     pub own: Tree,
     /// The files in it that etcd alone reads, and only when it starts.

@@ -1,10 +1,10 @@
 //! A node's own layer: composed, and checked against the layers below it.
 
-use crate::images::layout::Layer;
+use crate::images::layout::LayerFile;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{Body, Class, Classified, Epoch, Failure, Tree, TreePath};
-use imgbuild_cluster::{ClockError, ComposeError, Composer, LowerLayers};
+use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Failure, Tree, TreePath};
+use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
 use imgbuild_pki::BootKeys;
@@ -21,7 +21,7 @@ pub(crate) enum NodeLayerError {
     #[error(transparent)]
     Steps(#[from] StepError),
     #[error(transparent)]
-    Compose(#[from] ComposeError),
+    Compose(#[from] ComposeNodeError),
     #[error("{0}")]
     Recipe(#[source] RecipeErrors),
     #[error("the accounts of /etc/sysusers.d: {0}")]
@@ -32,11 +32,11 @@ pub(crate) enum NodeLayerError {
     #[error(transparent)]
     Clock(#[from] ClockError),
     #[error(transparent)]
-    Squashfs(#[from] squashfs::WriteError),
+    Squashfs(#[from] squashfs::SquashWriteError),
 }
 
 impl Classified for NodeLayerError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Steps(error) => error.class(),
             Self::Compose(error) => error.class(),
@@ -57,7 +57,7 @@ pub(crate) fn compose(
 ) -> Result<Tree, NodeLayerError> {
     let composed = |below: &LowerLayers| {
         composer.node(node, below).map_err(|error| match &error {
-            ComposeError::FileContent { path, problem, .. } => {
+            ComposeNodeError::FileContent { path, problem, .. } => {
                 let found = NodeMistake {
                     path: path.clone(),
                     problem: error.to_string(),
@@ -96,7 +96,7 @@ pub(crate) fn compose(
     let programs: Vec<TreePath> = programs
         .collect::<Result<_, _>>()
         .map_err(StepError::Path)?;
-    let own = check::Own::new(outline, &programs, &tree);
+    let own = check::NodeFiles::new(outline, &programs, &tree);
     // Without files and units of the recipe there is nothing that it could have wrong.
     let system = &node.system;
     if (!system.files.is_empty() || !system.units.is_empty())
@@ -115,10 +115,10 @@ pub(super) fn squash(
     tree: &Tree,
     epoch: Epoch,
     keys: Option<&BootKeys>,
-) -> Result<Layer, NodeLayerError> {
+) -> Result<LayerFile, NodeLayerError> {
     let mut bytes = Cursor::new(Vec::new());
-    squashfs::write(tree, &squashfs::Options::new(epoch), &mut bytes)?;
-    let mut layer = Layer::own(name, bytes.into_inner());
+    squashfs::write(tree, &squashfs::SquashOptions::new(epoch), &mut bytes)?;
+    let mut layer = LayerFile::own(name, bytes.into_inner());
     if let Some(keys) = keys {
         let signed = signed::layer(layer.body.bytes().to_vec(), keys);
         layer.body = Body::new(signed.map_err(StepError::Signing)?);

@@ -2,7 +2,7 @@
 //!
 //! It is known by its digests. Its content is read, and hashed, only when something is written from it.
 
-use crate::images::layout::{self, Disk, Layer, SharedContent};
+use crate::images::layout::{self, Disk, LayerFile, SharedContent};
 use crate::plan::{Plan, PlatformSteps, StepHandle};
 use crate::realise::{Realisation, SharedLayer, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
@@ -28,7 +28,7 @@ pub struct SharedDisk {
     /// The same in the form that node layers are made with.
     pub(super) below: LowerLayers,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
-    options: layout::Options,
+    options: layout::LayoutOptions,
     boot: StepHandle<MakeBootFiles>,
     boot_digests: BootDigests,
     run: Arc<Realisation>,
@@ -55,7 +55,7 @@ impl SharedDisk {
         if let Some(etcd) = &steps.etcd_layer {
             layers.push(run.etcd_layer(plan.arch, etcd)?);
         }
-        let options = layout::Options {
+        let options = layout::LayoutOptions {
             cluster: recipe.cluster.name.clone(),
             board: recipe.image.board,
             image: steps.image,
@@ -93,7 +93,11 @@ impl SharedDisk {
     }
 
     /// The disk of the node with this layer; `size` replaces the recipe's.
-    pub(super) fn with_node(&self, own: &Layer, size: Option<DiskSize>) -> Result<Disk, AnyError> {
+    pub(super) fn with_node(
+        &self,
+        own: &LayerFile,
+        size: Option<DiskSize>,
+    ) -> Result<Disk, AnyError> {
         let mut options = self.options.clone();
         options.image.size = size.unwrap_or(options.image.size);
         layout::disk(&options, self.content()?, Some(own))
@@ -128,7 +132,7 @@ impl SharedDisk {
                 Ok(layer) => layer,
                 Err(panic) => std::panic::resume_unwind(panic),
             });
-            let layers: Vec<Layer> = layers.collect::<Result<_, _>>()?;
+            let layers: Vec<LayerFile> = layers.collect::<Result<_, _>>()?;
             Ok(SharedContent {
                 boot: self.signed(boot, &layers)?,
                 layers,
@@ -137,7 +141,7 @@ impl SharedDisk {
         })
     }
 
-    fn signed(&self, boot: Tree, layers: &[Layer]) -> Result<Tree, StepError> {
+    fn signed(&self, boot: Tree, layers: &[LayerFile]) -> Result<Tree, StepError> {
         let Some(keys) = &self.boot_keys else {
             return Ok(boot);
         };
@@ -147,7 +151,7 @@ impl SharedDisk {
 }
 
 /// The digest of what a PC's BIOS starts, where the recipe wants it.
-fn loader(options: &layout::Options, boot: BootDigests) -> Option<Digest> {
+fn loader(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> {
     match options.image.firmware {
         Firmware::Hybrid => boot.loader,
         Firmware::Uefi => None,
@@ -158,7 +162,7 @@ fn loader(options: &layout::Options, boot: BootDigests) -> Option<Digest> {
 /// become. The compressor of nodes' layers belongs to it: their content is known by other digests, their
 /// bytes by none.
 fn key(
-    options: &layout::Options,
+    options: &layout::LayoutOptions,
     layers: &[SharedLayer],
     boot: BootDigests,
     keys: Option<&BootKeys>,

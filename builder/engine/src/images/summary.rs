@@ -4,7 +4,7 @@ use crate::images::assembly::Assembly;
 use crate::output::{DESCRIPTION, OutDir};
 use crate::plan::{Plan, StepView};
 use imgbuild_base::Epoch;
-use imgbuild_pki::Fingerprint;
+use imgbuild_pki::SecretFingerprint;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -52,7 +52,11 @@ pub fn record(step: StepView<'_>) -> StepRecord {
 }
 
 /// Writes checksums and description into the output directory.
-pub fn write(assembly: &Assembly<'_>, secret: Fingerprint, out: &mut OutDir) -> io::Result<()> {
+pub fn write(
+    assembly: &Assembly<'_>,
+    secret: SecretFingerprint,
+    out: &mut OutDir,
+) -> io::Result<()> {
     let plan = assembly.plan();
     let sums: String = out
         .images()

@@ -13,11 +13,11 @@ use crate::project::authority::with_quick_keys;
 use crate::realise::{self, StepError};
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_cluster::{ComposeError, Composer, LowerLayers, Passphrase, Sources};
+use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers, Passphrase, RecipeFiles};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::{KeyKind, PkiAuthority};
 use imgbuild_system::check::{self, CheckError, Finding};
-use imgbuild_system::{Base, outline};
+use imgbuild_system::{BaseSystem, outline};
 use remedies::PackageSuggestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ pub fn install(
 }
 
 /// Each answer of the recipe must be to a question of some node's packages.
-fn check_answers(bases: &[Arc<Base>]) -> Result<(), AnyError> {
+fn check_answers(bases: &[Arc<BaseSystem>]) -> Result<(), AnyError> {
     let Some((first, others)) = bases.split_first() else {
         return Ok(());
     };
@@ -105,7 +105,7 @@ fn check_answers(bases: &[Arc<Base>]) -> Result<(), AnyError> {
 
 fn check_system(
     system: &SharedSystem<'_>,
-    base: &Base,
+    base: &BaseSystem,
     remedies: &PackageSuggestions<'_>,
     events: &Events,
 ) -> Result<(), AnyError> {
@@ -136,9 +136,9 @@ fn check_system(
 fn check_nodes(
     project: &Project,
     lock: &Lock,
-    sources: &Sources,
+    sources: &RecipeFiles,
     system: &SharedSystem<'_>,
-    base: &Base,
+    base: &BaseSystem,
     remedies: &PackageSuggestions<'_>,
 ) -> Result<(), AnyError> {
     let outline = outline(&base.tree);
@@ -169,7 +169,7 @@ fn check_nodes(
         if let Err(error) = node_layer::compose(project, &composer, own, &outline, &below) {
             let packages = match &error {
                 NodeLayerError::Check(CheckError(findings)) => remedies.of(findings.iter()),
-                NodeLayerError::Compose(ComposeError::NoUnit(unit)) => {
+                NodeLayerError::Compose(ComposeNodeError::NoUnit(unit)) => {
                     let missing = Finding::Unit {
                         link: String::new(),
                         unit: unit.clone(),

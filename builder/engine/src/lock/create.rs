@@ -1,6 +1,6 @@
 //! Locking a recipe: its inputs are pinned, and installed once to see that they go together.
 
-use super::diff::{Change, diff};
+use super::diff::{LockChange, diff};
 use super::format::Lock;
 use super::resolve::{Locked, Resolver, UpdatePolicy};
 use super::{own_packages, repositories};
@@ -38,7 +38,7 @@ pub struct LockReport {
     pub outcome: LockOutcome,
     /// How many Debian packages it pins.
     pub packages: usize,
-    pub changes: Vec<Change>,
+    pub changes: Vec<LockChange>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

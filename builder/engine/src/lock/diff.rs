@@ -1,19 +1,19 @@
 //! How two locks differ, for the user's eyes.
 
-use super::format::{Etcd, Lock};
+use super::format::{EtcdLock, Lock};
 use std::collections::BTreeMap;
 use std::fmt;
 
 /// One input that is new, gone or another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct LockChange {
     pub what: String,
     pub old: Option<String>,
     pub new: Option<String>,
 }
 
 /// What changed, sorted by name.
-pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<Change> {
+pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
     let before = old.map(versions).unwrap_or_default();
     let after = versions(new);
     let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
@@ -22,7 +22,7 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<Change> {
     names
         .into_iter()
         .filter(|name| before.get(*name) != after.get(*name))
-        .map(|name| Change {
+        .map(|name| LockChange {
             what: name.clone(),
             old: before.get(name).cloned(),
             new: after.get(name).cloned(),
@@ -43,11 +43,11 @@ fn versions(lock: &Lock) -> BTreeMap<String, String> {
             _ => format!(" {version}"),
         };
         match etcd {
-            Etcd::Release(release) => {
+            EtcdLock::Release(release) => {
                 let own = of(&release.version);
                 vec![(format!("etcd{own}"), format!("{} release", release.version))]
             }
-            Etcd::Build(build) => {
+            EtcdLock::Build(build) => {
                 let own = of(&build.version);
                 vec![
                     (

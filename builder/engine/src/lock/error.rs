@@ -1,7 +1,7 @@
 //! What can be wrong with a lock.
 
-use imgbuild_base::{Class, Classified, Failure, quoted};
-use imgbuild_recipe::Difference;
+use imgbuild_base::{Classified, ErrorClass, Failure, quoted};
+use imgbuild_recipe::InputDifference;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
@@ -20,7 +20,7 @@ pub enum LockError {
     #[error(transparent)]
     Encode(#[from] toml::ser::Error),
     #[error("the lock does not match the recipe:{}", lines(.0))]
-    OtherRecipe(Vec<Difference>),
+    OtherRecipe(Vec<InputDifference>),
     #[error(
         "the lock has no etcd {} from source {source_key:?}",
         version.as_deref().unwrap_or_default()
@@ -45,13 +45,13 @@ fn moved(name: &str) -> String {
     format!("mv {} {}", quoted(name), quoted(format!("{name}.old")))
 }
 
-fn lines(differences: &[Difference]) -> String {
+fn lines(differences: &[InputDifference]) -> String {
     let lines = differences.iter().map(|one| format!("\n  {one}"));
     lines.collect()
 }
 
 impl Classified for LockError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Parse { name, .. } => Failure::Lock.hint(format!(
                 "restore the last good one from version control or a backup. To pin everything \

@@ -7,7 +7,7 @@ use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{BuildLock, ReleaseLock};
-use imgbuild_recipe::resolved::{Base, Board, EtcdSource};
+use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource};
 use imgbuild_recipe::{LockInputs, Recipe};
 use imgbuild_system::Problem;
 use serde::{Deserialize, Serialize};
@@ -49,13 +49,13 @@ pub struct Lock {
     pub debian: Debian,
     /// etcd, unless it is among the Debian packages; where nodes have several, the first.
     #[serde(skip_serializing_if = "Option::is_none")]
-    etcd: Option<Etcd>,
+    etcd: Option<EtcdLock>,
     #[serde(
         rename = "further-etcd",
         default,
         skip_serializing_if = "Vec::is_empty"
     )]
-    further_etcd: Vec<Etcd>,
+    further_etcd: Vec<EtcdLock>,
 }
 
 /// What comes from Debian's archive.
@@ -138,14 +138,14 @@ impl ScriptProblem {
 /// Where etcd comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Etcd {
+pub enum EtcdLock {
     Release(ReleaseLock),
     Build(BuildLock),
 }
 
 impl Debian {
     /// The packages of such a base layer.
-    pub fn of(&self, base: &Base, board: Board) -> Result<Vec<&LockedPackage>, LockError> {
+    pub fn of(&self, base: &BaseSpec, board: Board) -> Result<Vec<&LockedPackage>, LockError> {
         if self.sets.is_empty() {
             return Ok(self.packages.iter().collect());
         }
@@ -161,7 +161,7 @@ impl Debian {
     }
 }
 
-impl Etcd {
+impl EtcdLock {
     /// Whether it is what a recipe means by this.
     pub fn is(&self, source: EtcdSource) -> bool {
         let (version, pinned) = match (self, source) {
@@ -175,7 +175,7 @@ impl Etcd {
 
 impl Lock {
     /// A lock of what was resolved; `etcds` in the order of the nodes that have them first.
-    pub fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<Etcd>) -> Self {
+    pub fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<EtcdLock>) -> Self {
         let mut etcds = etcds.into_iter();
         Self {
             version: VERSION,
@@ -252,12 +252,12 @@ impl Lock {
     }
 
     /// Every etcd that is not among the Debian packages.
-    pub fn etcds(&self) -> impl Iterator<Item = &Etcd> {
+    pub fn etcds(&self) -> impl Iterator<Item = &EtcdLock> {
         self.etcd.iter().chain(&self.further_etcd)
     }
 
     /// What is pinned of an etcd; nothing where it is among the Debian packages.
-    pub fn etcd(&self, source: EtcdSource) -> Result<Option<&Etcd>, LockError> {
+    pub fn etcd(&self, source: EtcdSource) -> Result<Option<&EtcdLock>, LockError> {
         if source == EtcdSource::Debian {
             return Ok(None);
         }

@@ -4,13 +4,13 @@
 use super::locking::{InReleaseError, LockingError};
 use crate::resources::Resources;
 use imgbuild_base::{Epoch, Events};
-use imgbuild_debian::index::{Index, IndexError, VerifiedIndex};
+use imgbuild_debian::index::{Index, PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::{Component, SuiteName};
-use imgbuild_debian::release::{IndexRef, Keyring, Release, verify_inrelease};
+use imgbuild_debian::release::{DebianRelease, IndexRef, Keyring, verify_inrelease};
 use imgbuild_fetch::mirrors::Archive;
-use imgbuild_fetch::{FetchError, Fetcher, Item, Length, Location, LocationError};
+use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, Location, LocationError};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Component as ArchiveComponent;
+use imgbuild_recipe::resolved::ArchiveComponent;
 
 /// The size limit of an InRelease file, in bytes.
 const MAX_INRELEASE: u64 = 4 << 20;
@@ -37,7 +37,7 @@ pub(super) struct Indexes {
 }
 
 impl Indexes {
-    pub(super) fn parse(&self) -> Result<Vec<Index<'_>>, IndexError> {
+    pub(super) fn parse(&self) -> Result<Vec<Index<'_>>, PackageIndexError> {
         self.verified.iter().map(VerifiedIndex::parse).collect()
     }
 }
@@ -76,7 +76,7 @@ impl IndexSource<'_> {
     }
 
     /// A suite's release from the first mirror whose copy can be trusted.
-    fn release(&self, suite: &SuiteName, archive: Archive) -> Result<Release, LockingError> {
+    fn release(&self, suite: &SuiteName, archive: Archive) -> Result<DebianRelease, LockingError> {
         let candidates = self
             .resources
             .debian(archive, &format!("dists/{suite}/InRelease"))?;
@@ -98,7 +98,7 @@ impl IndexSource<'_> {
         &self,
         place: &Location,
         suite: &SuiteName,
-    ) -> Result<Release, InReleaseError> {
+    ) -> Result<DebianRelease, InReleaseError> {
         let what = format!("the release of {suite}");
         let places = std::slice::from_ref(place);
         let fetcher = &self.resources.fetcher;
@@ -117,7 +117,7 @@ pub(super) fn fetch_index(
     places: impl Fn(&IndexRef) -> Result<Vec<Location>, LocationError>,
 ) -> Result<VerifiedIndex, LockingError> {
     let fetch = |index: &IndexRef| -> Result<_, LocationError> {
-        Ok(fetcher.fetch_bytes(vec![Item {
+        Ok(fetcher.fetch_bytes(vec![FetchItem {
             what: format!("the index of {}/{}", index.suite, index.component),
             candidates: places(index)?,
             digest: index.sha256,

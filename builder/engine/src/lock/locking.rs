@@ -3,15 +3,15 @@
 use super::error::LockError;
 use crate::realise::StepError;
 use crate::realise::error::fetch_hint;
-use imgbuild_base::{AnyError, Class, Classified, Epoch, Failure, with_causes};
-use imgbuild_debian::index::IndexError;
-use imgbuild_debian::lock::{LockError as NameError, SuiteName};
+use imgbuild_base::{AnyError, Classified, Epoch, ErrorClass, Failure, with_causes};
+use imgbuild_debian::index::PackageIndexError;
+use imgbuild_debian::lock::{LockNameError as NameError, SuiteName};
 use imgbuild_debian::relation::RelationError;
-use imgbuild_debian::release::ReleaseError;
+use imgbuild_debian::release::DebianReleaseError;
 use imgbuild_debian::resolve::ResolveError;
-use imgbuild_etcd::{EtcdVersion, VersionError, release};
+use imgbuild_etcd::{EtcdVersion, EtcdVersionError, release};
 use imgbuild_fetch::{FetchError, Location, LocationError};
-use imgbuild_recipe::resolved::Component;
+use imgbuild_recipe::resolved::ArchiveComponent;
 use imgbuild_recipe::values::PackageName;
 use imgbuild_store::StoreError;
 use imgbuild_system::packages::PackagesError;
@@ -40,7 +40,7 @@ pub enum LockingError {
     },
     /// The suite's release has no index for the recipe.
     #[error(transparent)]
-    Release(#[from] ReleaseError),
+    Release(#[from] DebianReleaseError),
     #[error("{source}")]
     FetchIndex {
         suite: SuiteName,
@@ -48,7 +48,7 @@ pub enum LockingError {
     },
     /// An index is not what its release promises, or cannot be read.
     #[error(transparent)]
-    Index(#[from] IndexError),
+    Index(#[from] PackageIndexError),
     /// The built-in lists of packages cannot be read.
     #[error(transparent)]
     Selection(PackagesError),
@@ -66,11 +66,11 @@ pub enum LockingError {
         packages.iter().map(|(name, of)| format!("{name} is in {of}")).collect::<Vec<_>>().join(", ")
     )]
     OtherComponent {
-        packages: BTreeMap<String, Component>,
-        own: Vec<Component>,
+        packages: BTreeMap<String, ArchiveComponent>,
+        own: Vec<ArchiveComponent>,
     },
     #[error(transparent)]
-    EtcdVersion(#[from] VersionError),
+    EtcdVersion(#[from] EtcdVersionError),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("pinning the modules of etcd {version}")]
@@ -82,7 +82,7 @@ pub enum LockingError {
     #[error(transparent)]
     Keep(StepError),
     #[error(transparent)]
-    EtcdRelease(#[from] release::ReleaseError),
+    EtcdRelease(#[from] release::EtcdReleaseError),
     /// The newest index is from a time that the snapshot archive cannot name.
     #[error("{0} is not a time of the snapshot archive's: expected one before the year 10000")]
     Snapshot(Epoch),
@@ -96,7 +96,7 @@ fn lines(tries: &[(Location, InReleaseError)]) -> String {
 }
 
 impl Classified for LockingError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Lock(error) => error.class(),
             Self::Keep(error) => error.class(),
@@ -105,7 +105,7 @@ impl Classified for LockingError {
                 Failure::Recipe.hint("add it to `image.packages`, or remove the section")
             }
             Self::OtherComponent { packages, own } => {
-                let all: BTreeSet<Component> =
+                let all: BTreeSet<ArchiveComponent> =
                     own.iter().chain(packages.values()).copied().collect();
                 let all: Vec<String> = all.iter().map(|one| format!("\"{one}\"")).collect();
                 Failure::Recipe.hint(format!(
@@ -153,7 +153,7 @@ pub enum InReleaseError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
     #[error(transparent)]
-    Release(#[from] ReleaseError),
+    Release(#[from] DebianReleaseError),
 }
 
 impl InReleaseError {
@@ -163,7 +163,7 @@ impl InReleaseError {
 }
 
 impl Classified for InReleaseError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Fetch(error) => error.class().failure.hint(fetch_hint(error)),
             Self::Release(_) => Failure::Verify.into(),

@@ -18,5 +18,5 @@ pub mod resolve;
 mod sets;
 
 pub use error::LockError;
-pub use format::{Debian, Etcd, Lock, ScriptProblem};
+pub use format::{Debian, EtcdLock, Lock, ScriptProblem};
 pub use locking::{InReleaseError, LockingError};

@@ -11,7 +11,7 @@ use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::lock::PackageArch;
 use imgbuild_debian::release::{Compression, IndexRef};
 use imgbuild_recipe::values::{PackageName, SourcePath};
-use imgbuild_store::Expected;
+use imgbuild_store::ExpectedObject;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -128,7 +128,7 @@ pub(crate) fn provide(
             continue;
         };
         let what = source.to_string();
-        let expected = Expected {
+        let expected = ExpectedObject {
             digest: locked.sha256,
             len: Some(locked.size.get()),
             what: &what,

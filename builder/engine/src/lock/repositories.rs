@@ -10,7 +10,7 @@ use imgbuild_base::{AnyError, Arch, Classified as _, Epoch, Events, Failure, wit
 use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::lock::{Component, SuiteName};
 use imgbuild_debian::release::{
-    IndexRef, Keyring, Release, ReleaseError, SignedRelease, verify_foreign,
+    DebianRelease, DebianReleaseError, IndexRef, Keyring, SignedRelease, verify_foreign,
 };
 use imgbuild_fetch::{FetchError, Location, LocationError, Unverified};
 use imgbuild_recipe::Recipe;
@@ -63,7 +63,7 @@ pub(super) fn indexes(
 
 fn suite(repository: &Repository) -> Result<SuiteName, AnyError> {
     let name = repository.name.as_str().parse();
-    name.map_err(|error: imgbuild_debian::lock::LockError| Failure::Recipe.error(error))
+    name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
 /// The keys that may sign a repository.
@@ -157,7 +157,7 @@ impl Site<'_> {
     }
 
     /// The signed list of files, in one file or in two.
-    fn release(&self) -> Result<Release, AnyError> {
+    fn release(&self) -> Result<DebianRelease, AnyError> {
         let verify =
             |signed: SignedRelease<'_>| verify_foreign(signed, &self.keyring, self.now, &self.name);
         let verified = match self.get("InRelease") {
@@ -195,12 +195,12 @@ impl Site<'_> {
     }
 
     /// What is wrong with the signed list, and what to do.
-    fn refused(&self, error: ReleaseError) -> AnyError {
+    fn refused(&self, error: DebianReleaseError) -> AnyError {
         let Repository {
             name, signed_by, ..
         } = self.repository;
         match error {
-            ReleaseError::Untrusted { found, .. } => {
+            DebianReleaseError::Untrusted { found, .. } => {
                 let error = Failure::Verify.error(format!(
                     "the repository {name} is not validly signed by the key in {signed_by}, but by {found}"
                 ));
@@ -209,7 +209,7 @@ impl Site<'_> {
                      the maker's site"
                 ))
             }
-            ReleaseError::Expired { until, .. } => {
+            DebianReleaseError::Expired { until, .. } => {
                 let error = Failure::Verify.error(format!(
                     "the signed list of the repository {name} was valid until {until}"
                 ));
@@ -218,9 +218,9 @@ impl Site<'_> {
                      clock",
                 )
             }
-            error @ ReleaseError::NoIndex { .. } => Failure::Recipe.error(error).hint(format!(
-                "correct `components` or `suite` of [[repository]] {name}"
-            )),
+            error @ DebianReleaseError::NoIndex { .. } => Failure::Recipe.error(error).hint(
+                format!("correct `components` or `suite` of [[repository]] {name}"),
+            ),
             other => Failure::Verify.error(other),
         }
     }
@@ -228,7 +228,7 @@ impl Site<'_> {
 
 fn component(name: &str) -> Result<Component, AnyError> {
     let name = name.parse();
-    name.map_err(|error: imgbuild_debian::lock::LockError| Failure::Recipe.error(error))
+    name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
 /// Says that packages which are new in a lock may not be available for ever.

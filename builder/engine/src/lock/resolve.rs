@@ -1,6 +1,6 @@
 //! Pinning a recipe's inputs again: the only command that asks what is newest.
 
-use super::format::{Debian, Etcd, Lock};
+use super::format::{Debian, EtcdLock, Lock};
 use super::indexes::{IndexSource, Indexes};
 use super::locking::LockingError;
 use super::own_packages;
@@ -10,16 +10,16 @@ use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::resources::Resources;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Epoch, Events};
-use imgbuild_debian::index::{Index, Record, VerifiedIndex};
+use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
 use imgbuild_debian::lock::SuiteName;
 use imgbuild_debian::relation::{Dependency, PackageName};
 use imgbuild_debian::release::Keyring;
-use imgbuild_debian::resolve::{Options, Pin, Resolution, ResolveError, resolve as solve};
+use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
 use imgbuild_etcd::{BuildLock, EtcdVersion, build, debian, release};
 use imgbuild_golang::HostGo;
-use imgbuild_golang::toolchain::Sources;
+use imgbuild_golang::toolchain::ToolchainSources;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Base, Board, Component as ArchiveComponent, EtcdSource};
+use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
 use imgbuild_recipe::values::PackageName as Named;
 use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
@@ -103,7 +103,7 @@ impl Resolver<'_> {
         self.check_names(&debian)?;
         let sources = self.recipe.etcd_sources().into_iter();
         let pinned = sources.map(|source| self.etcd(source));
-        let etcds: Vec<Etcd> = pinned
+        let etcds: Vec<EtcdLock> = pinned
             .collect::<Result<Vec<_>, LockingError>>()?
             .into_iter()
             .flatten()
@@ -230,7 +230,11 @@ impl Resolver<'_> {
     /// What the builder asks for is cut as the built-in lists say; what the recipe names, and
     /// what that needs, is not. So all of it is resolved once without cuts, to see what belongs
     /// to the recipe's wishes, and once more with the cuts that are left.
-    fn packages(&self, indexes: &[Index<'_>], base: &Base) -> Result<BasePackages, LockingError> {
+    fn packages(
+        &self,
+        indexes: &[Index<'_>],
+        base: &BaseSpec,
+    ) -> Result<BasePackages, LockingError> {
         let selection = selection(self.recipe, base).map_err(LockingError::Selection)?;
         let of_debian = indexes.iter().filter(|index| !self.is_foreign(index));
         let essential = of_debian
@@ -251,7 +255,7 @@ impl Resolver<'_> {
                     .map_err(LockingError::Wanted)?,
             );
         }
-        let mut options = Options {
+        let mut options = ResolveOptions {
             arch: self.recipe.image.arch,
             exclude: BTreeSet::new(),
             pins: self.pins(indexes, base)?,
@@ -304,7 +308,7 @@ impl Resolver<'_> {
         &self,
         indexes: &[Index<'_>],
         wanted: &[Dependency],
-        options: &mut Options,
+        options: &mut ResolveOptions,
     ) -> Result<Resolution, LockingError> {
         match solve(indexes, wanted, options) {
             Err(ResolveError::Conflict(_)) if options.has_versions() => {
@@ -322,7 +326,7 @@ impl Resolver<'_> {
     fn pins(
         &self,
         indexes: &[Index<'_>],
-        base: &Base,
+        base: &BaseSpec,
     ) -> Result<BTreeMap<PackageName, Pin>, LockingError> {
         let suite: SuiteName = self.recipe.image.suite.backports().parse()?;
         let backports = base.backports.iter().map(|name| {
@@ -361,7 +365,7 @@ impl Resolver<'_> {
     }
 
     /// Pins one etcd; nothing where it is among the Debian packages.
-    fn etcd(&self, source: EtcdSource) -> Result<Option<Etcd>, LockingError> {
+    fn etcd(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
         let Some(version) = source.version() else {
             return Ok(None);
         };
@@ -377,11 +381,11 @@ impl Resolver<'_> {
         }
     }
 
-    fn build_lock(&self, version: EtcdVersion) -> Result<Etcd, LockingError> {
+    fn build_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
         let scratch = self.resources.store.scratch()?;
         let go = HostGo::find();
         let fetch = fetch_to_file(&self.resources.fetcher);
-        let sources = Sources {
+        let sources = ToolchainSources {
             go: go.as_ref(),
             fetch: &fetch,
         };
@@ -392,27 +396,27 @@ impl Resolver<'_> {
         for (digest, path) in &resolved.bundles {
             adopt(&self.resources.store, path, *digest).map_err(LockingError::Keep)?;
         }
-        Ok(Etcd::Build(BuildLock {
+        Ok(EtcdLock::Build(BuildLock {
             version,
             go: resolved.lock,
         }))
     }
 
-    fn release_lock(&self, version: EtcdVersion) -> Result<Etcd, LockingError> {
+    fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
         let scratch = self.resources.store.scratch()?;
         let fetch = fetch_to_file(&self.resources.fetcher);
         let arches = [self.recipe.image.arch];
         let locations = &self.resources.etcd;
         let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())?;
-        Ok(Etcd::Release(lock))
+        Ok(EtcdLock::Release(lock))
     }
 }
 
 /// What a base layer has for the recipe's sake: the packages that it names, whose number comes with
 /// them, and behind these Debian's Essential ones.
 fn wishes<'i>(
-    essential: impl Iterator<Item = &'i Record<'i>>,
-    base: &Base,
+    essential: impl Iterator<Item = &'i IndexRecord<'i>>,
+    base: &BaseSpec,
 ) -> Result<(Vec<Dependency>, usize), LockingError> {
     let named: BTreeSet<&str> = base.packages.iter().map(|name| name.as_str()).collect();
     let essential = essential.filter(|_| base.essential);

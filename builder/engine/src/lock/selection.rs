@@ -1,9 +1,9 @@
 //! Selects the packages for a recipe's board and features.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Base, Encryption};
+use imgbuild_recipe::resolved::{BaseSpec, Encryption};
 use imgbuild_system::Overlays;
-use imgbuild_system::packages::{self, Feature, Machine, PackagesError, Selection};
+use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection, PackagesError};
 use std::collections::BTreeSet;
 
 /// What a recipe asks for that takes additional packages.
@@ -29,9 +29,12 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
 ///
 /// # Errors
 /// When the built-in lists cannot be read.
-pub(crate) fn selection(recipe: &Recipe, base: &Base) -> Result<Selection, PackagesError> {
+pub(crate) fn selection(
+    recipe: &Recipe,
+    base: &BaseSpec,
+) -> Result<PackageSelection, PackagesError> {
     let image = &recipe.image;
-    let machine = Machine {
+    let machine = PackageCriteria {
         board: image.board,
         arch: image.arch,
         kernel: &base.kernel_package,

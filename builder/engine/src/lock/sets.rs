@@ -8,7 +8,7 @@ use super::error::LockError;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_recipe::LockInputs;
-use imgbuild_recipe::resolved::{Base, Board};
+use imgbuild_recipe::resolved::{BaseSpec, Board};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub(super) struct PackageSet {
 }
 
 impl PackageSet {
-    fn new(base: &Base, board: Board, packages: BTreeSet<PackageName>) -> Self {
+    fn new(base: &BaseSpec, board: Board, packages: BTreeSet<PackageName>) -> Self {
         Self {
             wished: base.packages.iter().map(ToString::to_string).collect(),
             inputs: LockInputs::of_base(base, board),
@@ -34,7 +34,7 @@ impl PackageSet {
     }
 
     /// Whether it is the set of such base layers.
-    pub(super) fn is_of(&self, base: &Base, board: Board) -> bool {
+    pub(super) fn is_of(&self, base: &BaseSpec, board: Board) -> bool {
         let own = Self::new(base, board, BTreeSet::new());
         (&own.wished, &own.inputs) == (&self.wished, &self.inputs)
     }
@@ -58,7 +58,7 @@ pub(super) struct Combined {
 /// Puts together what each base layer came to.
 pub(super) fn combine(
     board: Board,
-    resolved: Vec<(&Base, BasePackages)>,
+    resolved: Vec<(&BaseSpec, BasePackages)>,
 ) -> Result<Combined, LockError> {
     let mut all: BTreeMap<PackageName, LockedPackage> = BTreeMap::new();
     let mut combined = Combined::default();

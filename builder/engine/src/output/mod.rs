@@ -15,7 +15,7 @@ pub mod permissions;
 use crate::output::names::NameTemplate;
 use crate::output::partial::Partial;
 use imgbuild_base::{AnyError, Digest, Events, Failure, Kind, NodeName, Tree};
-use imgbuild_formats::disk::Head;
+use imgbuild_formats::disk::PrefixDigest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions, Permissions};
@@ -35,17 +35,17 @@ const PARTIAL_SUFFIX: &str = ".partial";
 #[derive(Debug)]
 pub struct OutDir {
     path: PathBuf,
-    state: State,
+    state: OutputState,
     _lock: File,
 }
 
 /// What the directory held when it was left.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct State {
+struct OutputState {
     images: BTreeMap<String, ImageState>,
     /// SHA-256 after what the images last written have in common.
     #[serde(default)]
-    head: Option<Head>,
+    head: Option<PrefixDigest>,
     /// What nodes' files are called, if that was asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     names: Option<String>,
@@ -72,7 +72,7 @@ pub struct ImageState {
     inode: u64,
 }
 
-impl State {
+impl OutputState {
     /// What is written down in a directory. One that cannot be read only means that images are
     /// written again.
     fn of(dir: &Path) -> Self {
@@ -99,13 +99,13 @@ impl ImageState {
 /// written there.
 pub(crate) fn unchanged_image(dir: &Path, name: &str) -> Option<PathBuf> {
     let path = dir.join(name);
-    let state = State::of(dir).images.remove(name)?;
+    let state = OutputState::of(dir).images.remove(name)?;
     state.is_of(&path).then_some(path)
 }
 
 /// What nodes' files are called in a directory, if a build was asked to call them otherwise than usual.
 pub(crate) fn template(dir: &Path) -> Option<NameTemplate> {
-    State::of(dir).names?.parse().ok()
+    OutputState::of(dir).names?.parse().ok()
 }
 
 impl OutDir {
@@ -134,7 +134,7 @@ impl OutDir {
         remove_partials(path)?;
         Ok(Self {
             path: path.to_owned(),
-            state: State::of(path),
+            state: OutputState::of(path),
             _lock: lock,
         })
     }
@@ -167,8 +167,8 @@ impl OutDir {
         Ok(value)
     }
 
-    /// Begins a file, which is not in its place before [`Pending::keep`].
-    pub fn begin(&self, name: &str) -> io::Result<Pending> {
+    /// Begins a file, which is not in its place before [`PendingFile::keep`].
+    pub fn begin(&self, name: &str) -> io::Result<PendingFile> {
         let target = self.path.join(name);
         match target.parent() {
             Some(parent) if parent != self.path => make_private_dir(parent)?,
@@ -176,7 +176,7 @@ impl OutDir {
         }
         let partial = Partial::new(partial_path(&target)?);
         let file = create_private(partial.path())?;
-        Ok(Pending {
+        Ok(PendingFile {
             file,
             partial,
             target,
@@ -231,12 +231,12 @@ impl OutDir {
     }
 
     /// The head of the images last written.
-    pub const fn head(&self) -> Option<&Head> {
+    pub const fn head(&self) -> Option<&PrefixDigest> {
         self.state.head.as_ref()
     }
 
     /// Remembers the head of the images just written.
-    pub fn remember_head(&mut self, head: Option<Head>) {
+    pub fn remember_head(&mut self, head: Option<PrefixDigest>) {
         if head.is_some() {
             self.state.head = head;
         }
@@ -324,13 +324,13 @@ fn remove_partials(dir: &Path) -> io::Result<()> {
 
 /// A file that is being written.
 #[derive(Debug)]
-pub struct Pending {
+pub struct PendingFile {
     file: fs_err::File,
     partial: Partial,
     target: PathBuf,
 }
 
-impl Pending {
+impl PendingFile {
     /// Where its content goes.
     pub const fn file(&self) -> &fs_err::File {
         &self.file

@@ -40,7 +40,7 @@ impl Placeholder {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Piece {
+enum TemplatePiece {
     Text(String),
     Word(Placeholder),
 }
@@ -48,10 +48,10 @@ enum Piece {
 /// How the names of nodes' files are put together, such as `{cluster}-{node}-{etcd}`. What follows from the
 /// format, such as `.img`, comes after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NameTemplate(Vec<Piece>);
+pub struct NameTemplate(Vec<TemplatePiece>);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum TemplateError {
+pub enum NameTemplateError {
     #[error("{{{0}}} is not known: expected {known}", known = known())]
     Unknown(String),
     #[error("{0:?} has an unmatched brace: write, for example, {{cluster}}-{{node}}")]
@@ -68,31 +68,34 @@ fn known() -> String {
 
 impl Default for NameTemplate {
     fn default() -> Self {
-        Self(vec![Piece::Word(Placeholder::Node)])
+        Self(vec![TemplatePiece::Word(Placeholder::Node)])
     }
 }
 
 impl FromStr for NameTemplate {
-    type Err = TemplateError;
+    type Err = NameTemplateError;
 
-    fn from_str(text: &str) -> Result<Self, TemplateError> {
+    fn from_str(text: &str) -> Result<Self, NameTemplateError> {
         let mut pieces = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once('{') {
             let (word, after) = after
                 .split_once('}')
-                .ok_or_else(|| TemplateError::Brace(text.to_owned()))?;
+                .ok_or_else(|| NameTemplateError::Brace(text.to_owned()))?;
             let known = Placeholder::ALL
                 .into_iter()
                 .find(|known| known.as_str() == word);
-            let known = known.ok_or_else(|| TemplateError::Unknown(word.to_owned()))?;
-            pieces.extend([Piece::Text(before.to_owned()), Piece::Word(known)]);
+            let known = known.ok_or_else(|| NameTemplateError::Unknown(word.to_owned()))?;
+            pieces.extend([
+                TemplatePiece::Text(before.to_owned()),
+                TemplatePiece::Word(known),
+            ]);
             rest = after;
         }
-        pieces.push(Piece::Text(rest.to_owned()));
-        pieces.retain(|piece| *piece != Piece::Text(String::new()));
+        pieces.push(TemplatePiece::Text(rest.to_owned()));
+        pieces.retain(|piece| *piece != TemplatePiece::Text(String::new()));
         if rest.contains('}') {
-            return Err(TemplateError::Brace(text.to_owned()));
+            return Err(NameTemplateError::Brace(text.to_owned()));
         }
         let template = Self(pieces);
         // Whatever stands for the words, it has no character that a file's name cannot have.
@@ -104,8 +107,8 @@ impl FromStr for NameTemplate {
 impl fmt::Display for NameTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|piece| match piece {
-            Piece::Text(text) => f.write_str(text),
-            Piece::Word(word) => write!(f, "{{{}}}", word.as_str()),
+            TemplatePiece::Text(text) => f.write_str(text),
+            TemplatePiece::Word(word) => write!(f, "{{{}}}", word.as_str()),
         })
     }
 }
@@ -113,8 +116,8 @@ impl fmt::Display for NameTemplate {
 impl NameTemplate {
     fn filled(&self, value: impl Fn(Placeholder) -> String) -> String {
         let pieces = self.0.iter().map(|piece| match piece {
-            Piece::Text(text) => text.clone(),
-            Piece::Word(word) => value(*word),
+            TemplatePiece::Text(text) => text.clone(),
+            TemplatePiece::Word(word) => value(*word),
         });
         pieces.collect()
     }
@@ -177,14 +180,14 @@ pub fn check<'a>(names: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<
 
 /// What the nodes' files of a build are called.
 #[derive(Clone, Debug)]
-pub struct Names {
+pub struct OutputNames {
     template: NameTemplate,
     /// Without what follows from the format.
     of: BTreeMap<NodeName, String>,
     example: String,
 }
 
-impl Names {
+impl OutputNames {
     /// The names that a template gives.
     ///
     /// # Errors

@@ -1,10 +1,10 @@
 //! Why there is no plan.
 
 use crate::lock::LockError;
-use imgbuild_base::{Class, Classified, Failure, NodeName};
-use imgbuild_etcd::{ReleaseError, container};
+use imgbuild_base::{Classified, ErrorClass, Failure, NodeName};
+use imgbuild_etcd::{EtcdReleaseError, container};
 use imgbuild_formats::oci::ReferenceError;
-use imgbuild_formats::squashfs::WriteError;
+use imgbuild_formats::squashfs::SquashWriteError;
 use imgbuild_recipe::values::ModuleName;
 use imgbuild_system::OverlayError;
 
@@ -16,12 +16,12 @@ pub enum PlanError {
     #[error(transparent)]
     Overlay(#[from] OverlayError),
     #[error("image.zstd_level")]
-    Level(#[source] WriteError),
+    Level(#[source] SquashWriteError),
     #[error("kernel.blacklist: {node} needs {module} to reach its disk")]
     Blacklisted { node: NodeName, module: ModuleName },
     /// An etcd that upstream does not release, or that is not pinned.
     #[error(transparent)]
-    Release(#[from] ReleaseError),
+    Release(#[from] EtcdReleaseError),
     #[error("the name of etcd's container image")]
     Container(#[from] ReferenceError),
     #[error(
@@ -39,7 +39,7 @@ pub enum PlanError {
 }
 
 impl Classified for PlanError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Lock(error) => error.class(),
             Self::Level(_) => Failure::Recipe.into(),

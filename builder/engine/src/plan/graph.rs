@@ -14,13 +14,13 @@ use std::sync::Arc;
 /// All steps of a build, each key once. Inputs come before what uses them, since a step is made
 /// from its inputs; so there is no circle.
 #[derive(Clone, Debug, Default)]
-pub struct Graph {
+pub struct StepGraph {
     shared: Vec<Arc<dyn SharedStep>>,
     node: Vec<StepHandle<()>>,
     names: BTreeMap<StepKey, StepName>,
 }
 
-impl Graph {
+impl StepGraph {
     /// Adds a step about `subject`, of about `cost` bytes of work. If a step with the same key
     /// already exists, it is that one, with its name.
     pub fn add<S: Step>(

@@ -1,6 +1,6 @@
 //! What has to be made, as a pure function of recipe and lock.
 //!
-//! A [`Graph`] has steps. Each is a struct in [`steps`](crate::steps) with all that its work takes
+//! A [`StepGraph`] has steps. Each is a struct in [`steps`](crate::steps) with all that its work takes
 //! ([`Step`]), its inputs in fields of their own types. From it follow its [`Facts`], and from these its
 //! key. Here is which steps a recipe gives:
 //!
@@ -30,7 +30,7 @@ pub mod step;
 
 pub use error::PlanError;
 pub use facts::Facts;
-pub use graph::Graph;
+pub use graph::StepGraph;
 pub use handle::{StepHandle, StepView};
 pub use kind::{Kind, ResultStorage};
 pub use name::StepName;
@@ -50,7 +50,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Everything a build needs to know before it begins.
 #[derive(Debug)]
 pub struct Plan {
-    pub graph: Graph,
+    pub graph: StepGraph,
     pub arch: Arch,
     /// The time of everything that is not shared.
     pub epoch: Epoch,
@@ -136,7 +136,9 @@ impl Plan {
     ///
     /// # Errors
     /// When recipe and lock do not allow it.
-    pub fn systems<'a>(input: &PlanInput<'a>) -> Result<(Graph, Vec<SharedSystem<'a>>), PlanError> {
+    pub fn systems<'a>(
+        input: &PlanInput<'a>,
+    ) -> Result<(StepGraph, Vec<SharedSystem<'a>>), PlanError> {
         let mut planner = Planner::new(input)?;
         planner.packages();
         let mut systems: Vec<SharedSystem<'a>> = Vec::new();

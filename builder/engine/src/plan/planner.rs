@@ -2,7 +2,7 @@
 
 use super::error::PlanError;
 use super::facts::Input;
-use super::graph::Graph;
+use super::graph::StepGraph;
 use super::handle::StepHandle;
 use super::programs::{self, LONGEST};
 use crate::lock::Lock;
@@ -11,14 +11,14 @@ use crate::steps::base_layer::WriteBaseLayer;
 use crate::steps::boot_files::MakeBootFiles;
 use crate::steps::compose::ComposeBase;
 use crate::steps::etcd::ProvideEtcd;
-use crate::steps::etcd_layer::{Container, WriteEtcdLayer};
+use crate::steps::etcd_layer::{EtcdContainer, WriteEtcdLayer};
 use crate::steps::fetch::FetchPackage;
 use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
 use imgbuild_base::{Digest, Epoch};
-use imgbuild_cluster::Sources;
+use imgbuild_cluster::RecipeFiles;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
@@ -47,7 +47,7 @@ pub struct PlanInput<'a> {
     /// What is written for each of them.
     pub formats: &'a BTreeSet<Format>,
     /// The files next to the recipe that it names.
-    pub sources: &'a Sources,
+    pub sources: &'a RecipeFiles,
     /// For whom the store keeps the results.
     pub owner: &'a RootOwner,
 }
@@ -83,7 +83,7 @@ pub(super) struct Planner<'a> {
     /// Archives for other machines need no operating system, and have a unit instead of a pod.
     pub(super) has_disks: bool,
     unpacked: BTreeMap<PackageName, StepHandle<UnpackPackage>>,
-    pub(super) graph: Graph,
+    pub(super) graph: StepGraph,
 }
 
 impl<'a> Planner<'a> {
@@ -126,7 +126,7 @@ impl<'a> Planner<'a> {
             has_disks: input.formats.iter().any(|format| format.has_system()),
             overlays: Arc::new(overlays),
             unpacked: BTreeMap::new(),
-            graph: Graph::default(),
+            graph: StepGraph::default(),
         })
     }
 
@@ -288,7 +288,7 @@ impl<'a> Planner<'a> {
         Ok(Some(self.graph.add(subject, BASE_COST, layer)))
     }
 
-    fn container(&self, node: &Node) -> Result<Option<Container>, PlanError> {
+    fn container(&self, node: &Node) -> Result<Option<EtcdContainer>, PlanError> {
         let member = node.member().filter(|_| self.has_disks);
         let image = member.and_then(|member| member.etcd.container_image());
         let Some(image) = image else {
@@ -296,7 +296,7 @@ impl<'a> Planner<'a> {
         };
         let mut unpacked = self.unpacked.iter();
         let pause = unpacked.find(|(name, _)| name.as_str() == container::PAUSE_PACKAGE);
-        Ok(Some(Container {
+        Ok(Some(EtcdContainer {
             image: image.parse()?,
             pause: match pause {
                 Some((_, pause)) => pause.clone(),
@@ -404,7 +404,7 @@ fn modules(recipe: &Recipe, overlays: &Overlays) -> Result<Vec<ModuleName>, Plan
         let is_needed = |name: &&ModuleName| {
             let early = of_board
                 .iter()
-                .filter(|one| one.stage == kmod::Stage::Early);
+                .filter(|one| one.stage == kmod::LoadStage::Early);
             early.into_iter().any(|one| one.name == name.as_str())
         };
         if let Some(module) = kernel.blacklist.iter().find(is_needed) {

@@ -1,12 +1,12 @@
 //! The steps that etcd's programs come from, for any machine.
 
-use super::graph::Graph;
-use crate::lock::Etcd;
+use super::graph::StepGraph;
+use crate::lock::EtcdLock;
 use crate::steps::etcd::ProvideEtcd;
 use crate::steps::fetch::FetchRelease;
 use crate::steps::go::{FetchModules, FetchToolchain};
 use imgbuild_base::Arch;
-use imgbuild_etcd::{BuildLock, ReleaseError, ReleaseLock};
+use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock};
 
 /// Work that takes longer than any other and begins first.
 pub(super) const LONGEST: u64 = u64::MAX;
@@ -15,18 +15,22 @@ pub(super) const LONGEST: u64 = u64::MAX;
 ///
 /// # Errors
 /// When the lock has no archive for such machines.
-pub fn provide(graph: &mut Graph, etcd: &Etcd, arch: Arch) -> Result<ProvideEtcd, ReleaseError> {
+pub fn provide(
+    graph: &mut StepGraph,
+    etcd: &EtcdLock,
+    arch: Arch,
+) -> Result<ProvideEtcd, EtcdReleaseError> {
     match etcd {
-        Etcd::Release(lock) => released(graph, lock, arch),
-        Etcd::Build(lock) => Ok(compiled(graph, lock, arch)),
+        EtcdLock::Release(lock) => released(graph, lock, arch),
+        EtcdLock::Build(lock) => Ok(compiled(graph, lock, arch)),
     }
 }
 
 fn released(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     lock: &ReleaseLock,
     arch: Arch,
-) -> Result<ProvideEtcd, ReleaseError> {
+) -> Result<ProvideEtcd, EtcdReleaseError> {
     let archive = lock.archive(arch)?;
     let fetch = FetchRelease {
         lock: lock.clone(),
@@ -38,7 +42,7 @@ fn released(
     })
 }
 
-fn compiled(graph: &mut Graph, lock: &BuildLock, arch: Arch) -> ProvideEtcd {
+fn compiled(graph: &mut StepGraph, lock: &BuildLock, arch: Arch) -> ProvideEtcd {
     let toolchain = FetchToolchain {
         lock: lock.go.toolchain.clone(),
     };

@@ -4,7 +4,7 @@
 use crate::output::permissions::word;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Epoch, Failure};
-use imgbuild_cluster::{Composer, Issuance, Sources};
+use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::foreign::{PemInside, with_pem_inside};
@@ -61,7 +61,7 @@ pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<
     }
     let mut project = project.clone();
     with_quick_keys(&mut project.recipe);
-    let (secret, sources) = (ClusterSecret::from_bytes([0; 32]), Sources::default());
+    let (secret, sources) = (ClusterSecret::from_bytes([0; 32]), RecipeFiles::default());
     let composer = composer(&project, given, &secret, epoch.into(), &sources)?;
     composer.admin()?;
     for node in &project.recipe.nodes {
@@ -89,7 +89,7 @@ pub fn composer<'a>(
     given: &AuthorityFiles,
     secret: &'a ClusterSecret,
     issuance: Issuance,
-    sources: &'a Sources,
+    sources: &'a RecipeFiles,
 ) -> Result<Composer<'a>, AnyError> {
     let recipe = &project.recipe;
     let Some(files) = own_files(project, given)? else {

@@ -1,7 +1,7 @@
 //! etcd's own client for this machine: the release that a cluster runs, whatever its nodes are.
 
 use crate::lock::Lock;
-use crate::plan::{Graph, programs};
+use crate::plan::{StepGraph, programs};
 use crate::realise::Realisation;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Events, Failure};
@@ -32,7 +32,7 @@ pub fn etcdctl(
             "the recipe uses Debian's etcd packages, which are pinned only for the nodes' architecture",
         )
     })?;
-    let mut graph = Graph::default();
+    let mut graph = StepGraph::default();
     // Upstream's archives are pinned for the nodes alone.
     let programs = programs::provide(&mut graph, etcd, arch).map_err(unavailable)?;
     let subject = format!("{}-{}", source.as_str(), arch.debian());

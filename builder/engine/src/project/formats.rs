@@ -2,13 +2,13 @@
 
 use crate::project::base_url::BaseUrl;
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_recipe::resolved::{Format, Image};
+use imgbuild_recipe::resolved::{Format, ImageSpec};
 use std::collections::BTreeSet;
 
 /// What is written: all that was asked for and what that takes.
 pub(crate) fn all(
     asked: &[Format],
-    image: &Image,
+    image: &ImageSpec,
     base_url: Option<&BaseUrl>,
 ) -> Result<BTreeSet<Format>, AnyError> {
     let mut formats: BTreeSet<Format> = asked.iter().copied().collect();

@@ -12,12 +12,12 @@ pub mod secret;
 pub mod secret_record;
 
 use crate::lock::{Lock, LockError};
-use imgbuild_base::{AnyError, Class, Classified, Failure, NodeName};
-use imgbuild_cluster::Sources;
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};
+use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
-    EditError, FindError, LoadedRecipe, LockInputs, LockedDefaults, NodeMistake, Origin, Places,
-    Recipe, RecipeErrors, Source, resolved,
+    EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockInputs, LockedDefaults,
+    NodeMistake, Recipe, RecipeErrors, RecipeOrigin, RecipeSource, resolved,
 };
 use imgbuild_store::RootOwner;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum ProjectError {
     #[error(transparent)]
-    Find(#[from] FindError),
+    Find(#[from] FindRecipeError),
     #[error("{0}")]
     Mistakes(#[source] RecipeErrors),
     #[error(transparent)]
@@ -60,7 +60,7 @@ pub enum ProjectError {
 }
 
 impl Classified for ProjectError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Find(error) => error.class(),
             Self::Mistakes(error) => error.class(),
@@ -89,9 +89,9 @@ impl Classified for ProjectError {
 /// A recipe that was found and read.
 #[derive(Clone, Debug)]
 pub struct Project {
-    source: Source,
+    source: RecipeSource,
     text: String,
-    places: Places,
+    places: KeyLocations,
     defaults: LockedDefaults,
     /// What counts instead of the lock's file.
     lock: Option<String>,
@@ -113,7 +113,7 @@ impl Project {
     }
 
     fn new(
-        source: Source,
+        source: RecipeSource,
         settled: Result<LoadedRecipe, RecipeErrors>,
     ) -> Result<Self, ProjectError> {
         let LoadedRecipe {
@@ -186,11 +186,11 @@ impl Project {
     pub fn root_owner(&self) -> RootOwner {
         let identity = match &self.source.origin {
             // What cannot be resolved any more (it was read a moment ago) is named as given.
-            Origin::File(path) => fs_err::canonicalize(path)
+            RecipeOrigin::File(path) => fs_err::canonicalize(path)
                 .unwrap_or_else(|_| path.clone())
                 .to_string_lossy()
                 .into_owned(),
-            Origin::Builtin { .. } => format!("{} (built in)", self.name()),
+            RecipeOrigin::Builtin { .. } => format!("{} (built in)", self.name()),
         };
         RootOwner {
             name: self.name().to_owned(),
@@ -231,7 +231,7 @@ impl Project {
     }
 
     /// Where everything is written, if the recipe extends another file.
-    pub const fn places(&self) -> &Places {
+    pub const fn places(&self) -> &KeyLocations {
         &self.places
     }
 
@@ -241,7 +241,7 @@ impl Project {
             return Ok(Some((text.clone(), format!("{}.lock", self.name()))));
         }
         match (&self.source.origin, self.source.lock_path()) {
-            (Origin::Builtin { lock: text }, _) => {
+            (RecipeOrigin::Builtin { lock: text }, _) => {
                 let name = format!("{}.lock (built in)", self.name());
                 Ok(Some(((*text).to_owned(), name)))
             }
@@ -272,8 +272,8 @@ impl Project {
 
     pub fn path(&self) -> Result<&Path, ProjectError> {
         match &self.source.origin {
-            Origin::File(path) => Ok(path),
-            Origin::Builtin { .. } => Err(ProjectError::BuiltinLock(self.name().to_owned())),
+            RecipeOrigin::File(path) => Ok(path),
+            RecipeOrigin::Builtin { .. } => Err(ProjectError::BuiltinLock(self.name().to_owned())),
         }
     }
 
@@ -284,7 +284,7 @@ impl Project {
     }
 
     /// The files next to the recipe that its sections name.
-    pub fn sources(&self) -> Result<Sources, ProjectError> {
+    pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
         let nodes = self.recipe.nodes.iter();
         let uploads = self.recipe.snapshots.iter();
         let uploads = uploads.filter_map(|snapshots| snapshots.upload.as_ref());
@@ -294,7 +294,7 @@ impl Project {
             .collect();
         let mut read = BTreeMap::new();
         for path in named {
-            let Origin::File(recipe) = &self.source.origin else {
+            let RecipeOrigin::File(recipe) = &self.source.origin else {
                 return Err(ProjectError::NoDirectory {
                     name: self.name().to_owned(),
                     path: path.clone(),
@@ -310,7 +310,7 @@ impl Project {
         // Debian may have them as well.
         let nodes = self.recipe.nodes.iter();
         for path in nodes.flat_map(|node| node.system.overlay_files()) {
-            let Origin::File(recipe) = &self.source.origin else {
+            let RecipeOrigin::File(recipe) = &self.source.origin else {
                 break;
             };
             let file = path.below(recipe.parent().unwrap_or(Path::new("")));
@@ -322,15 +322,15 @@ impl Project {
                 Err(source) => return Err(ProjectError::Source { path, source }),
             };
         }
-        Ok(Sources::new(read))
+        Ok(RecipeFiles::new(read))
     }
 
     /// Where the cluster's secret is by default: next to the recipe, or in the working directory
     /// for a built-in one.
     pub fn secret_path(&self) -> PathBuf {
         match &self.source.origin {
-            Origin::File(path) => path.with_extension("secret"),
-            Origin::Builtin { .. } => PathBuf::from(format!("{}.secret", self.name())),
+            RecipeOrigin::File(path) => path.with_extension("secret"),
+            RecipeOrigin::Builtin { .. } => PathBuf::from(format!("{}.secret", self.name())),
         }
     }
 
@@ -338,8 +338,8 @@ impl Project {
     /// from the working directory.
     pub fn beside(&self, path: &str) -> PathBuf {
         match &self.source.origin {
-            Origin::File(recipe) => recipe.with_file_name("").join(path),
-            Origin::Builtin { .. } => PathBuf::from(path),
+            RecipeOrigin::File(recipe) => recipe.with_file_name("").join(path),
+            RecipeOrigin::Builtin { .. } => PathBuf::from(path),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::lock::{Lock, ScriptProblem, own_packages};
 use crate::output;
-use crate::output::names::{NameTemplate, Names};
+use crate::output::names::{NameTemplate, OutputNames};
 use crate::plan::{Plan, PlanError, PlanInput};
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::base_url::BaseUrl;
@@ -14,7 +14,7 @@ use crate::project::secret_record::SecretRecord;
 use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_cluster::{Composer, Sources};
+use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Format, Node, UnitAction};
@@ -86,12 +86,12 @@ pub struct Request {
     wanted: Vec<usize>,
     /// What is written for each of them.
     pub formats: BTreeSet<Format>,
-    pub names: Names,
+    pub names: OutputNames,
     /// Where they will be found by others.
     pub base_url: Option<BaseUrl>,
     pub out: PathBuf,
     /// The files next to the recipe that it names.
-    sources: Sources,
+    sources: RecipeFiles,
     secret: SecretFile,
     /// Whether another secret may replace the one that was built with before.
     pub new_secret: bool,
@@ -135,7 +135,7 @@ impl Request {
             times,
             sources,
             out,
-            names: Names::new(template.unwrap_or_default(), &project.recipe, &lock)?,
+            names: OutputNames::new(template.unwrap_or_default(), &project.recipe, &lock)?,
             secret: SecretFile::new(&options.secret, project.secret_path()),
             new_secret: options.new_secret,
             authority: options.authority.clone(),
@@ -162,9 +162,9 @@ impl Request {
         own_packages::provide(&project, &lock, &resources)?;
         Ok(Self {
             times: epoch::settle(&project.recipe, &lock, &events)?,
-            sources: Sources::default(),
+            sources: RecipeFiles::default(),
             out: project.out_path(),
-            names: Names::new(NameTemplate::default(), &project.recipe, &lock)?,
+            names: OutputNames::new(NameTemplate::default(), &project.recipe, &lock)?,
             secret: SecretFile::new(&SecretOptions::default(), project.secret_path()),
             new_secret: false,
             authority: AuthorityFiles::default(),

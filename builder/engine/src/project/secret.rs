@@ -7,10 +7,10 @@
 use crate::output::permissions::{warn_if_shared, word};
 use crate::output::put_new_file;
 use crate::project::secret_record::{RecordedIdentity, SecretRecord};
-use imgbuild_base::{Bounded, ByteSize, Class, Classified, Events, Failure};
+use imgbuild_base::{Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
 use imgbuild_pki::{
-    AskPassphrase, Certificate, ClusterSecret, Fingerprint, IdentityFile, OpenError, PrivateText,
-    SecretError, is_sealed,
+    AskPassphrase, Certificate, ClusterSecret, IdentityFile, OpenSecretError, PrivateText,
+    SecretError, SecretFingerprint, is_sealed,
 };
 use std::fmt;
 use std::io::{self, Read as _};
@@ -67,7 +67,7 @@ pub enum SecretFileError {
     )]
     Foreign {
         path: PathBuf,
-        found: Fingerprint,
+        found: SecretFingerprint,
         record: SecretRecord,
     },
     /// The file cannot be read; the error names it.
@@ -76,7 +76,10 @@ pub enum SecretFileError {
     #[error("reading the secret {}", path.display())]
     Parse { path: PathBuf, source: SecretError },
     #[error("opening the secret {}", path.display())]
-    Open { path: PathBuf, source: OpenError },
+    Open {
+        path: PathBuf,
+        source: OpenSecretError,
+    },
 }
 
 fn expected(record: Option<&SecretRecord>) -> String {
@@ -92,7 +95,7 @@ const LOSS: &str = "to create a new cluster instead, pass --new-secret: it repla
                     certificates";
 
 impl Classified for SecretFileError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Generate(_) => Failure::Other.into(),
             Self::Keep { .. } => Failure::Storage.hint("pass a writable file with --secret FILE"),
@@ -115,14 +118,14 @@ impl Classified for SecretFileError {
                 .hint("make sure that it is a file you can read, or use another with --secret FILE"),
             Self::Parse { .. }
             | Self::Open {
-                source: OpenError::Damaged,
+                source: OpenSecretError::Damaged,
                 ..
             } => Failure::Other.hint(
                 "copy the file from a backup, or restore it from its parts with `imgbuild secret \
                  join`; without it the cluster's certificates cannot be renewed",
             ),
             Self::Open {
-                source: OpenError::NoPassphrase | OpenError::WrongPassphrase,
+                source: OpenSecretError::NoPassphrase | OpenSecretError::WrongPassphrase,
                 ..
             } => Failure::Other.hint("run this in a terminal, or set IMGBUILD_SECRET_PASSPHRASE"),
             Self::Open { .. } => Failure::Other.hint(

@@ -3,7 +3,7 @@
 
 use crate::lock::Lock;
 use crate::project::Project;
-use imgbuild_pki::{Certificate, Fingerprint};
+use imgbuild_pki::{Certificate, SecretFingerprint};
 use serde::Deserialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub struct SecretRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordedIdentity {
     /// The secret itself, by its fingerprint.
-    Secret(Fingerprint),
+    Secret(SecretFingerprint),
     /// The CA that was derived from it, by its certificate.
     Authority(Box<Certificate>),
 }

@@ -2,14 +2,14 @@
 
 use crate::steps::packed_tree::PackError;
 use imgbuild_base::tree::Collision;
-use imgbuild_base::{AnyError, Class, Classified, Failure, NodeName, PathError};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName, PathError};
 use imgbuild_cache::CacheError;
-use imgbuild_debian::deb::{DebError, ManifestError};
+use imgbuild_debian::deb::{DebError, PackManifestError};
 use imgbuild_etcd::container::{self, ContainerError};
-use imgbuild_etcd::{BinariesError, ReleaseError};
+use imgbuild_etcd::{BinariesError, EtcdReleaseError};
 use imgbuild_fetch::{FetchError, LocationError};
 use imgbuild_formats::grub::GrubError;
-use imgbuild_formats::squashfs::WriteError;
+use imgbuild_formats::squashfs::SquashWriteError;
 use imgbuild_golang::HostPlatform;
 use imgbuild_store::StoreError;
 use imgbuild_system::ComposeError;
@@ -52,7 +52,7 @@ pub enum StepError {
     #[error(transparent)]
     Package(Box<DebError>),
     #[error("the stored package cannot be read")]
-    StoredPackage(#[from] ManifestError),
+    StoredPackage(#[from] PackManifestError),
     #[error(transparent)]
     Pack(#[from] PackError),
     #[error("the stored boot loader cannot be read")]
@@ -66,9 +66,9 @@ pub enum StepError {
     #[error(transparent)]
     Boot(Box<BootError>),
     #[error(transparent)]
-    Squash(#[from] WriteError),
+    Squash(#[from] SquashWriteError),
     #[error(transparent)]
-    Release(Box<ReleaseError>),
+    Release(Box<EtcdReleaseError>),
     #[error(transparent)]
     Binaries(#[from] BinariesError),
     #[error(transparent)]
@@ -96,7 +96,7 @@ pub enum StepError {
     #[error("the build has no output for the node {node}")]
     NotPlanned { node: NodeName },
     #[error("the base system")]
-    Node(#[from] imgbuild_cluster::ComposeError),
+    Node(#[from] imgbuild_cluster::ComposeNodeError),
     #[error("the stored {what} of {step} is damaged each time that it is read")]
     KeepsBreaking { step: String, what: &'static str },
     #[error("the stored result of {step} has no {what}")]
@@ -119,7 +119,7 @@ macro_rules! boxed {
 boxed!(
     Compose(ComposeError),
     Boot(BootError),
-    Release(ReleaseError),
+    Release(EtcdReleaseError),
     Package(DebError),
 );
 
@@ -144,7 +144,7 @@ impl StepError {
 }
 
 impl Classified for StepError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         match self {
             Self::Doing { source, .. } => source.class(),
             Self::Store(error) => error.class(),

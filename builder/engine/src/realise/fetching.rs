@@ -2,7 +2,7 @@
 
 use super::StepError;
 use imgbuild_base::Digest;
-use imgbuild_fetch::{FetchError, Fetcher, Item, ItemError, Location, Sink, Target};
+use imgbuild_fetch::{FetchError, FetchItem, Fetcher, ItemError, Location, PartialFile, Sink};
 use imgbuild_store::{ObjectWriter, Store, VerifiedObject};
 use std::io::{self, Write};
 use std::path::Path;
@@ -48,7 +48,7 @@ pub(crate) struct Download {
 impl Sink for StoreSink {
     type Target = Download;
 
-    fn begin(&self, item: &Item) -> io::Result<Download> {
+    fn begin(&self, item: &FetchItem) -> io::Result<Download> {
         let writer = self
             .store
             .partial_writer(item.digest)
@@ -73,7 +73,7 @@ impl Write for Download {
     }
 }
 
-impl Target for Download {
+impl PartialFile for Download {
     type Done = VerifiedObject;
 
     fn len(&self) -> u64 {
@@ -106,7 +106,7 @@ impl Target for Download {
 pub(crate) fn fetch_one(
     fetcher: &Fetcher,
     store: &Store,
-    item: Item,
+    item: FetchItem,
 ) -> Result<VerifiedObject, FetchError> {
     let what = item.what.clone();
     let (sender, _receiver) = std::sync::mpsc::channel();

@@ -2,7 +2,7 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::images::layout::Layer;
+use crate::images::layout::LayerFile;
 use crate::plan::{Plan, StepHandle};
 use crate::resources::Resources;
 use crate::steps::base_layer::WriteBaseLayer;
@@ -31,7 +31,7 @@ enum LayerStep {
 
 impl Realisation {
     /// Reads a layer. One that is damaged is made again.
-    pub(crate) fn layer(&self, layer: &SharedLayer) -> Result<Layer, StepError> {
+    pub(crate) fn layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
         let (object, name) = match &layer.step {
             LayerStep::Base(step) => (self.object(step, LAYER)?, step.name()),
             LayerStep::Etcd(step) => (self.object(step, LAYER)?, step.name()),
@@ -40,7 +40,7 @@ impl Realisation {
             let step = name.to_string();
             return Err(StepError::Changed { step });
         }
-        Ok(Layer {
+        Ok(LayerFile {
             name: layer.name.clone(),
             body: Body::known(object.bytes().clone(), object.digest()),
         })

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// How far each kind of work is.
-pub(super) struct Progress {
+pub(super) struct StepProgress {
     events: Events,
     kinds: Mutex<BTreeMap<Kind, KindProgress>>,
 }
@@ -21,12 +21,12 @@ struct KindProgress {
 
 /// A step under way. One that is dropped before it is [`done`](UnderWay::done) failed.
 pub(super) struct RunningStep<'a> {
-    progress: &'a Progress,
+    progress: &'a StepProgress,
     kind: Kind,
     done: bool,
 }
 
-impl Progress {
+impl StepProgress {
     /// Nothing has begun; `needed` is to be done.
     pub(super) fn new(needed: &[&dyn SharedStep], events: &Events) -> Self {
         let mut kinds: BTreeMap<Kind, KindProgress> = BTreeMap::new();

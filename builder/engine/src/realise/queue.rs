@@ -20,7 +20,7 @@ pub(super) struct Job {
 }
 
 /// Steps that wait, are ready, or run.
-struct State<E> {
+struct QueueState<E> {
     /// By the work that waits behind each.
     ready: BinaryHeap<(u64, Reverse<Position>)>,
     /// How many inputs each step still lacks; nothing once it was offered.
@@ -37,7 +37,7 @@ pub(super) struct Queue<E> {
     users: Vec<Vec<Position>>,
     /// The work of each step and the dearest chain of those that need it.
     ahead: Vec<u64>,
-    state: Mutex<State<E>>,
+    state: Mutex<QueueState<E>>,
     changed: Condvar,
 }
 
@@ -58,7 +58,7 @@ impl<E: Send> Queue<E> {
         let queue = Self {
             users,
             ahead,
-            state: Mutex::new(State {
+            state: Mutex::new(QueueState {
                 ready: BinaryHeap::new(),
                 missing: jobs.iter().map(|job| Some(job.inputs.len())).collect(),
                 left: jobs.len(),
@@ -129,7 +129,7 @@ impl<E: Send> Queue<E> {
     }
 
     /// Puts a step among the ready ones if nothing is missing.
-    fn offer(&self, state: &mut State<E>, place: Position) {
+    fn offer(&self, state: &mut QueueState<E>, place: Position) {
         if state.missing[place] == Some(0) {
             state.missing[place] = None;
             if !self.jobs[place].is_external {
@@ -155,7 +155,7 @@ impl<E: Send> Queue<E> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State<E>> {
+    fn lock(&self) -> MutexGuard<'_, QueueState<E>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -17,8 +17,8 @@ use crate::resources::Resources;
 use imgbuild_base::{Digest, Events};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_etcd::EtcdBinaries;
-use imgbuild_store::{Expected, Output, StepResult, Store, VerifiedObject};
-use imgbuild_system::Base;
+use imgbuild_store::{ExpectedObject, StepOutput, StepResult, Store, VerifiedObject};
+use imgbuild_system::BaseSystem;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -33,7 +33,7 @@ pub struct Realisation {
     /// Objects of stored results that were written or read in this run.
     verified: Mutex<BTreeMap<Digest, VerifiedObject>>,
     pub(crate) packages: Memo<Arc<UnpackedDeb>>,
-    pub(crate) bases: Memo<Arc<Base>>,
+    pub(crate) bases: Memo<Arc<BaseSystem>>,
     pub(crate) programs: Memo<Arc<EtcdBinaries>>,
 }
 
@@ -61,13 +61,14 @@ pub(crate) trait StoredStep: Sized {
 /// What a step made: objects and short texts, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Products {
-    objects: BTreeMap<String, Output>,
+    objects: BTreeMap<String, StepOutput>,
     values: BTreeMap<String, String>,
 }
 
 impl Products {
     pub(crate) fn object(mut self, name: &str, object: &VerifiedObject) -> Self {
-        self.objects.insert(name.to_owned(), Output::from(object));
+        self.objects
+            .insert(name.to_owned(), StepOutput::from(object));
         self
     }
 
@@ -105,7 +106,7 @@ impl Realisation {
     fn has_file<W: FixedOutput>(&self, step: &StepHandle<W>) -> Result<bool, StepError> {
         let (digest, len) = step.work().expected()?;
         let what = step.name().to_string();
-        let expected = Expected {
+        let expected = ExpectedObject {
             digest,
             len,
             what: &what,
@@ -139,7 +140,7 @@ impl Realisation {
             return Ok(object);
         }
         let what = step.name().to_string();
-        let expected = Expected {
+        let expected = ExpectedObject {
             digest,
             len,
             what: &what,
@@ -160,7 +161,7 @@ impl Realisation {
     fn obtain<W: FixedOutput>(&self, step: &StepHandle<W>) -> Result<VerifiedObject, StepError> {
         let (digest, len) = step.work().expected()?;
         let what = step.name().to_string();
-        let expected = Expected {
+        let expected = ExpectedObject {
             digest,
             len,
             what: &what,

@@ -2,17 +2,17 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::plan::{Graph, SharedStep, StoredAs};
+use crate::plan::{SharedStep, StepGraph, StoredAs};
 use imgbuild_base::event::Unit;
 use imgbuild_cache::{Cache, SignedResult};
-use imgbuild_store::{Expected, StepKey};
+use imgbuild_store::{ExpectedObject, StepKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Realisation {
     /// What has to be done here for `goals`, after all that a cache has was taken over.
     pub(super) fn needed<'g>(
         &self,
-        graph: &'g Graph,
+        graph: &'g StepGraph,
         goals: &BTreeSet<StepKey>,
     ) -> Result<Vec<&'g dyn SharedStep>, StepError> {
         let Some(cache) = &self.resources.cache else {
@@ -91,7 +91,7 @@ impl Realisation {
     /// Gets inputs into the store that the lock names; whether there were any.
     fn take_inputs(&self, cache: &Cache, needed: &[&dyn SharedStep]) -> Result<bool, StepError> {
         let names = inputs(needed);
-        let wanted: Vec<Expected<'_>> = names.iter().map(NamedInput::expected).collect();
+        let wanted: Vec<ExpectedObject<'_>> = names.iter().map(NamedInput::expected).collect();
         if wanted.is_empty() {
             return Ok(false);
         }
@@ -109,7 +109,7 @@ impl Realisation {
     /// needed for them.
     pub(super) fn publish(
         &self,
-        graph: &Graph,
+        graph: &StepGraph,
         needed: &[&dyn SharedStep],
     ) -> Result<(), StepError> {
         let Some(cache) = &self.resources.cache else {
@@ -123,7 +123,7 @@ impl Realisation {
             }
         }
         let names = inputs(needed);
-        let inputs: Vec<Expected<'_>> = names.iter().map(NamedInput::expected).collect();
+        let inputs: Vec<ExpectedObject<'_>> = names.iter().map(NamedInput::expected).collect();
         Ok(cache.publish(self.store(), &results, &inputs)?)
     }
 }
@@ -135,8 +135,8 @@ struct NamedInput {
 }
 
 impl NamedInput {
-    fn expected(&self) -> Expected<'_> {
-        Expected {
+    fn expected(&self) -> ExpectedObject<'_> {
+        ExpectedObject {
             digest: self.digest,
             len: None,
             what: &self.name,

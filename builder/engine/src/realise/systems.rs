@@ -2,10 +2,10 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::plan::{Graph, SharedSystem};
+use crate::plan::{SharedSystem, StepGraph};
 use crate::resources::Resources;
 use imgbuild_base::Events;
-use imgbuild_system::Base;
+use imgbuild_system::BaseSystem;
 use std::sync::Arc;
 
 /// Composes systems, in their order.
@@ -13,11 +13,11 @@ use std::sync::Arc;
 /// # Errors
 /// The first step that fails.
 pub fn try_systems(
-    graph: &Graph,
+    graph: &StepGraph,
     systems: &[SharedSystem<'_>],
     resources: &Resources,
     events: &Events,
-) -> Result<Vec<Arc<Base>>, StepError> {
+) -> Result<Vec<Arc<BaseSystem>>, StepError> {
     let run = Realisation::new(resources, events);
     let steps = systems.iter().map(|system| &system.base);
     let goals = steps.clone().map(|step| step.key().clone()).collect();

@@ -1,7 +1,7 @@
 //! Reporting when steps ran.
 
 use crate::plan::StepName;
-use imgbuild_base::event::Span;
+use imgbuild_base::event::TimeSpan;
 use imgbuild_base::{Event, Events};
 use std::time::Instant;
 
@@ -19,7 +19,7 @@ pub(crate) fn timed<T, E>(
 
 /// Reports that a step, which began then, is done now.
 pub(crate) fn ran(events: &Events, step: &StepName, began: Instant) {
-    events.send(Event::Ran(Span {
+    events.send(Event::Ran(TimeSpan {
         kind: step.kind().name(),
         subject: step.subject().to_owned(),
         began,

@@ -1,16 +1,16 @@
 //! From goals down to what is in the store, and back: fetching what is missing and running steps.
 
 use super::error::StepError;
-use super::progress::Progress;
+use super::progress::StepProgress;
 use super::queue::{Job, Position, Queue};
 use super::realisation::Realisation;
-use crate::plan::{Graph, PlanRoot, SharedStep, StepView, StoredAs};
+use crate::plan::{PlanRoot, SharedStep, StepGraph, StepView, StoredAs};
 use crate::realise::fetching::{FetchedFile, StoreSink};
 use crate::realise::timing::ran;
 use crate::resources::Resources;
 use crate::steps::fetch;
 use imgbuild_base::{Digest, Events};
-use imgbuild_store::{Expected, RootContent, StepKey, VerifiedObject};
+use imgbuild_store::{ExpectedObject, RootContent, StepKey, VerifiedObject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, mpsc};
@@ -32,7 +32,10 @@ const THREADS_PER_SLOT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(3);
 ///
 /// # Errors
 /// When the store cannot be read.
-pub fn stored_steps(graph: &Graph, resources: &Resources) -> Result<BTreeSet<StepKey>, StepError> {
+pub fn stored_steps(
+    graph: &StepGraph,
+    resources: &Resources,
+) -> Result<BTreeSet<StepKey>, StepError> {
     let run = Realisation::new(resources, &Events::none());
     let mut found = BTreeSet::new();
     for step in graph.shared() {
@@ -50,7 +53,7 @@ impl Realisation {
         match step.stored_as() {
             StoredAs::Object { digest, len } => {
                 let what = &name.to_string();
-                Ok(self.store().holds(&Expected { digest, len, what })?)
+                Ok(self.store().holds(&ExpectedObject { digest, len, what })?)
             }
             StoredAs::Result => Ok(self.store().result(key)?.is_some()),
             StoredAs::Nothing => Ok(false),
@@ -63,7 +66,7 @@ impl Realisation {
     /// The first step that fails.
     pub(crate) fn realise(
         &self,
-        graph: &Graph,
+        graph: &StepGraph,
         goals: &BTreeSet<StepKey>,
     ) -> Result<StepCount, StepError> {
         let needed = self.needed(graph, goals)?;
@@ -80,7 +83,7 @@ impl Realisation {
     }
 
     fn run_all(&self, needed: &[&dyn SharedStep]) -> Result<(), StepError> {
-        let progress = Progress::new(needed, &self.events);
+        let progress = StepProgress::new(needed, &self.events);
         let queue = Queue::new(jobs(needed));
         queue.run(
             self.resources.jobs.saturating_mul(THREADS_PER_SLOT),
@@ -105,7 +108,7 @@ impl Realisation {
             };
             waiting.entry(package.sha256).or_default().push(place);
             let what = step.view().name.to_string();
-            let expected = Expected {
+            let expected = ExpectedObject {
                 digest: package.sha256,
                 len: Some(package.size.get()),
                 what: &what,
@@ -156,7 +159,7 @@ impl Realisation {
     ///
     /// # Errors
     /// When the store cannot be written to.
-    pub(crate) fn protect(&self, graph: &Graph, root: &PlanRoot) -> Result<(), StepError> {
+    pub(crate) fn protect(&self, graph: &StepGraph, root: &PlanRoot) -> Result<(), StepError> {
         if self.store().is_read_only() {
             return Ok(());
         }

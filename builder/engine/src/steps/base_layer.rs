@@ -7,7 +7,7 @@ use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::Tree;
-use imgbuild_system::{Base, check, outline};
+use imgbuild_system::{BaseSystem, check, outline};
 use std::sync::Arc;
 
 /// The name of a base layer's packed outline among the step's objects.
@@ -41,13 +41,13 @@ impl Step for WriteBaseLayer {
 }
 
 impl StoredStep for WriteBaseLayer {
-    type Inputs = Arc<Base>;
+    type Inputs = Arc<BaseSystem>;
 
-    fn inputs(&self, run: &Realisation) -> Result<Arc<Base>, StepError> {
+    fn inputs(&self, run: &Realisation) -> Result<Arc<BaseSystem>, StepError> {
         run.base(&self.base)
     }
 
-    fn make(&self, base: Arc<Base>, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
         for warning in check::check(&base.tree, self.base.work().arch)? {
             run.events
                 .warn(format!("{warning}, which is missing from the image"));

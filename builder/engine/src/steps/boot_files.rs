@@ -7,11 +7,11 @@ use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use bytes::Bytes;
 use imgbuild_base::{Digest, Tree};
-use imgbuild_formats::grub::Loader;
+use imgbuild_formats::grub::GrubLoader;
 use imgbuild_recipe::values::ConfigLine;
 use imgbuild_store::StepResult;
 use imgbuild_system::packages::Feature;
-use imgbuild_system::{Base, boot};
+use imgbuild_system::{BaseSystem, boot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -69,17 +69,17 @@ impl Step for MakeBootFiles {
 }
 
 impl StoredStep for MakeBootFiles {
-    type Inputs = Arc<Base>;
+    type Inputs = Arc<BaseSystem>;
 
-    fn inputs(&self, run: &Realisation) -> Result<Arc<Base>, StepError> {
+    fn inputs(&self, run: &Realisation) -> Result<Arc<BaseSystem>, StepError> {
         run.base(&self.base)
     }
 
-    fn make(&self, base: Arc<Base>, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
         let system = self.base.work();
         let boot = boot::make(
             &base,
-            &boot::Options {
+            &boot::BootOptions {
                 board: system.board,
                 arch: system.arch,
                 epoch: system.epoch.unwrap_or(base.kernel.time),
@@ -128,8 +128,8 @@ impl Realisation {
     }
 
     /// What a PC's BIOS starts.
-    pub(crate) fn loader(&self, step: &StepHandle<MakeBootFiles>) -> Result<Loader, StepError> {
+    pub(crate) fn loader(&self, step: &StepHandle<MakeBootFiles>) -> Result<GrubLoader, StepError> {
         let object = self.object(step, LOADER)?;
-        Ok(Loader::from_bytes(object.bytes())?)
+        Ok(GrubLoader::from_bytes(object.bytes())?)
     }
 }

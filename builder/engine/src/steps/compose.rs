@@ -12,7 +12,7 @@ use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_recipe::resolved::Board;
 use imgbuild_recipe::values::ModuleName;
 use imgbuild_system::packages::Feature;
-use imgbuild_system::{Base, BaseRequest, Overlays, PackageChoices, compose};
+use imgbuild_system::{BaseRequest, BaseSystem, Overlays, PackageChoices, compose};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -91,7 +91,10 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
 
 impl Realisation {
     /// A composed base system.
-    pub(crate) fn base(&self, step: &StepHandle<ComposeBase>) -> Result<Arc<Base>, StepError> {
+    pub(crate) fn base(
+        &self,
+        step: &StepHandle<ComposeBase>,
+    ) -> Result<Arc<BaseSystem>, StepError> {
         self.bases.get_or_make(step.key(), || {
             let work = step.work();
             let packages = self.packages(&work.packages)?;

@@ -16,7 +16,7 @@ pub(super) fn boot_files() -> [String; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Facts, Graph, Step};
+    use crate::plan::{Facts, Step, StepGraph};
     use crate::steps::base_layer::WriteBaseLayer;
     use crate::steps::boot_files::MakeBootFiles;
     use crate::steps::compose::ComposeBase;
@@ -37,7 +37,7 @@ mod tests {
     /// That another version of a library has another name is tested where the names are made.
     #[test]
     fn steps_that_compress_name_their_libraries() {
-        let base = Graph::default().add(
+        let base = StepGraph::default().add(
             "amd64",
             1,
             ComposeBase {

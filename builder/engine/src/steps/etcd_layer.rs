@@ -9,7 +9,7 @@ use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{Epoch, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_etcd::{EtcdBinaries, container};
-use imgbuild_formats::oci::Reference;
+use imgbuild_formats::oci::ImageReference;
 use std::sync::Arc;
 
 /// Writes a layer with etcd's programs.
@@ -19,14 +19,14 @@ pub struct WriteEtcdLayer {
     /// Where they are on a node.
     pub bin_dir: TreePath,
     /// The container that etcd runs in, if it does.
-    pub container: Option<Container>,
+    pub container: Option<EtcdContainer>,
     pub squash: Squash,
 }
 
 /// A container image with etcd.
 #[derive(Debug)]
-pub struct Container {
-    pub image: Reference,
+pub struct EtcdContainer {
+    pub image: ImageReference,
     /// The package with the program that holds a pod together.
     pub pause: StepHandle<UnpackPackage>,
 }
@@ -46,7 +46,7 @@ impl Step for WriteEtcdLayer {
         facts
             .inputs("programs", [self.programs.input()])
             .text("bin-dir", &self.bin_dir);
-        if let Some(Container { image, pause }) = &self.container {
+        if let Some(EtcdContainer { image, pause }) = &self.container {
             facts
                 .text("container", image)
                 .inputs("pause", [pause.input()]);
@@ -62,7 +62,7 @@ impl Step for WriteEtcdLayer {
 /// What a layer with etcd is made of.
 pub(crate) struct LayerInputs {
     binaries: Arc<EtcdBinaries>,
-    container: Option<(Reference, Arc<UnpackedDeb>)>,
+    container: Option<(ImageReference, Arc<UnpackedDeb>)>,
     epoch: Epoch,
 }
 
@@ -71,7 +71,7 @@ impl StoredStep for WriteEtcdLayer {
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
         let container = match &self.container {
-            Some(Container { image, pause }) => Some((image.clone(), run.package(pause)?)),
+            Some(EtcdContainer { image, pause }) => Some((image.clone(), run.package(pause)?)),
             None => None,
         };
         let binaries = run.programs(&self.programs)?;

@@ -8,7 +8,7 @@ use imgbuild_base::{Arch, Digest};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::ReleaseLock;
 use imgbuild_fetch::mirrors::Archive;
-use imgbuild_fetch::{FetchError, Item, ItemError, Length};
+use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
 use imgbuild_store::VerifiedObject;
 
 /// Whatever is downloaded: a file is known by its digest alone.
@@ -91,13 +91,13 @@ pub(crate) fn failed<'p>(
 }
 
 /// The download of a package.
-pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<Item, StepError> {
+pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchItem, StepError> {
     let archive = match package.suite.as_str().ends_with("-security") {
         true => Archive::Security,
         false => Archive::Main,
     };
     let path = package.path.as_str();
-    Ok(Item {
+    Ok(FetchItem {
         what: what(package),
         candidates: match run.resources.repositories.get(package.suite.as_str()) {
             Some(base) => vec![base.join(path)?],
@@ -142,7 +142,7 @@ impl FixedOutput for FetchRelease {
         let name = step.name().subject().to_owned();
         let urls = run.resources.etcd.urls(step.work().lock.version, &name);
         let candidates = urls.iter().map(|url| url.parse());
-        let item = Item {
+        let item = FetchItem {
             candidates: candidates.collect::<Result<_, _>>()?,
             what: name,
             digest: step.work().sha256,

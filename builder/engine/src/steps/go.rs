@@ -6,7 +6,7 @@ use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::realise::realisation::{FixedOutput, Realisation};
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Digest};
-use imgbuild_golang::toolchain::{self, Sources};
+use imgbuild_golang::toolchain::{self, ToolchainSources};
 use imgbuild_golang::{GoLock, HostGo, HostPlatform, ToolchainLock, modules};
 use imgbuild_store::VerifiedObject;
 use std::path::Path;
@@ -152,11 +152,11 @@ pub(crate) fn online(resources: &Resources, what: &str) -> Result<(), StepError>
 /// Does something with all places a compiler may come from.
 pub(crate) fn with_sources<T>(
     resources: &Resources,
-    get: impl FnOnce(Sources<'_>) -> Result<T, AnyError>,
+    get: impl FnOnce(ToolchainSources<'_>) -> Result<T, AnyError>,
 ) -> Result<T, StepError> {
     let go = HostGo::find();
     let fetch = fetch_to_file(&resources.fetcher);
-    let sources = Sources {
+    let sources = ToolchainSources {
         go: go.as_ref(),
         fetch: &fetch,
     };

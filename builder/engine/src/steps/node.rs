@@ -5,7 +5,7 @@ use super::base_layer::WriteBaseLayer;
 use super::boot_files::MakeBootFiles;
 use super::etcd_layer::WriteEtcdLayer;
 use crate::plan::facts::Input;
-use crate::plan::{Facts, Graph, Kind, ResultStorage, StepHandle};
+use crate::plan::{Facts, Kind, ResultStorage, StepGraph, StepHandle};
 use imgbuild_base::NodeName;
 
 /// Makes a node's layer, in memory.
@@ -39,7 +39,7 @@ pub const OVERLAY: Kind = Kind {
 /// Adds a node's layer. `resolved` is the node as the recipe resolves it, as JSON; `sources` are the
 /// digests of the files that the recipe names, as JSON, where it names some.
 pub(crate) fn add_node_layer(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     node: &NodeName,
     resolved: &str,
     sources: Option<&str>,
@@ -54,7 +54,7 @@ pub(crate) fn add_node_layer(
 
 /// Adds a node's disk image.
 pub(crate) fn add_disk(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     node: &NodeName,
     base_layer: &StepHandle<WriteBaseLayer>,
     boot: &StepHandle<MakeBootFiles>,
@@ -72,7 +72,7 @@ pub(crate) fn add_disk(
 
 /// Adds a node's overlay archive.
 pub(crate) fn add_overlay(
-    graph: &mut Graph,
+    graph: &mut StepGraph,
     node: &NodeName,
     etcd_layer: Option<&StepHandle<WriteEtcdLayer>>,
     node_layer: &Input,

@@ -9,11 +9,11 @@ use imgbuild_base::{Body, Digest, Entry, Epoch, FileCapabilities, Kind, Meta, Tr
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
-struct Row {
+struct PackedEntry {
     path: TreePath,
     mode: u16,
     mtime: Epoch,
-    body: Option<Window>,
+    body: Option<PackedBody>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     link: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -23,7 +23,7 @@ struct Row {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Window {
+struct PackedBody {
     offset: usize,
     len: usize,
     digest: Digest,
@@ -49,7 +49,7 @@ pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
             Kind::Directory => (None, None),
             Kind::Symlink(target) => (None, Some(target.clone())),
             Kind::File(body) => {
-                let window = Window {
+                let window = PackedBody {
                     offset: end,
                     len: body.bytes().len(),
                     digest: body.digest(),
@@ -67,7 +67,7 @@ pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
             mtime,
             capabilities,
         } = entry.meta;
-        rows.push(Row {
+        rows.push(PackedEntry {
             path: path.clone(),
             mode,
             mtime,
@@ -93,7 +93,7 @@ pub(crate) fn decode(object: &Bytes) -> Result<Tree, PackError> {
         .and_then(|length| length.checked_add(8))
         .ok_or(PackError::Short)?;
     let index = object.get(8..end).ok_or(PackError::Short)?;
-    let rows: Vec<Row> = serde_json::from_slice(index)?;
+    let rows: Vec<PackedEntry> = serde_json::from_slice(index)?;
     let bodies = object.slice(end..);
     let mut tree = Tree::new();
     for row in rows {
@@ -101,7 +101,7 @@ pub(crate) fn decode(object: &Bytes) -> Result<Tree, PackError> {
             (None, None) => Kind::Directory,
             (None, Some(target)) => Kind::Symlink(target),
             (
-                Some(Window {
+                Some(PackedBody {
                     offset,
                     len,
                     digest,

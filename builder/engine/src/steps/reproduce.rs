@@ -11,10 +11,10 @@ use imgbuild_base::{Arch, Digest};
 use imgbuild_etcd::EtcdVersion;
 use imgbuild_etcd::reproduce::MAIN_MODULES;
 use imgbuild_golang::repository::{
-    self, Bundle, Bundles, Commit, RepositoryBuild, RepositoryRequest,
+    self, BundleFile, Bundles, Commit, RepositoryBuild, RepositoryRequest,
 };
 use imgbuild_golang::sandbox::Namespaces;
-use imgbuild_golang::{GoSum, GoVersion, HostPlatform, Program, ToolchainLock, toolchain};
+use imgbuild_golang::{CompiledProgram, GoSum, GoVersion, HostPlatform, ToolchainLock, toolchain};
 use imgbuild_store::VerifiedObject;
 
 /// Gets a Go compiler that no lock pins: Go's checksum database vouches for it, or the checksum
@@ -85,7 +85,7 @@ impl UpstreamToolchain {
 }
 
 /// A compiler, and what pins it.
-pub(crate) struct Compiler {
+pub(crate) struct PinnedCompiler {
     lock: ToolchainLock,
     bundle: VerifiedObject,
 }
@@ -129,14 +129,14 @@ impl Step for AssembleRepository {
 }
 
 impl StoredStep for AssembleRepository {
-    type Inputs = Compiler;
+    type Inputs = PinnedCompiler;
 
-    fn inputs(&self, run: &Realisation) -> Result<Compiler, StepError> {
+    fn inputs(&self, run: &Realisation) -> Result<PinnedCompiler, StepError> {
         online(&run.resources, "etcd repository")?;
         run.compiler(&self.toolchain)
     }
 
-    fn make(&self, compiler: Compiler, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, compiler: PinnedCompiler, run: &Realisation) -> Result<Products, StepError> {
         let scratch = run.store().scratch()?;
         let go = unpacked_go(&compiler.lock, &compiler.bundle, scratch.path())?;
         let request = RepositoryRequest {
@@ -171,7 +171,7 @@ pub struct CompileAsUpstream {
 }
 
 /// A repository's modules, and those that they need.
-pub(crate) struct Repository {
+pub(crate) struct RepositoryModules {
     tree: VerifiedObject,
     modules: VerifiedObject,
 }
@@ -205,10 +205,10 @@ impl Step for CompileAsUpstream {
 }
 
 impl StoredStep for CompileAsUpstream {
-    type Inputs = (Compiler, Repository);
+    type Inputs = (PinnedCompiler, RepositoryModules);
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
-        let repository = Repository {
+        let repository = RepositoryModules {
             tree: run.object(&self.repository, TREE)?,
             modules: run.object(&self.repository, MODULES)?,
         };
@@ -221,7 +221,7 @@ impl StoredStep for CompileAsUpstream {
         run: &Realisation,
     ) -> Result<Products, StepError> {
         let scratch = run.store().scratch()?;
-        let bundle = |object: &VerifiedObject| Bundle {
+        let bundle = |object: &VerifiedObject| BundleFile {
             path: object.path().to_owned(),
             digest: object.digest(),
         };
@@ -252,9 +252,9 @@ impl StoredStep for CompileAsUpstream {
 
 impl Realisation {
     /// A compiler that upstream used.
-    fn compiler(&self, toolchain: &UpstreamToolchain) -> Result<Compiler, StepError> {
+    fn compiler(&self, toolchain: &UpstreamToolchain) -> Result<PinnedCompiler, StepError> {
         match toolchain {
-            UpstreamToolchain::Pinned(step) => Ok(Compiler {
+            UpstreamToolchain::Pinned(step) => Ok(PinnedCompiler {
                 lock: step.work().lock.clone(),
                 bundle: self.file(step)?,
             }),
@@ -265,7 +265,7 @@ impl Realisation {
                     version,
                     bundles: [(host, bundle.digest())].into(),
                 };
-                Ok(Compiler { lock, bundle })
+                Ok(PinnedCompiler { lock, bundle })
             }
         }
     }
@@ -274,10 +274,10 @@ impl Realisation {
     pub(crate) fn programs_as_upstream(
         &self,
         step: &StepHandle<CompileAsUpstream>,
-    ) -> Result<Vec<Program>, StepError> {
+    ) -> Result<Vec<CompiledProgram>, StepError> {
         let programs = MAIN_MODULES.into_iter().map(|module| {
             let object = self.object(step, module.name)?;
-            Ok(Program {
+            Ok(CompiledProgram {
                 name: module.name.to_owned(),
                 bytes: object.bytes().to_vec(),
             })

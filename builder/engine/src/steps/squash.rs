@@ -48,9 +48,9 @@ impl Realisation {
     pub(crate) fn squash(&self, tree: &Tree, how: Squash) -> Result<VerifiedObject, StepError> {
         let times = tree.iter().map(|(_, entry)| entry.meta.mtime);
         let epoch = how.epoch.or(times.max()).unwrap_or(Epoch::ZERO);
-        let options = squashfs::Options {
+        let options = squashfs::SquashOptions {
             level: how.level,
-            ..squashfs::Options::new(epoch)
+            ..squashfs::SquashOptions::new(epoch)
         };
         if how.verity {
             let mut layer = Vec::new();

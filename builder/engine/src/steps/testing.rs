@@ -2,7 +2,7 @@
 
 use super::fetch::FetchPackage;
 use super::unpack::UnpackPackage;
-use crate::plan::{Graph, StepHandle};
+use crate::plan::{StepGraph, StepHandle};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_system::Overlays;
 use imgbuild_system::prune::{Keep, PruneOptions};
@@ -23,8 +23,12 @@ pub(crate) fn package(name: &str, version: u32) -> FetchPackage {
 pub(crate) fn fetch_and_unpack(
     name: &str,
     version: u32,
-) -> (Graph, StepHandle<FetchPackage>, StepHandle<UnpackPackage>) {
-    let mut graph = Graph::default();
+) -> (
+    StepGraph,
+    StepHandle<FetchPackage>,
+    StepHandle<UnpackPackage>,
+) {
+    let mut graph = StepGraph::default();
     let fetch = graph.add(name, 1, package(name, version));
     let unpack = UnpackPackage {
         package: fetch.clone(),

@@ -16,7 +16,9 @@ use crate::binaries::EtcdBinaries;
 use crate::version::EtcdVersion;
 use imgbuild_base::Digest;
 use imgbuild_golang::repository::{Commit, CommitError, MainModule};
-use imgbuild_golang::{BuildInfo, BuildInfoError, Difference, GoVersion, GoVersionError, Program};
+use imgbuild_golang::{
+    BuildDifference, BuildInfo, BuildInfoError, CompiledProgram, GoVersion, GoVersionError,
+};
 use std::collections::BTreeMap;
 
 /// The programs in upstream's repository.
@@ -75,7 +77,7 @@ pub enum UpstreamError {
 
 /// A program of upstream's and the one that was built here.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Comparison {
+pub struct BinaryComparison {
     pub name: &'static str,
     /// The SHA-256 of upstream's.
     pub upstream: Digest,
@@ -84,7 +86,7 @@ pub struct Comparison {
     /// Where they differ; `None` when nowhere.
     pub place: Option<FirstDifference>,
     /// What was not alike when they were built, as far as programs tell: upstream's first.
-    pub differences: Vec<Difference>,
+    pub differences: Vec<BuildDifference>,
 }
 
 impl Upstream {
@@ -179,8 +181,8 @@ impl Upstream {
     pub fn compare(
         &self,
         upstream: &EtcdBinaries,
-        here: &[Program],
-    ) -> Result<Vec<Comparison>, UpstreamError> {
+        here: &[CompiledProgram],
+    ) -> Result<Vec<BinaryComparison>, UpstreamError> {
         let mut compared = Vec::new();
         for (name, content) in upstream.iter() {
             let Some(own) = here.iter().find(|program| program.name == name) else {
@@ -191,7 +193,7 @@ impl Upstream {
                 source,
             })?;
             let theirs = self.infos.get(name).cloned().unwrap_or_default();
-            compared.push(Comparison {
+            compared.push(BinaryComparison {
                 name,
                 upstream: Digest::of(content),
                 here: Digest::of(&own.bytes),
@@ -229,7 +231,7 @@ mod tests {
 
         let mut info = BuildInfo::default();
         info.main.version = "v3.6.16".to_owned();
-        let mut own = imgbuild_golang::Dependency::default();
+        let mut own = imgbuild_golang::ModuleDependency::default();
         own.module.path = "go.etcd.io/etcd/api/v3".to_owned();
         own.module.version = DEVEL.to_owned();
         info.modules.insert(own.module.path.clone(), own);

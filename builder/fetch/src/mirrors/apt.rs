@@ -29,7 +29,7 @@ pub(super) fn one_line(text: &str) -> Vec<String> {
 /// whose `Types` has `deb` and that is not disabled by `Enabled`.
 pub(super) fn deb822(text: &str) -> Vec<String> {
     let mut uris = Vec::new();
-    let mut stanza = Stanza::default();
+    let mut stanza = SourceStanza::default();
     for line in text.lines().chain([""]) {
         if line.starts_with('#') {
             continue;
@@ -47,26 +47,26 @@ pub(super) fn deb822(text: &str) -> Vec<String> {
 
 /// The fields that matter here, of one stanza.
 #[derive(Default)]
-struct Stanza {
+struct SourceStanza {
     types: String,
     uris: String,
     enabled: String,
-    current: Option<Field>,
+    current: Option<SourceField>,
 }
 
 #[derive(Clone, Copy)]
-enum Field {
+enum SourceField {
     Types,
     Uris,
     Enabled,
 }
 
-impl Stanza {
+impl SourceStanza {
     fn begin(&mut self, name: &str, value: &str) {
         self.current = match name.trim().to_ascii_lowercase().as_str() {
-            "types" => Some(Field::Types),
-            "uris" => Some(Field::Uris),
-            "enabled" => Some(Field::Enabled),
+            "types" => Some(SourceField::Types),
+            "uris" => Some(SourceField::Uris),
+            "enabled" => Some(SourceField::Enabled),
             _ => None,
         };
         self.more(value);
@@ -74,9 +74,9 @@ impl Stanza {
 
     fn more(&mut self, value: &str) {
         let field = match self.current {
-            Some(Field::Types) => &mut self.types,
-            Some(Field::Uris) => &mut self.uris,
-            Some(Field::Enabled) => &mut self.enabled,
+            Some(SourceField::Types) => &mut self.types,
+            Some(SourceField::Uris) => &mut self.uris,
+            Some(SourceField::Enabled) => &mut self.enabled,
             None => return,
         };
         field.push(' ');

@@ -6,7 +6,9 @@ mod server;
 mod sinks;
 
 use imgbuild_base::{Digest, Event, Events};
-use imgbuild_fetch::{Fault, FetchError, FetchOptions, Fetcher, Item, ItemError, Length, Location};
+use imgbuild_fetch::{
+    FetchError, FetchItem, FetchOptions, Fetcher, ItemError, Length, Location, MirrorFault,
+};
 use server::{Reply, Server};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -29,8 +31,8 @@ fn fetcher() -> Fetcher {
     Fetcher::new(options(), &Events::none()).unwrap()
 }
 
-fn item(candidates: Vec<Location>) -> Item {
-    Item {
+fn item(candidates: Vec<Location>) -> FetchItem {
+    FetchItem {
         what: "fox".to_owned(),
         candidates,
         digest: Digest::of(BODY),
@@ -39,13 +41,13 @@ fn item(candidates: Vec<Location>) -> Item {
 }
 
 /// Fetches one item and gives the bytes.
-fn fetch(item: Item) -> Result<Vec<u8>, FetchError> {
+fn fetch(item: FetchItem) -> Result<Vec<u8>, FetchError> {
     let mut all = fetcher().fetch_bytes(vec![item])?;
     Ok(all.remove(0).to_vec())
 }
 
 /// The faults of the places of the one item that failed.
-fn faults(failed: Result<Vec<u8>, FetchError>) -> Vec<Fault> {
+fn faults(failed: Result<Vec<u8>, FetchError>) -> Vec<MirrorFault> {
     match failed {
         Err(FetchError::Items(mut errors)) if errors.len() == 1 => match errors.remove(0) {
             ItemError::Failed { tries, .. } | ItemError::Offline { tries, .. } => {
@@ -74,7 +76,7 @@ fn many_files_come_in_their_order_and_progress_is_told() {
     let names: Vec<String> = (0..40).map(|n| format!("/{n}")).collect();
     let routes = names.iter().zip(&bodies);
     let server = Server::start(routes.map(|(name, body)| (&**name, vec![Reply::Whole(body)])));
-    let items = names.iter().zip(&bodies).map(|(name, body)| Item {
+    let items = names.iter().zip(&bodies).map(|(name, body)| FetchItem {
         what: name.clone(),
         candidates: vec![server.at(&name[1..])],
         digest: Digest::of(body),
@@ -181,7 +183,10 @@ fn a_silent_server_is_left() {
     ]));
     assert_eq!(found.unwrap(), BODY);
     let seen = faults(fetch(item(vec![server.at("mute")])));
-    assert!(matches!(seen[..], [Fault::Stalled { .. }]), "{seen:?}");
+    assert!(
+        matches!(seen[..], [MirrorFault::Stalled { .. }]),
+        "{seen:?}"
+    );
 }
 
 #[test]
@@ -197,8 +202,8 @@ fn wrong_bytes_are_thrown_away() {
     let seen = faults(fetch(item(vec![server.at("a"), server.at("gone")])));
     match &seen[..] {
         [
-            Fault::WrongBytes { found, .. },
-            Fault::Status { code: 404, .. },
+            MirrorFault::WrongBytes { found, .. },
+            MirrorFault::Status { code: 404, .. },
         ] => {
             assert_eq!(*found, Digest::of(wrong));
         }
@@ -237,8 +242,8 @@ fn a_longer_body_is_cut_off() {
         matches!(
             seen[..],
             [
-                Fault::WrongLength { found: 50, .. },
-                Fault::TooLong { limit: 43 }
+                MirrorFault::WrongLength { found: 50, .. },
+                MirrorFault::TooLong { limit: 43 }
             ]
         ),
         "{seen:?}"
@@ -270,8 +275,8 @@ fn a_head_without_end_is_left_soon() {
         matches!(
             seen[..],
             [
-                Fault::Protocol(_),
-                Fault::Stalled { .. } | Fault::Protocol(_)
+                MirrorFault::Protocol(_),
+                MirrorFault::Stalled { .. } | MirrorFault::Protocol(_)
             ]
         ),
         "{seen:?}"
@@ -377,7 +382,7 @@ fn directories_are_mirrors_and_offline_is_kept() {
     );
     let seen = faults(failed.map(|_| Vec::new()));
     assert!(
-        matches!(seen[..], [Fault::Offline, Fault::Local(_)]),
+        matches!(seen[..], [MirrorFault::Offline, MirrorFault::Local(_)]),
         "{seen:?}"
     );
     assert!(server.asked().is_empty(), "nothing was asked");

@@ -2,7 +2,7 @@
 
 use crate::server::{Reply, Server};
 use crate::{BODY, faults, fetch, item};
-use imgbuild_fetch::Fault;
+use imgbuild_fetch::MirrorFault;
 
 #[test]
 fn redirects_are_followed() {
@@ -17,7 +17,7 @@ fn redirects_are_followed() {
 fn redirects_end() {
     let server = Server::start([("/round", vec![Reply::Redirect("/round")])]);
     let seen = faults(fetch(item(vec![server.at("round")])));
-    let [Fault::Redirect { why, .. }] = &seen[..] else {
+    let [MirrorFault::Redirect { why, .. }] = &seen[..] else {
         panic!("{seen:?}");
     };
     assert_eq!(why, "there were more than 10 redirects");

@@ -3,7 +3,7 @@
 use crate::server::{Reply, Server};
 use crate::{BODY, fetcher, item};
 use imgbuild_base::{Classified as _, Digest, Hasher};
-use imgbuild_fetch::{FetchError, Item, ItemError, Sink, Target};
+use imgbuild_fetch::{FetchError, FetchItem, ItemError, PartialFile, Sink};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 fn every_missing_item_is_named_and_the_others_are_kept() {
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     // Each with its own digest: what is kept of the fox must not serve for another.
-    let missing = |what: &str| Item {
+    let missing = |what: &str| FetchItem {
         what: what.to_owned(),
         digest: Digest::of(what.as_bytes()),
         ..item(vec![server.at(what)])
@@ -114,7 +114,7 @@ struct File {
 impl Sink for Files {
     type Target = File;
 
-    fn begin(&self, item: &Item) -> io::Result<File> {
+    fn begin(&self, item: &FetchItem) -> io::Result<File> {
         let left = self.0.lock().unwrap().get(&item.digest).cloned();
         Ok(File {
             files: self.0.clone(),
@@ -134,7 +134,7 @@ impl Write for File {
     }
 }
 
-impl Target for File {
+impl PartialFile for File {
     type Done = usize;
 
     fn len(&self) -> u64 {
@@ -164,7 +164,7 @@ struct Full;
 impl Sink for Full {
     type Target = FullFile;
 
-    fn begin(&self, _item: &Item) -> io::Result<FullFile> {
+    fn begin(&self, _item: &FetchItem) -> io::Result<FullFile> {
         Ok(FullFile)
     }
 }
@@ -181,7 +181,7 @@ impl Write for FullFile {
     }
 }
 
-impl Target for FullFile {
+impl PartialFile for FullFile {
     type Done = ();
 
     fn len(&self) -> u64 {

@@ -1,7 +1,7 @@
 //! A compressed block, as it is in a file.
 
 /// A block as it stands in the file.
-pub(super) struct Packed {
+pub(super) struct CompressedBlock {
     pub(super) bytes: Vec<u8>,
     pub(super) sizes: Sizes,
 }

@@ -16,8 +16,8 @@ mod xz;
 pub use decode::wants_too_much;
 
 use crate::Library;
-use crate::disk::{DiskImage, Window};
-use block::{Packed, Sizes};
+use crate::disk::{DiskImage, DiskWindow};
+use block::{CompressedBlock, Sizes};
 use rayon::prelude::*;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -52,7 +52,7 @@ impl Codec {
     }
 
     /// A block of a file.
-    fn pack(self, raw: &[u8]) -> io::Result<Packed> {
+    fn pack(self, raw: &[u8]) -> io::Result<CompressedBlock> {
         match self {
             Self::Zstd => {
                 let mut compressor = zstd::bulk::Compressor::new(ZSTD_LEVEL)?;
@@ -62,7 +62,7 @@ impl Codec {
                     packed: bytes.len() as u64,
                     raw: raw.len() as u64,
                 };
-                Ok(Packed { bytes, sizes })
+                Ok(CompressedBlock { bytes, sizes })
             }
             Self::Xz => xz::block(raw),
         }
@@ -93,7 +93,7 @@ impl Codec {
 
 /// A block that waits to be compressed.
 struct Waiting<'a> {
-    window: Window<'a>,
+    window: DiskWindow<'a>,
     /// The disks that have it here, by place.
     disks: BTreeSet<usize>,
 }
@@ -113,11 +113,11 @@ pub fn write<W: Write + Send>(
     let most = disks.iter().map(|disk| disk.size().get()).max();
     let blocks = most.unwrap_or(0).div_ceil(block);
     let batch = 2 * rayon::current_num_threads();
-    let mut outputs: Vec<Output<'_, W>> = Vec::with_capacity(writers.len());
+    let mut outputs: Vec<BlockWriter<'_, W>> = Vec::with_capacity(writers.len());
     for writer in writers {
         writer.write_all(codec.header())?;
         let blocks = Vec::new();
-        outputs.push(Output { writer, blocks });
+        outputs.push(BlockWriter { writer, blocks });
     }
     let mut waiting: Vec<Waiting<'_>> = Vec::new();
     for number in 0..blocks {
@@ -152,7 +152,7 @@ pub fn write<W: Write + Send>(
 }
 
 /// A file that grows, and the blocks that it has so far.
-struct Output<'a, W> {
+struct BlockWriter<'a, W> {
     writer: &'a mut W,
     blocks: Vec<Sizes>,
 }
@@ -161,10 +161,10 @@ struct Output<'a, W> {
 fn flush<W: Write + Send>(
     codec: Codec,
     waiting: &mut Vec<Waiting<'_>>,
-    outputs: &mut [Output<'_, W>],
+    outputs: &mut [BlockWriter<'_, W>],
     advance: &impl Fn(u64),
 ) -> io::Result<()> {
-    let mut distinct: Vec<&Window<'_>> = Vec::new();
+    let mut distinct: Vec<&DiskWindow<'_>> = Vec::new();
     let places: Vec<usize> = waiting
         .iter()
         .map(|one| {
@@ -175,7 +175,7 @@ fn flush<W: Write + Send>(
             })
         })
         .collect();
-    let packed: Vec<Packed> = distinct
+    let packed: Vec<CompressedBlock> = distinct
         .par_iter()
         .map(|window| {
             let mut raw = Vec::new();

@@ -11,7 +11,7 @@
 //! Most of a disk is layers, which are compressed already. xz would look for repetitions in them for most
 //! of the time, in vain, and so would every flasher that unpacks it: such blocks are stored as they are.
 
-use super::block::{Packed, Sizes};
+use super::block::{CompressedBlock, Sizes};
 use liblzma::stream::{Check, MtStreamBuilder};
 use liblzma::write::XzEncoder;
 use std::io::{self, Write as _};
@@ -29,7 +29,7 @@ const FOOTER: usize = 12;
 const PRESET: u32 = 4;
 
 /// A block that holds these bytes, at least one.
-pub(super) fn block(raw: &[u8]) -> io::Result<Packed> {
+pub(super) fn block(raw: &[u8]) -> io::Result<CompressedBlock> {
     if is_dense(raw)? {
         return Ok(stored(raw));
     }
@@ -55,7 +55,7 @@ fn is_dense(raw: &[u8]) -> io::Result<bool> {
 
 /// A block (3) with these bytes as they are: LZMA2's uncompressed chunks, each behind its kind and its
 /// length less one. The first one resets the dictionary.
-fn stored(raw: &[u8]) -> Packed {
+fn stored(raw: &[u8]) -> CompressedBlock {
     const CHUNK: usize = 1 << 16;
     let mut data = Vec::with_capacity(raw.len() + 3 * raw.len().div_ceil(CHUNK) + 64);
     for (number, chunk) in raw.chunks(CHUNK).enumerate() {
@@ -81,14 +81,14 @@ fn stored(raw: &[u8]) -> Packed {
     bytes.resize(bytes.len().next_multiple_of(4), 0);
     bytes.extend(crc32fast::hash(raw).to_le_bytes());
     let raw = raw.len() as u64;
-    Packed {
+    CompressedBlock {
         bytes,
         sizes: Sizes { packed, raw },
     }
 }
 
 /// The only block of a small file.
-fn take_apart(file: &[u8]) -> Option<Packed> {
+fn take_apart(file: &[u8]) -> Option<CompressedBlock> {
     let (rest, footer) = file.split_last_chunk::<FOOTER>()?;
     let index = u32::from_le_bytes([footer[4], footer[5], footer[6], footer[7]]);
     let index = (usize::try_from(index).ok()? + 1) * 4;
@@ -100,7 +100,7 @@ fn take_apart(file: &[u8]) -> Option<Packed> {
         raw: number(&mut records)?,
     };
     let padded = sizes.packed.next_multiple_of(4) == bytes.len() as u64;
-    padded.then_some(Packed { bytes, sizes })
+    padded.then_some(CompressedBlock { bytes, sizes })
 }
 
 /// Index and footer for these blocks (4, 2.1.2).

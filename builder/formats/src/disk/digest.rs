@@ -12,14 +12,14 @@ use std::ops::Range;
 
 /// SHA-256 after the part that images have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct PrefixDigest {
     key: Digest,
     state: SavedHasher,
 }
 
 /// A stretch of the disk.
 #[derive(Clone, Copy, Debug)]
-enum Piece<'a> {
+enum DiskPiece<'a> {
     Data(&'a Extent),
     Hole(u64),
 }
@@ -30,7 +30,10 @@ enum Piece<'a> {
 /// `known` is what an earlier call gave; it saves hashing the common part again. What is to be
 /// known next time comes with the digests.
 #[must_use]
-pub fn digests(images: &[(&DiskImage, u64)], known: Option<&Head>) -> (Vec<Digest>, Option<Head>) {
+pub fn digests(
+    images: &[(&DiskImage, u64)],
+    known: Option<&PrefixDigest>,
+) -> (Vec<Digest>, Option<PrefixDigest>) {
     let starts: Vec<(Digest, u64)> = images
         .par_iter()
         .map(|(image, common)| {
@@ -70,7 +73,7 @@ pub fn digests(images: &[(&DiskImage, u64)], known: Option<&Head>) -> (Vec<Diges
             finish_together(rests.collect())
         })
         .collect();
-    let head = heads.iter().next().map(|(key, hasher)| Head {
+    let head = heads.iter().next().map(|(key, hasher)| PrefixDigest {
         key: *key,
         state: hasher.save(),
     });
@@ -80,19 +83,19 @@ pub fn digests(images: &[(&DiskImage, u64)], known: Option<&Head>) -> (Vec<Diges
 /// What is still to be hashed of an image.
 struct PendingDigest<'a> {
     hasher: Hasher,
-    pieces: VecDeque<Piece<'a>>,
+    pieces: VecDeque<DiskPiece<'a>>,
 }
 
 impl PendingDigest<'_> {
     /// Hashes data up to the next hole; the hasher, and how much of the hole is left.
     fn go_to_hole(&mut self) -> Option<(&mut Hasher, &mut u64)> {
-        while let Some(Piece::Data(_) | Piece::Hole(0)) = self.pieces.front() {
-            if let Some(Piece::Data(extent)) = self.pieces.pop_front() {
+        while let Some(DiskPiece::Data(_) | DiskPiece::Hole(0)) = self.pieces.front() {
+            if let Some(DiskPiece::Data(extent)) = self.pieces.pop_front() {
                 self.hasher.update(&extent.bytes);
             }
         }
         match self.pieces.front_mut() {
-            Some(Piece::Hole(left)) => Some((&mut self.hasher, left)),
+            Some(DiskPiece::Hole(left)) => Some((&mut self.hasher, left)),
             _ => None,
         }
     }
@@ -118,8 +121,8 @@ fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
 fn add(hasher: &mut Hasher, image: &DiskImage, range: Range<u64>) {
     for piece in image.pieces(range) {
         match piece {
-            Piece::Data(extent) => hasher.update(&extent.bytes),
-            Piece::Hole(length) => hasher.zeros(length),
+            DiskPiece::Data(extent) => hasher.update(&extent.bytes),
+            DiskPiece::Hole(length) => hasher.zeros(length),
         }
     }
 }
@@ -135,19 +138,19 @@ impl DiskImage {
 
     /// The disk from one place to another: extents and the holes between them. No extent may
     /// reach across either place.
-    fn pieces(&self, range: Range<u64>) -> Vec<Piece<'_>> {
+    fn pieces(&self, range: Range<u64>) -> Vec<DiskPiece<'_>> {
         let mut pieces = Vec::new();
         let mut at = range.start;
         let within = |extent: &&Extent| range.contains(&extent.offset);
         for extent in self.extents().iter().filter(within) {
             if extent.offset > at {
-                pieces.push(Piece::Hole(extent.offset - at));
+                pieces.push(DiskPiece::Hole(extent.offset - at));
             }
-            pieces.push(Piece::Data(extent));
+            pieces.push(DiskPiece::Data(extent));
             at = extent.end();
         }
         if range.end > at {
-            pieces.push(Piece::Hole(range.end - at));
+            pieces.push(DiskPiece::Hole(range.end - at));
         }
         pieces
     }

@@ -33,8 +33,8 @@ pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
     if parts.is_empty() {
         return Ok(());
     }
-    let mut mode = Mode::direct(file);
-    let mut buffer = Buffer::new();
+    let mut mode = DirectModeGuard::direct(file);
+    let mut buffer = AlignedBuffer::new();
     for (offset, bytes) in parts {
         for (at, piece) in (*offset..).step_by(PIECE).zip(bytes.chunks(PIECE)) {
             file.seek(SeekFrom::Start(at))?;
@@ -52,12 +52,12 @@ pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
 }
 
 /// How a file is written to; dropped, it is as it was before.
-struct Mode<'a> {
+struct DirectModeGuard<'a> {
     file: &'a File,
     before: Option<OFlags>,
 }
 
-impl<'a> Mode<'a> {
+impl<'a> DirectModeGuard<'a> {
     /// Makes writes direct, if the file system has that.
     fn direct(file: &'a File) -> Self {
         let before = fcntl_getfl(file)
@@ -74,16 +74,16 @@ impl<'a> Mode<'a> {
     }
 }
 
-impl Drop for Mode<'_> {
+impl Drop for DirectModeGuard<'_> {
     fn drop(&mut self) {
         self.end();
     }
 }
 
 /// A piece of memory that begins with a page.
-struct Buffer(Vec<u8>);
+struct AlignedBuffer(Vec<u8>);
 
-impl Buffer {
+impl AlignedBuffer {
     const fn new() -> Self {
         Self(Vec::new())
     }

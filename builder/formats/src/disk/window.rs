@@ -8,20 +8,20 @@ use std::ops::Range;
 /// see the same bytes in the same pieces; bytes that lie at the same place in memory, as those
 /// of a layer that several disks hold, are not looked at.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Window<'a> {
+pub struct DiskWindow<'a> {
     length: u64,
     /// Content in rising order; zeros between.
-    parts: Vec<Part<'a>>,
+    parts: Vec<WindowContent<'a>>,
 }
 
 /// Content, by its distance from the window's start.
 #[derive(Clone, Copy, Debug)]
-struct Part<'a> {
+struct WindowContent<'a> {
     at: u64,
     bytes: &'a [u8],
 }
 
-impl PartialEq for Part<'_> {
+impl PartialEq for WindowContent<'_> {
     fn eq(&self, other: &Self) -> bool {
         let (one, two) = (self.bytes, other.bytes);
         self.at == other.at && (std::ptr::eq(one, two) || one == two)
@@ -31,7 +31,7 @@ impl PartialEq for Part<'_> {
 impl DiskImage {
     /// The bytes of a range, as far as it lies on the disk.
     #[must_use]
-    pub fn window(&self, range: Range<u64>) -> Window<'_> {
+    pub fn window(&self, range: Range<u64>) -> DiskWindow<'_> {
         let end = range.end.min(self.size.get());
         let first = self
             .extents
@@ -44,20 +44,20 @@ impl DiskImage {
             let inside = |at: u64| usize::try_from(at - extent.offset).ok();
             let bytes = extent.bytes.get(inside(from)?..inside(to)?)?;
             let at = from - range.start;
-            Some(Part { at, bytes })
+            Some(WindowContent { at, bytes })
         });
-        Window {
+        DiskWindow {
             length: end.saturating_sub(range.start),
             parts: parts.collect(),
         }
     }
 }
 
-impl<'a> Window<'a> {
+impl<'a> DiskWindow<'a> {
     /// Its bytes, if one extent holds all of them.
     pub(crate) fn in_one_piece(&self) -> Option<&'a [u8]> {
         match self.parts[..] {
-            [Part { at: 0, bytes }] if bytes.len() as u64 == self.length => Some(bytes),
+            [WindowContent { at: 0, bytes }] if bytes.len() as u64 == self.length => Some(bytes),
             _ => None,
         }
     }
@@ -71,7 +71,7 @@ impl<'a> Window<'a> {
     /// Puts its bytes in the place of what `to` holds.
     pub fn read_into(&self, to: &mut Vec<u8>) {
         to.clear();
-        for Part { at, bytes } in &self.parts {
+        for WindowContent { at, bytes } in &self.parts {
             to.resize(usize::try_from(*at).unwrap_or(usize::MAX), 0);
             to.extend_from_slice(bytes);
         }

@@ -1,6 +1,6 @@
 //! The areas of a volume, as its boot sector has them.
 
-use super::error::ReadError;
+use super::error::FatReadError;
 use crate::source::Source;
 use imgbuild_base::ByteSize;
 
@@ -20,8 +20,8 @@ pub struct Info {
 /// Reads the boot sector.
 ///
 /// # Errors
-/// [`ReadError`] when it is not one of a FAT32 volume that `volume` holds whole.
-pub fn info(volume: &(impl Source + ?Sized)) -> Result<Info, ReadError> {
+/// [`FatReadError`] when it is not one of a FAT32 volume that `volume` holds whole.
+pub fn info(volume: &(impl Source + ?Sized)) -> Result<Info, FatReadError> {
     Areas::new(volume).map(|areas| areas.info)
 }
 
@@ -35,8 +35,8 @@ pub(super) struct Areas {
 }
 
 impl Areas {
-    pub(super) fn new(volume: &(impl Source + ?Sized)) -> Result<Self, ReadError> {
-        use ReadError::NotFat32;
+    pub(super) fn new(volume: &(impl Source + ?Sized)) -> Result<Self, FatReadError> {
+        use FatReadError::NotFat32;
         if volume.size().get() < 512 {
             return Err(NotFat32("shorter than one sector"));
         }
@@ -60,7 +60,7 @@ impl Areas {
         }
         let (expected, found) = (total * sector, volume.size().get());
         if expected > found {
-            return Err(ReadError::Truncated { expected, found });
+            return Err(FatReadError::Truncated { expected, found });
         }
         // No more clusters than both the data area and the table have space for; entries 0 and 1 of
         // the table are none.
@@ -90,11 +90,13 @@ pub(super) fn fetch(
     volume: &(impl Source + ?Sized),
     at: u64,
     length: usize,
-) -> Result<Vec<u8>, ReadError> {
-    volume.bytes(at, length).map_err(|error| ReadError::Medium {
-        at,
-        reason: error.to_string(),
-    })
+) -> Result<Vec<u8>, FatReadError> {
+    volume
+        .bytes(at, length)
+        .map_err(|error| FatReadError::Medium {
+            at,
+            reason: error.to_string(),
+        })
 }
 
 pub(super) fn u16_at(bytes: &[u8], at: usize) -> u16 {

@@ -40,7 +40,7 @@ pub enum FatError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
+pub enum FatReadError {
     #[error("not a FAT32 volume: {0}")]
     NotFat32(&'static str),
     #[error("the FAT volume has {expected} bytes, but only {found} are there")]

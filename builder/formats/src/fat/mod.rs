@@ -25,9 +25,9 @@ mod write;
 
 pub use areas::{Info, info};
 pub use content::Stretches;
-pub use error::{FatError, ReadError};
+pub use error::{FatError, FatReadError};
 pub use read::{Listed, ListedKind, list, read};
-pub use volume::{FatVolume, Label, LabelError, Options, SMALLEST};
+pub use volume::{FatVolume, Label, LabelError, SMALLEST, VolumeOptions};
 
 use geometry::Geometry;
 use imgbuild_base::{ByteSize, Tree};
@@ -36,9 +36,9 @@ use imgbuild_base::{ByteSize, Tree};
 ///
 /// # Errors
 /// [`FatError`] when the tree cannot be represented or does not fit.
-pub fn layout(tree: &Tree, options: &Options) -> Result<FatVolume, FatError> {
+pub fn layout(tree: &Tree, options: &VolumeOptions) -> Result<FatVolume, FatError> {
     let geometry = Geometry::new(options.size)?;
-    write::Plan::new(tree, &options.last)?.emit(&geometry, options)
+    write::VolumePlan::new(tree, &options.last)?.emit(&geometry, options)
 }
 
 /// The smallest volume, in whole MiB, that holds the files of `tree` and has `reserve` left.
@@ -47,7 +47,7 @@ pub fn layout(tree: &Tree, options: &Options) -> Result<FatVolume, FatError> {
 /// [`FatError`] when the tree cannot be represented on any volume.
 pub fn min_size(tree: &Tree, reserve: ByteSize) -> Result<ByteSize, FatError> {
     const MIB: u64 = 1 << 20;
-    let plan = write::Plan::new(tree, &[])?;
+    let plan = write::VolumePlan::new(tree, &[])?;
     let mut size = SMALLEST;
     loop {
         let geometry = Geometry::new(size)?;

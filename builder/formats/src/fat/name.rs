@@ -7,14 +7,14 @@ pub(super) const UNITS: usize = 13;
 
 /// How a name is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Stored {
+pub(super) struct StoredName {
     /// The 8.3 name, blanks included, without the dot.
     pub(super) short: [u8; 11],
     /// The name as UTF-16; empty when the short one says it all.
     pub(super) long: Vec<u16>,
 }
 
-impl Stored {
+impl StoredName {
     /// Directory entries it takes.
     pub(super) fn entries(&self) -> usize {
         1 + self.long.len().div_ceil(UNITS)
@@ -40,7 +40,7 @@ pub(super) fn folded(name: &str) -> String {
 
 /// Stores the names of one directory. Names that are 8.3 but for their case get themselves as
 /// alias, first; the others `BASIS~N`, numbered in the order given.
-pub(super) fn assign(names: &[&str]) -> Vec<Stored> {
+pub(super) fn assign(names: &[&str]) -> Vec<StoredName> {
     let mut taken = BTreeSet::new();
     let plain: Vec<Option<[u8; 11]>> = names
         .iter()
@@ -71,7 +71,7 @@ pub(super) fn assign(names: &[&str]) -> Vec<Stored> {
                 true => Vec::new(),
                 false => name.encode_utf16().collect(),
             };
-            Stored { short, long }
+            StoredName { short, long }
         })
         .collect()
 }
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     fn aliases(names: &[&str]) -> Vec<String> {
-        let show = |stored: Stored| String::from_utf8(stored.short.to_vec()).unwrap();
+        let show = |stored: StoredName| String::from_utf8(stored.short.to_vec()).unwrap();
         assign(names).into_iter().map(show).collect()
     }
 

@@ -6,7 +6,7 @@
 
 use super::areas::{Areas, fetch, u16_at, u32_at};
 use super::content::Stretches;
-use super::error::{MOST_ENTRIES, MOST_NAMES, ReadError};
+use super::error::{FatReadError, MOST_ENTRIES, MOST_NAMES};
 use super::{name, time};
 use crate::source::Source;
 use bytes::Bytes;
@@ -41,10 +41,10 @@ pub enum ListedKind {
 /// Finds all files and directories, reading no file.
 ///
 /// # Errors
-/// [`ReadError`] when the volume is damaged in any way that matters for its files.
-pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed>, ReadError> {
+/// [`FatReadError`] when the volume is damaged in any way that matters for its files.
+pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed>, FatReadError> {
     let areas = Areas::new(volume)?;
-    let mut reader = Reader {
+    let mut reader = FatReader {
         volume,
         seen: vec![false; areas.info.clusters as usize + 2],
         areas,
@@ -61,7 +61,7 @@ pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed
 
 /// Reads all files. Bodies that lie in one piece, as those of [`super::layout`] do, are windows
 /// on `volume`. Modes are 0755 and 0644, owners root; times are taken as UTC.
-pub fn read(volume: &Bytes) -> Result<Tree, ReadError> {
+pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
     let mut tree = Tree::new();
     for (path, entry) in list(&volume[..])? {
         match entry.kind {
@@ -85,7 +85,7 @@ fn slice(volume: &Bytes, part: &Range<u64>) -> Bytes {
     volume.slice(index(part.start)..index(part.end))
 }
 
-struct Reader<'a, S: ?Sized> {
+struct FatReader<'a, S: ?Sized> {
     volume: &'a S,
     areas: Areas,
     /// Clusters that belong to a chain already followed.
@@ -97,9 +97,9 @@ struct Reader<'a, S: ?Sized> {
     names: usize,
 }
 
-impl<S: Source + ?Sized> Reader<'_, S> {
+impl<S: Source + ?Sized> FatReader<'_, S> {
     /// What the allocation table says of a cluster.
-    fn next(&mut self, cluster: u32) -> Result<u32, ReadError> {
+    fn next(&mut self, cluster: u32) -> Result<u32, FatReadError> {
         let at = self.areas.fat + u64::from(cluster) * 4;
         let (start, bytes) = &self.window;
         if at < *start || at + 4 > *start + bytes.len() as u64 {
@@ -119,10 +119,10 @@ impl<S: Source + ?Sized> Reader<'_, S> {
         path: &str,
         first: u32,
         length: Option<u32>,
-    ) -> Result<Stretches, ReadError> {
+    ) -> Result<Stretches, FatReadError> {
         let mut runs: Vec<Range<u64>> = Vec::new();
         let mut cluster = first;
-        let fault = |cluster, what| ReadError::Chain {
+        let fault = |cluster, what| FatReadError::Chain {
             path: path.to_owned(),
             cluster,
             what,
@@ -161,10 +161,10 @@ impl<S: Source + ?Sized> Reader<'_, S> {
     }
 
     /// The entries of the directory that begins at a cluster.
-    fn entries(&mut self, path: &str, cluster: u32) -> Result<Vec<u8>, ReadError> {
+    fn entries(&mut self, path: &str, cluster: u32) -> Result<Vec<u8>, FatReadError> {
         let stretches = self.chain(path, cluster, None)?;
         if stretches.size().get() > LARGEST_DIRECTORY {
-            return Err(ReadError::Chain {
+            return Err(FatReadError::Chain {
                 path: path.to_owned(),
                 cluster,
                 what: "it is a directory of more than 2 MiB",
@@ -183,7 +183,7 @@ impl<S: Source + ?Sized> Reader<'_, S> {
         path: Option<&TreePath>,
         cluster: u32,
         todo: &mut Vec<(Option<TreePath>, u32)>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), FatReadError> {
         let shown = path.map(ToString::to_string).unwrap_or_default();
         let bytes = self.entries(&shown, cluster)?;
         let mut long = LongName::default();
@@ -199,12 +199,12 @@ impl<S: Source + ?Sized> Reader<'_, S> {
                     let name = std::mem::take(&mut long)
                         .finish(entry)
                         .unwrap_or_else(|| short_name(entry));
-                    let child = child(path, &name).ok_or_else(|| ReadError::Name {
+                    let child = child(path, &name).ok_or_else(|| FatReadError::Name {
                         directory: shown.clone(),
                         name,
                     })?;
                     if self.listing.contains_key(&child) {
-                        return Err(ReadError::Duplicate(child));
+                        return Err(FatReadError::Duplicate(child));
                     }
                     self.entry(child, attributes, entry, todo)?;
                 }
@@ -219,17 +219,17 @@ impl<S: Source + ?Sized> Reader<'_, S> {
         attributes: u8,
         entry: &[u8],
         todo: &mut Vec<(Option<TreePath>, u32)>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), FatReadError> {
         self.names += path.as_str().len();
         if self.listing.len() >= MOST_ENTRIES || self.names > MOST_NAMES {
-            return Err(ReadError::TooMany);
+            return Err(FatReadError::TooMany);
         }
         let mtime = time::from_dos(u16_at(entry, 24), u16_at(entry, 22));
         let cluster = u32::from(u16_at(entry, 20)) << 16 | u32::from(u16_at(entry, 26));
         let size = u32_at(entry, 28);
         if attributes & 0x10 != 0 {
             if path.components().count() > DEEPEST {
-                return Err(ReadError::TooDeep(path));
+                return Err(FatReadError::TooDeep(path));
             }
             let kind = ListedKind::Directory;
             self.listing.insert(path.clone(), Listed { mtime, kind });

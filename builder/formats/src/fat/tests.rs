@@ -13,8 +13,8 @@ use std::process::Command;
 /// 2026-11-20T12:00:00Z
 const EPOCH: Epoch = Epoch::from_u32(1_795_176_000);
 
-fn options(size: ByteSize) -> Options {
-    Options {
+fn options(size: ByteSize) -> VolumeOptions {
+    VolumeOptions {
         volume_id: 0xABCD_1234,
         label: "BOOT".parse().unwrap(),
         size,
@@ -208,7 +208,7 @@ fn what_is_put_last_lies_at_the_end_and_changes_nothing_before_it() {
             ("zz-boot", vec![2; 9000]),
         ]);
         let last = vec![path("layers"), path(&name)];
-        let options = Options {
+        let options = VolumeOptions {
             last,
             ..options(SMALLEST)
         };
@@ -233,7 +233,7 @@ fn what_is_put_last_lies_at_the_end_and_changes_nothing_before_it() {
     let until = usize::try_from(one.last).unwrap();
     assert_eq!(bytes(&one)[..until], bytes(&two)[..until]);
     assert_ne!(bytes(&one)[until..], bytes(&two)[until..]);
-    let missing = Options {
+    let missing = VolumeOptions {
         last: vec![path("layers/y")],
         ..options(SMALLEST)
     };
@@ -321,12 +321,12 @@ fn damage_is_named() {
     let good = bytes(&layout(&tree, &options(SMALLEST)).unwrap());
     assert_eq!(
         read(&Bytes::new()),
-        Err(ReadError::NotFat32("shorter than one sector"))
+        Err(FatReadError::NotFat32("shorter than one sector"))
     );
     let short = Bytes::copy_from_slice(&good[..1 << 20]);
     assert_eq!(
         read(&short),
-        Err(ReadError::Truncated {
+        Err(FatReadError::Truncated {
             expected: 33 << 20,
             found: 1 << 20
         })
@@ -338,7 +338,7 @@ fn damage_is_named() {
     looped[at..at + 4].copy_from_slice(&3_u32.to_le_bytes());
     assert_eq!(
         read(&Bytes::from(looped)),
-        Err(ReadError::Chain {
+        Err(FatReadError::Chain {
             path: "a".to_owned(),
             cluster: 3,
             what: "its cluster chain loops or joins another one"
@@ -378,7 +378,7 @@ fn a_volume_is_listed_where_it_lies() {
     let size = ByteSize::bytes(start + SMALLEST.get());
     let extents = volume.extents.into_iter().map(|part| part.shifted(start));
     let disk = DiskImage::new(size, extents).unwrap();
-    let part = crate::source::Part::new(&disk, start..size.get()).unwrap();
+    let part = crate::source::SourceRange::new(&disk, start..size.get()).unwrap();
     let listing = list(&part).unwrap();
     let paths: Vec<&str> = listing.keys().map(TreePath::as_str).collect();
     assert_eq!(paths, ["dir", "dir/long name.txt", "empty"]);

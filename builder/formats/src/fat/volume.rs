@@ -47,7 +47,7 @@ impl Label {
 
 /// What a volume is besides its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options {
+pub struct VolumeOptions {
     /// The serial number; tools show it as `ABCD-1234`, udev and findfs as UUID.
     pub volume_id: u32,
     pub label: Label,
@@ -71,6 +71,6 @@ pub struct FatVolume {
     pub cluster: ByteSize,
     /// What is still free, in whole clusters.
     pub free: ByteSize,
-    /// Where that begins which [`Options::last`] names, in bytes from the volume's start.
+    /// Where that begins which [`VolumeOptions::last`] names, in bytes from the volume's start.
     pub last: u64,
 }

@@ -1,8 +1,8 @@
-//! From a tree to a volume: [`Plan::new`] names and measures, [`Plan::emit`] places.
+//! From a tree to a volume: [`VolumePlan::new`] names and measures, [`VolumePlan::emit`] places.
 
 use super::error::FatError;
 use super::geometry::{Geometry, SECTOR};
-use super::volume::{FatVolume, Options};
+use super::volume::{FatVolume, VolumeOptions};
 use super::{name, time};
 use crate::disk::Extent;
 use bytes::Bytes;
@@ -24,32 +24,32 @@ enum NodeContent<'a> {
     File(&'a Body),
 }
 
-struct Node<'a> {
+struct FatNode<'a> {
     path: Option<&'a TreePath>,
     parent: usize,
-    stored: name::Stored,
+    stored: name::StoredName,
     what: NodeContent<'a>,
     /// Bytes it takes in the data area.
     length: u64,
 }
 
 /// A tree with FAT names, measured.
-pub(super) struct Plan<'a> {
+pub(super) struct VolumePlan<'a> {
     /// In path order; the root is first.
-    nodes: Vec<Node<'a>>,
+    nodes: Vec<FatNode<'a>>,
     /// Indices in the order in which contents are to lie: directories, then files.
     order: Vec<usize>,
     /// Indices of those that lie at the volume's end instead, in order.
     last: Vec<usize>,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> VolumePlan<'a> {
     pub(super) fn new(tree: &'a Tree, last: &[TreePath]) -> Result<Self, FatError> {
-        let nameless = || name::Stored {
+        let nameless = || name::StoredName {
             short: [b' '; 11],
             long: Vec::new(),
         };
-        let node = |path, parent, what, length| Node {
+        let node = |path, parent, what, length| FatNode {
             path,
             parent,
             stored: nameless(),
@@ -120,7 +120,7 @@ impl<'a> Plan<'a> {
     pub(super) fn emit(
         &self,
         geometry: &Geometry,
-        options: &Options,
+        options: &VolumeOptions,
     ) -> Result<FatVolume, FatError> {
         let cluster = geometry.cluster_bytes();
         let needed = self.clusters(cluster);
@@ -191,7 +191,7 @@ impl<'a> Plan<'a> {
         at: usize,
         children: &[usize],
         starts: &[u32],
-        options: &Options,
+        options: &VolumeOptions,
     ) -> Vec<u8> {
         let stamp = time::to_dos(options.epoch);
         let mut out = Vec::new();
@@ -228,7 +228,7 @@ impl<'a> Plan<'a> {
 }
 
 /// Gives the children of a directory their names and the directory its length.
-fn name_children(nodes: &mut [Node<'_>], directory: usize) -> Result<(), FatError> {
+fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatError> {
     let NodeContent::Directory(children) = &nodes[directory].what else {
         return Ok(());
     };
@@ -250,7 +250,7 @@ fn name_children(nodes: &mut [Node<'_>], directory: usize) -> Result<(), FatErro
     let names: Vec<&str> = paths.iter().map(|path| path.name()).collect();
     let stored = name::assign(&names);
     let own = if directory == 0 { 1 } else { 2 };
-    let entries = own + stored.iter().map(name::Stored::entries).sum::<usize>();
+    let entries = own + stored.iter().map(name::StoredName::entries).sum::<usize>();
     if entries * ENTRY > LARGEST {
         let path = nodes[directory].path.map(ToString::to_string);
         return Err(FatError::DirectoryTooLarge(path.unwrap_or_default()));
@@ -280,7 +280,7 @@ fn entry(short: &[u8; 11], attributes: u8, cluster: u32, size: u32, stamp: (u16,
 }
 
 /// The entries of a long name: its parts from the last to the first, padded with 0 and ffff.
-fn long_entries(stored: &name::Stored, out: &mut Vec<u8>) {
+fn long_entries(stored: &name::StoredName, out: &mut Vec<u8>) {
     let checksum = name::checksum(&stored.short);
     let parts: Vec<&[u16]> = stored.long.chunks(name::UNITS).collect();
     let numbered = (1_u8..).zip(&parts);
@@ -309,7 +309,7 @@ fn out_take(bytes: &mut impl Iterator<Item = u8>, count: usize) -> Vec<u8> {
 
 /// The first nine sectors: boot sector, file system information and an empty third one,
 /// three unused, and the backup of the first three.
-fn boot(geometry: &Geometry, options: &Options, free: u32, next: u32) -> Vec<u8> {
+fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> Vec<u8> {
     let mut sector = Vec::with_capacity(9 * 512);
     sector.extend([0xEB, 0x58, 0x90]); // jump to the code below
     sector.extend(b"IMGBUILD");

@@ -7,9 +7,9 @@ use std::process::Command;
 
 const SIZE: ByteSize = ByteSize::mib(8);
 
-fn table() -> Table {
+fn table() -> GptTable {
     let guid = |label: &str| Guid::derived(label, Digest::of(b"test"));
-    let part = |kind, name: &str, first, last| Partition {
+    let part = |kind, name: &str, first, last| GptPartition {
         kind,
         guid: guid(name),
         name: name.to_owned(),
@@ -17,7 +17,7 @@ fn table() -> Table {
         last,
         attributes: 0,
     };
-    Table {
+    GptTable {
         disk: guid("disk"),
         partitions: vec![
             part(Guid::EFI_SYSTEM, "boot", 2048, 6143),
@@ -26,7 +26,7 @@ fn table() -> Table {
     }
 }
 
-fn image(table: &Table) -> Vec<u8> {
+fn image(table: &GptTable) -> Vec<u8> {
     let disk = DiskImage::new(SIZE, table.extents(SIZE).unwrap()).unwrap();
     let mut bytes = Vec::new();
     disk.reader().read_to_end(&mut bytes).unwrap();
@@ -47,7 +47,7 @@ fn code_for_a_bios_leaves_the_table_as_it_is() {
     let disk = DiskImage::new(SIZE, table().bootable(SIZE, &code).unwrap()).unwrap();
     let mut bytes = Vec::new();
     disk.reader().read_to_end(&mut bytes).unwrap();
-    assert_eq!(Table::read(&bytes), Ok(table()));
+    assert_eq!(GptTable::read(&bytes), Ok(table()));
     assert_eq!(bytes[..mbr::BOOT_CODE], code);
     assert_eq!(
         bytes[mbr::BOOT_CODE..],
@@ -85,7 +85,7 @@ fn foreign_tools_agree() {
 
 #[test]
 fn what_was_written_is_read() {
-    assert_eq!(Table::read(&image(&table())), Ok(table()));
+    assert_eq!(GptTable::read(&image(&table())), Ok(table()));
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn damage_is_named() {
     let with = |at: usize| {
         let mut bytes = good.clone();
         bytes[at] ^= 1;
-        Table::read(&bytes)
+        GptTable::read(&bytes)
     };
     let damaged = |copy, what| Err(GptError::Damaged { copy, what });
     assert_eq!(
@@ -110,18 +110,18 @@ fn damage_is_named() {
         with(backup),
         damaged("backup", "no \"EFI PART\" where its header belongs")
     );
-    assert_eq!(Table::read(&[]), Err(GptError::DiskSize(0)));
+    assert_eq!(GptTable::read(&[]), Err(GptError::DiskSize(0)));
     let mut other = table();
     other.partitions[0].name = "else".to_owned();
     let mut mixed = image(&other);
     let entries = mixed.len() - 33 * 512;
     mixed[entries..].copy_from_slice(&good[entries..]);
-    assert_eq!(Table::read(&mixed), Err(GptError::Differ));
+    assert_eq!(GptTable::read(&mixed), Err(GptError::Differ));
 }
 
 #[test]
 fn what_does_not_fit_is_refused() {
-    let with = |change: fn(&mut Table)| {
+    let with = |change: fn(&mut GptTable)| {
         let mut table = table();
         change(&mut table);
         table.extents(SIZE).unwrap_err()
@@ -170,7 +170,7 @@ proptest! {
             let crc = crc32fast::hash(&bytes[512..512 + 92]);
             bytes[512 + 16..512 + 20].copy_from_slice(&crc.to_le_bytes());
         }
-        let _ = Table::read(&bytes);
+        let _ = GptTable::read(&bytes);
         let _ = read_copy(&bytes[..], "primary", 1).map(|table| table.check(16350));
     }
 }

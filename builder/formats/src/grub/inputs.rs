@@ -4,9 +4,9 @@ use super::error::GrubError;
 use std::collections::BTreeMap;
 
 /// Files of GRUB's folder `i386-pc`, by name.
-pub type Files<'a> = BTreeMap<&'a str, &'a [u8]>;
+pub type GrubFiles<'a> = BTreeMap<&'a str, &'a [u8]>;
 
-pub(super) fn file<'a>(files: &Files<'a>, name: &str) -> Result<&'a [u8], GrubError> {
+pub(super) fn file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], GrubError> {
     let found = files.get(name).copied();
     found.ok_or_else(|| GrubError::Missing(name.to_owned()))
 }

@@ -6,7 +6,7 @@
 //! they are loaded: each after those that it depends on.
 
 use super::error::GrubError;
-use super::inputs::{Files, LoaderFeatures, file};
+use super::inputs::{GrubFiles, LoaderFeatures, file};
 use bytes::Bytes;
 use object::read::elf::ElfFile32;
 use object::{Object, ObjectSegment};
@@ -52,7 +52,7 @@ impl RecordKind {
 
 /// A record behind the kernel.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub struct PayloadRecord {
     pub kind: RecordKind,
     /// Its content, with the zeros it is filled up with.
     pub bytes: Bytes,
@@ -60,7 +60,7 @@ pub struct Record {
 
 /// The payload with the requested modules and commands.
 pub(super) fn build(
-    files: &Files<'_>,
+    files: &GrubFiles<'_>,
     features: &LoaderFeatures<'_>,
 ) -> Result<Vec<u8>, GrubError> {
     let mut records = Vec::new();
@@ -116,7 +116,7 @@ fn kernel(image: &[u8]) -> Result<Vec<u8>, GrubError> {
 
 /// The modules and what they depend on, by GRUB's `moddep.lst`: lines `NAME: NAME NAME …`.
 pub(super) fn load_order<'a>(
-    files: &Files<'a>,
+    files: &GrubFiles<'a>,
     wanted: &[&'a str],
 ) -> Result<Vec<&'a str>, GrubError> {
     const FILE: &str = "moddep.lst";
@@ -162,7 +162,7 @@ fn add_module<'a>(
 }
 
 /// The kernel and the records of a payload.
-pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<Record>), GrubError> {
+pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubError> {
     let damaged = GrubError::Damaged;
     let number = |at: usize| {
         let field = payload.get(at..)?.first_chunk::<4>()?;
@@ -187,7 +187,7 @@ pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<Record>), GrubError> {
         let end = at.checked_add(size).filter(|&end| end <= payload.len());
         let end = end.filter(|_| size >= RECORD_HEADER);
         let end = end.ok_or(damaged("a record has an impossible size"))?;
-        records.push(Record {
+        records.push(PayloadRecord {
             kind: RecordKind::of(u32::try_from(kind).unwrap_or(u32::MAX)),
             bytes: payload.slice(at + RECORD_HEADER..end),
         });

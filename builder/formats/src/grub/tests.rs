@@ -27,7 +27,7 @@ fn folder() -> BTreeMap<String, Vec<u8>> {
     files.collect()
 }
 
-fn borrowed(folder: &BTreeMap<String, Vec<u8>>) -> Files<'_> {
+fn borrowed(folder: &BTreeMap<String, Vec<u8>>) -> GrubFiles<'_> {
     let files = folder.iter();
     files
         .map(|(name, bytes)| (name.as_str(), bytes.as_slice()))
@@ -52,7 +52,7 @@ fn the_core_is_grub_mkimages() {
     let dir = tempfile::tempdir().unwrap();
     let theirs = mkimage(dir.path());
 
-    let stored = Loader::from_bytes(&loader.to_bytes().into()).unwrap();
+    let stored = GrubLoader::from_bytes(&loader.to_bytes().into()).unwrap();
     assert_eq!(stored, loader);
 
     // Both unpack to the same; only the compressors differ, and where the core lies, which
@@ -138,7 +138,7 @@ fn more_than_fits_is_refused() {
 
 #[test]
 fn modules_come_after_those_they_need() {
-    let files = Files::from([("moddep.lst", &b"a: b c\nb: d\nc: d b\nd:\ne: a\n"[..])]);
+    let files = GrubFiles::from([("moddep.lst", &b"a: b c\nb: d\nc: d b\nd:\ne: a\n"[..])]);
     assert_eq!(
         payload::load_order(&files, &["a", "e"]).unwrap(),
         ["d", "b", "c", "a", "e"]

@@ -1,6 +1,6 @@
 //! Errors of making container images.
 
-use super::reference::Reference;
+use super::reference::ImageReference;
 use imgbuild_base::PathError;
 use std::io;
 
@@ -13,7 +13,7 @@ pub enum OciError {
     #[error("/{path} cannot be in an image: {source}")]
     Archive { path: String, source: io::Error },
     #[error("the images {0} and {1} are the same: expected different names and files")]
-    Twice(Reference, Reference),
+    Twice(ImageReference, ImageReference),
     #[error("the image's time cannot be written: {0}")]
     Time(String),
     #[error("writing an image's description: {0}")]

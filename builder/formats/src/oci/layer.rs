@@ -6,7 +6,7 @@ use tar::{Builder, EntryType, Header};
 
 /// A layer as its tar archive would be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Layer {
+pub(super) struct OciLayer {
     /// SHA-256 of the archive.
     pub(super) digest: Digest,
     /// Its size in bytes.
@@ -17,7 +17,7 @@ pub(super) struct Layer {
     pub(super) root: Tree,
 }
 
-impl Layer {
+impl OciLayer {
     /// The layer of a tree.
     pub(super) fn of(root: &Tree) -> Result<Self, OciError> {
         let (digest, size) = archive(root, Hashed::new(io::sink()))?.finish();

@@ -7,13 +7,13 @@ use std::str::FromStr;
 /// digits joined by `.`, `_`, `__` or `-`, and a tag of at most 128 letters, digits, `_`, `.`
 /// and `-`. The host is never left out: a name without one is looked for in registries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Reference(String);
+pub struct ImageReference(String);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an image name: expected a name such as localhost/etcd:3.6.16")]
 pub struct ReferenceError(String);
 
-impl Reference {
+impl ImageReference {
     /// The name as it is written.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -21,7 +21,7 @@ impl Reference {
     }
 }
 
-impl FromStr for Reference {
+impl FromStr for ImageReference {
     type Err = ReferenceError;
 
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
@@ -33,7 +33,7 @@ impl FromStr for Reference {
     }
 }
 
-impl fmt::Display for Reference {
+impl fmt::Display for ImageReference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
@@ -76,7 +76,7 @@ mod tests {
             "localhost/etcd:3.6.16",
             "registry.example.org:5000/a/b__c/d-e--f.g:v1_2",
         ] {
-            assert_eq!(good.parse::<Reference>().unwrap().as_str(), good);
+            assert_eq!(good.parse::<ImageReference>().unwrap().as_str(), good);
         }
         for bad in [
             "",
@@ -92,7 +92,7 @@ mod tests {
             "local/etcd:1",
             "localhost:/etcd:1",
         ] {
-            let error = bad.parse::<Reference>().unwrap_err();
+            let error = bad.parse::<ImageReference>().unwrap_err();
             assert_eq!(error, ReferenceError(bad.to_owned()));
         }
     }

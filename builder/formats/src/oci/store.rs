@@ -1,7 +1,7 @@
 //! Images as containers/storage keeps them with its overlay driver (`images.go`, `layers.go`
 //! and `drivers/overlay` of that project say what is where).
 
-use super::{Assembled, Image, OciError, oci_digest};
+use super::{Assembled, OciError, OciImage, oci_digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -14,10 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// # Errors
 /// [`OciError`] when an image cannot be made, or two are the same.
-pub fn store(images: &[Image], at: &TreePath, epoch: Epoch) -> Result<Tree, OciError> {
+pub fn store(images: &[OciImage], at: &TreePath, epoch: Epoch) -> Result<Tree, OciError> {
     let assembled = images
         .iter()
-        .map(Image::assemble)
+        .map(OciImage::assemble)
         .collect::<Result<Vec<_>, _>>()?;
     for (nth, image) in assembled.iter().enumerate() {
         let same = |other: &&Assembled| {
@@ -27,7 +27,7 @@ pub fn store(images: &[Image], at: &TreePath, epoch: Epoch) -> Result<Tree, OciE
             return Err(OciError::Twice(other.name.clone(), image.name.clone()));
         }
     }
-    let mut store = Store {
+    let mut store = ContainerStore {
         tree: Tree::new(),
         at,
         epoch,
@@ -39,19 +39,19 @@ pub fn store(images: &[Image], at: &TreePath, epoch: Epoch) -> Result<Tree, OciE
     let layers: Vec<LayerRecord<'_>> = assembled.iter().map(LayerRecord::of).collect();
     store.put("overlay-layers/layers.json", serde_json::to_vec(&layers)?)?;
     store.put("overlay-layers/layers.lock", Vec::new())?;
-    let images: Vec<ImageRecord<'_>> = assembled.iter().map(ImageRecord::of).collect();
+    let images: Vec<StoredImage<'_>> = assembled.iter().map(StoredImage::of).collect();
     store.put("overlay-images/images.json", serde_json::to_vec(&images)?)?;
     store.put("overlay-images/images.lock", Vec::new())?;
     Ok(store.tree)
 }
 
-struct Store<'a> {
+struct ContainerStore<'a> {
     tree: Tree,
     at: &'a TreePath,
     epoch: Epoch,
 }
 
-impl Store<'_> {
+impl ContainerStore<'_> {
     fn put(&mut self, path: &str, bytes: impl Into<Bytes>) -> Result<(), OciError> {
         let meta = Meta::root(0o644, self.epoch);
         self.tree.put_file(self.at.join(path)?, meta, bytes);
@@ -145,7 +145,7 @@ impl<'a> LayerRecord<'a> {
 /// An entry of images.json.
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
-struct ImageRecord<'a> {
+struct StoredImage<'a> {
     id: String,
     digest: String,
     names: [&'a str; 1],
@@ -156,7 +156,7 @@ struct ImageRecord<'a> {
     big_data_digests: BTreeMap<String, String>,
 }
 
-impl<'a> ImageRecord<'a> {
+impl<'a> StoredImage<'a> {
     fn of(image: &'a Assembled) -> Self {
         let data = big_data(image);
         let digest = |bytes: &Bytes| oci_digest(Digest::of(bytes));

@@ -9,7 +9,7 @@ fn path(text: &str) -> TreePath {
     TreePath::new(text).unwrap()
 }
 
-fn image(name: &str, program: &str) -> Image {
+fn image(name: &str, program: &str) -> OciImage {
     let mut root = Tree::new();
     let meta = Meta::root(0o755, NOW);
     root.put_file(
@@ -18,7 +18,7 @@ fn image(name: &str, program: &str) -> Image {
         program.to_owned(),
     );
     root.put_link(path(program), format!("usr/local/bin/{program}"), NOW);
-    Image {
+    OciImage {
         name: name.parse().unwrap(),
         arch: Arch::Armhf,
         created: NOW,

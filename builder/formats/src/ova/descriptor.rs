@@ -1,7 +1,7 @@
 //! The descriptor: XML made of numbers, ids and [`FileName`]s only, none of which needs
 //! escaping.
 
-use super::{Appliance, Firmware};
+use super::{Appliance, OvfFirmware};
 use crate::FileName;
 use crate::gpt::Guid;
 use imgbuild_base::ByteSize;
@@ -42,8 +42,8 @@ pub(super) fn descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
     let machine_id = Guid::derived("virtual machine", *digest);
     let disk_id = Guid::derived("virtual disk", *digest);
     let (vmware, virtualbox) = match firmware {
-        Firmware::Bios => ("bios", "BIOS"),
-        Firmware::Efi => ("efi", "EFI"),
+        OvfFirmware::Bios => ("bios", "BIOS"),
+        OvfFirmware::Efi => ("efi", "EFI"),
     };
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>

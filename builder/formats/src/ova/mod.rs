@@ -35,7 +35,7 @@ pub struct Appliance {
     pub cpus: NonZeroU16,
     /// How much memory it gets, in MiB. VMware wants a multiple of 4.
     pub memory_mib: NonZeroU32,
-    pub firmware: Firmware,
+    pub firmware: OvfFirmware,
     /// SHA-256 of the disk, from which the ids of disk and machine follow.
     pub disk: Digest,
     /// When the files claim to be made.
@@ -44,17 +44,17 @@ pub struct Appliance {
 
 /// What starts a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Firmware {
+pub enum OvfFirmware {
     Bios,
     Efi,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum OvaError {
     #[error("naming the files of an appliance: {0}")]
     Name(#[from] FileNameError),
     #[error(transparent)]
-    Disk(#[from] vmdk::WriteError),
+    Disk(#[from] vmdk::VmdkWriteError),
     #[error("the disk takes {0} bytes in the appliance: a ustar archive holds less than 8 GiB")]
     TooLarge(u64),
     #[error("writing the appliance: {0}")]

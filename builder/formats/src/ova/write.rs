@@ -1,5 +1,5 @@
 use super::descriptor::{DiskFile, descriptor};
-use super::{Appliance, WriteError};
+use super::{Appliance, OvaError};
 use crate::disk::DiskImage;
 use crate::ustar::{BLOCK, LARGEST, header, member, member_length};
 use crate::vmdk::{self, ContentId};
@@ -10,12 +10,12 @@ use std::io::{Seek, SeekFrom, Write};
 /// the end. The bytes depend on the two only, not on the number of threads.
 ///
 /// # Errors
-/// [`WriteError`] when a name or the disk is too long, or `out` fails.
+/// [`OvaError`] when a name or the disk is too long, or `out` fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     appliance: &Appliance,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), OvaError> {
     let ovf_name = appliance.name.with_suffix(".ovf")?;
     let mf_name = appliance.name.with_suffix(".mf")?;
     let disk_name = appliance.name.with_suffix("-disk1.vmdk")?;
@@ -41,7 +41,7 @@ pub fn write<W: Write + Seek>(
     vmdk::write(image, &disk_name, content, &mut disk)?;
     let (disk_digest, length) = disk.finish();
     if length > LARGEST {
-        return Err(WriteError::TooLarge(length));
+        return Err(OvaError::TooLarge(length));
     }
     // A VMDK consists of whole blocks. Two of zeros end the archive.
     out.write_all(&[0; 2 * BLOCK])?;

@@ -43,7 +43,7 @@ pub(super) const fn compressed_entry(offset: u64, length: u64) -> u64 {
 }
 
 /// What the header says.
-pub(super) struct Header<'a> {
+pub(super) struct Qcow2Header<'a> {
     /// Bytes of the disk, whole sectors.
     pub(super) size: u64,
     pub(super) l1_entries: u32,
@@ -54,7 +54,7 @@ pub(super) struct Header<'a> {
     pub(super) backing: Option<&'a FileName>,
 }
 
-impl Header<'_> {
+impl Qcow2Header<'_> {
     /// The header, its extensions and the backing file's name; less than a cluster.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut extensions = Vec::new();
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn the_name_lies_where_the_header_says() {
         let name = "base.qcow2".parse().unwrap();
-        let mut header = Header {
+        let mut header = Qcow2Header {
             size: 512,
             l1_entries: 1,
             l1_offset: 0,

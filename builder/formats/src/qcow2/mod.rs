@@ -33,7 +33,7 @@ use std::io;
 pub use write::{write, write_thin};
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum Qcow2WriteError {
     #[error("a disk of {0} bytes is too large for qcow2: expected at most 2 PiB")]
     TooLarge(u64),
     #[error("writing the qcow2 image: {0}")]

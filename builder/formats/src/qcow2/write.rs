@@ -1,7 +1,7 @@
-use super::WriteError;
+use super::Qcow2WriteError;
 use super::layout::{
-    CLUSTER, CLUSTER_BLOCK, CLUSTER_BYTES, COPIED, Header, L2_ENTRIES, LARGEST, REFCOUNT_ENTRIES,
-    SECTOR, ZERO, compressed_entry,
+    CLUSTER, CLUSTER_BLOCK, CLUSTER_BYTES, COPIED, L2_ENTRIES, LARGEST, Qcow2Header,
+    REFCOUNT_ENTRIES, SECTOR, ZERO, compressed_entry,
 };
 use crate::FileName;
 use crate::deflate::Deflater;
@@ -18,8 +18,8 @@ const WORTH_IT: usize = CLUSTER / 8 * 7;
 /// rounded up to one.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
-pub fn write<W: Write + Seek>(image: &DiskImage, out: &mut W) -> Result<(), WriteError> {
+/// [`Qcow2WriteError`] when the disk is too large or `out` fails.
+pub fn write<W: Write + Seek>(image: &DiskImage, out: &mut W) -> Result<(), Qcow2WriteError> {
     write_over(None, image, out)
 }
 
@@ -28,13 +28,13 @@ pub fn write<W: Write + Seek>(image: &DiskImage, out: &mut W) -> Result<(), Writ
 /// `image` is zero and `base` is not, the file says so. The sizes may differ.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
+/// [`Qcow2WriteError`] when the disk is too large or `out` fails.
 pub fn write_thin<W: Write + Seek>(
     base: &DiskImage,
     base_name: &FileName,
     image: &DiskImage,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), Qcow2WriteError> {
     write_over(Some((base, base_name)), image, out)
 }
 
@@ -42,19 +42,19 @@ fn write_over<W: Write + Seek>(
     backing: Option<(&DiskImage, &FileName)>,
     image: &DiskImage,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), Qcow2WriteError> {
     let size = image.size().get();
     if size > LARGEST {
-        return Err(WriteError::TooLarge(size));
+        return Err(Qcow2WriteError::TooLarge(size));
     }
     let base = backing.map(|(base, _)| base);
     // In memory only up to LARGEST, so that the numbers of tables fit.
     let tables = size.div_ceil(CLUSTER_BYTES * L2_ENTRIES);
-    let mut file = Output {
+    let mut file = Qcow2Writer {
         out,
         at: CLUSTER_BYTES,
         refcounts: vec![1],
-        l1: vec![0; usize::try_from(tables).map_err(|_| WriteError::TooLarge(size))?],
+        l1: vec![0; usize::try_from(tables).map_err(|_| Qcow2WriteError::TooLarge(size))?],
         l2: None,
     };
     file.out.seek(SeekFrom::Start(CLUSTER_BYTES))?;
@@ -82,7 +82,7 @@ fn clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item =
 }
 
 /// A cluster as it goes to the file.
-enum Cluster<'a> {
+enum Qcow2Cluster<'a> {
     Zero,
     Plain(Cow<'a, [u8]>),
     Deflated(Vec<u8>),
@@ -94,7 +94,7 @@ fn pack<'a>(
     base: Option<&DiskImage>,
     index: u64,
     deflater: &mut Deflater,
-) -> Option<Cluster<'a>> {
+) -> Option<Qcow2Cluster<'a>> {
     let bytes = image.cell(index, CLUSTER);
     let zero = is_zero(&bytes);
     match base.map(|base| base.cell(index, CLUSTER)) {
@@ -102,16 +102,16 @@ fn pack<'a>(
         None => {}
         // The same place in memory is the same without looking, as with files both share.
         Some(below) if std::ptr::eq(&*below, &*bytes) || below == bytes => return None,
-        Some(_) if zero => return Some(Cluster::Zero),
+        Some(_) if zero => return Some(Qcow2Cluster::Zero),
         Some(_) => {}
     }
     Some(match deflater.shrink(&bytes, WORTH_IT) {
-        Some(deflated) => Cluster::Deflated(deflated),
-        None => Cluster::Plain(bytes),
+        Some(deflated) => Qcow2Cluster::Deflated(deflated),
+        None => Qcow2Cluster::Plain(bytes),
     })
 }
 
-struct Output<'o, W> {
+struct Qcow2Writer<'o, W> {
     out: &'o mut W,
     /// Where the next byte goes.
     at: u64,
@@ -122,16 +122,16 @@ struct Output<'o, W> {
     l2: Option<(usize, Vec<u64>)>,
 }
 
-impl<W: Write + Seek> Output<'_, W> {
-    fn cluster(&mut self, index: u64, cluster: &Cluster<'_>) -> Result<(), WriteError> {
+impl<W: Write + Seek> Qcow2Writer<'_, W> {
+    fn cluster(&mut self, index: u64, cluster: &Qcow2Cluster<'_>) -> Result<(), Qcow2WriteError> {
         let table = place(index / L2_ENTRIES);
         if self.l2.as_ref().is_some_and(|(open, _)| *open != table) {
             self.close_l2()?;
         }
         let entry = match cluster {
-            Cluster::Zero => ZERO,
-            Cluster::Plain(bytes) => self.clusters(bytes)? | COPIED,
-            Cluster::Deflated(bytes) => {
+            Qcow2Cluster::Zero => ZERO,
+            Qcow2Cluster::Plain(bytes) => self.clusters(bytes)? | COPIED,
+            Qcow2Cluster::Deflated(bytes) => {
                 let offset = self.append(bytes)?;
                 compressed_entry(offset, bytes.len() as u64)
             }
@@ -142,7 +142,7 @@ impl<W: Write + Seek> Output<'_, W> {
         Ok(())
     }
 
-    fn close_l2(&mut self) -> Result<(), WriteError> {
+    fn close_l2(&mut self) -> Result<(), Qcow2WriteError> {
         if let Some((table, entries)) = self.l2.take() {
             self.l1[table] = self.clusters(&numbers(&entries))? | COPIED;
         }
@@ -150,7 +150,7 @@ impl<W: Write + Seek> Output<'_, W> {
     }
 
     /// Writes `bytes` right here, and counts one use of each cluster they touch.
-    fn append(&mut self, bytes: &[u8]) -> Result<u64, WriteError> {
+    fn append(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
         let offset = self.at;
         self.out.write_all(bytes)?;
         self.at += bytes.len() as u64;
@@ -164,7 +164,7 @@ impl<W: Write + Seek> Output<'_, W> {
     }
 
     /// Writes `bytes` from the next cluster on, zeros up to the cluster's end after them.
-    fn clusters(&mut self, bytes: &[u8]) -> Result<u64, WriteError> {
+    fn clusters(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
         self.fill()?;
         let offset = self.append(bytes)?;
         self.fill()?;
@@ -172,7 +172,7 @@ impl<W: Write + Seek> Output<'_, W> {
     }
 
     /// Writes zeros up to the next cluster.
-    fn fill(&mut self) -> Result<(), WriteError> {
+    fn fill(&mut self) -> Result<(), Qcow2WriteError> {
         let next = self.at.next_multiple_of(CLUSTER_BYTES);
         self.out.write_all(&vec![0; place(next - self.at)])?;
         self.at = next;
@@ -180,7 +180,7 @@ impl<W: Write + Seek> Output<'_, W> {
     }
 
     /// Writes the tables and the header.
-    fn finish(mut self, size: u64, backing: Option<&FileName>) -> Result<(), WriteError> {
+    fn finish(mut self, size: u64, backing: Option<&FileName>) -> Result<(), Qcow2WriteError> {
         self.close_l2()?;
         let l1 = std::mem::take(&mut self.l1);
         let l1_offset = self.clusters(&numbers(&l1))?;
@@ -207,8 +207,9 @@ impl<W: Write + Seek> Output<'_, W> {
             .collect();
         let refcount_offset = self.clusters(&numbers(&places))?;
 
-        let narrow = |count: usize| u32::try_from(count).map_err(|_| WriteError::TooLarge(size));
-        let header = Header {
+        let narrow =
+            |count: usize| u32::try_from(count).map_err(|_| Qcow2WriteError::TooLarge(size));
+        let header = Qcow2Header {
             size: size.next_multiple_of(SECTOR),
             l1_entries: narrow(l1.len())?,
             l1_offset,

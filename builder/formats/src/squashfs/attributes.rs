@@ -4,12 +4,12 @@
 //! are listed. Behind the table's blocks lie where the lists start, how many entries there are, and
 //! the positions of the blocks.
 
-use super::WriteError;
-use super::codec::Codec;
-use super::error::ReadError;
-use super::layout::{Fields, METADATA, MetadataRef};
-use super::metadata::{Metadata, lookup_table};
-use super::stored::Stored;
+use super::SquashWriteError;
+use super::codec::BlockCodec;
+use super::error::SquashReadError;
+use super::layout::{FieldReader, METADATA, MetadataRef};
+use super::metadata::{MetadataWriter, lookup_table};
+use super::stored::StoredImageBytes;
 use imgbuild_base::FileCapabilities;
 
 /// The attribute's namespace, `security.`, as a number.
@@ -34,13 +34,16 @@ pub(super) struct Attributes {
 
 impl Attributes {
     /// The number that a file's inode stores.
-    pub(super) fn index(&mut self, capabilities: FileCapabilities) -> Result<u32, WriteError> {
+    pub(super) fn index(
+        &mut self,
+        capabilities: FileCapabilities,
+    ) -> Result<u32, SquashWriteError> {
         let found = self.known.iter().position(|known| *known == capabilities);
         let index = found.unwrap_or_else(|| {
             self.known.push(capabilities);
             self.known.len() - 1
         });
-        u32::try_from(index).map_err(|_| WriteError::TooMany {
+        u32::try_from(index).map_err(|_| SquashWriteError::TooMany {
             what: "different capabilities",
             limit: u32::MAX.into(),
         })
@@ -50,13 +53,13 @@ impl Attributes {
     /// starts; `None` when no file has any.
     pub(super) fn store(
         &self,
-        codec: &Codec,
+        codec: &BlockCodec,
         position: u64,
-    ) -> Result<Option<(Vec<u8>, u64)>, WriteError> {
+    ) -> Result<Option<(Vec<u8>, u64)>, SquashWriteError> {
         if self.known.is_empty() {
             return Ok(None);
         }
-        let mut lists = Metadata::at(codec, position);
+        let mut lists = MetadataWriter::at(codec, position);
         let mut entries = Vec::new();
         for capabilities in &self.known {
             let place = lists.place()?;
@@ -67,10 +70,11 @@ impl Attributes {
         }
         lists.push(&[0; UNUSED * ENTRY])?;
         entries.resize(entries.len() + UNUSED * ENTRY, 0);
-        let count = u32::try_from(entries.len() / ENTRY).map_err(|_| WriteError::TooMany {
-            what: "different capabilities",
-            limit: u32::MAX.into(),
-        })?;
+        let count =
+            u32::try_from(entries.len() / ENTRY).map_err(|_| SquashWriteError::TooMany {
+                what: "different capabilities",
+                limit: u32::MAX.into(),
+            })?;
 
         let mut stored = lists.finish()?.bytes;
         let behind = position + stored.len() as u64;
@@ -97,19 +101,19 @@ fn list(capabilities: FileCapabilities) -> Vec<u8> {
 
 /// The capabilities that inodes name by number, and where their part of the image starts.
 pub(super) fn read(
-    source: &mut Stored<'_>,
+    source: &mut StoredImageBytes<'_>,
     header: u64,
     limit: u64,
-) -> Result<(Vec<Option<FileCapabilities>>, u64), ReadError> {
+) -> Result<(Vec<Option<FileCapabilities>>, u64), SquashReadError> {
     let what = "the attribute table";
     let bytes = source.bytes(header, ENTRY, what)?;
-    let mut fields = Fields::new(&bytes, what);
+    let mut fields = FieldReader::new(&bytes, what);
     let (start, count) = (fields.u64()?, fields.u32()?);
     let length = usize::try_from(count).unwrap_or(usize::MAX);
     let positions = header.saturating_add(ENTRY as u64);
     let (table, end) = source.lookup_table(positions, length.saturating_mul(ENTRY), limit)?;
     let lists = source.table(start, end, limit)?;
-    let mut fields = Fields::new(&table, what);
+    let mut fields = FieldReader::new(&table, what);
     let mut found = Vec::with_capacity(table.len() / ENTRY);
     for _ in 0..table.len() / ENTRY {
         let place = MetadataRef::decode(fields.u64()?)?;
@@ -123,8 +127,8 @@ pub(super) fn read(
     Ok((found, start))
 }
 
-fn capabilities(list: &[u8]) -> Result<FileCapabilities, ReadError> {
-    let fields = &mut Fields::new(list, "a list of attributes");
+fn capabilities(list: &[u8]) -> Result<FileCapabilities, SquashReadError> {
+    let fields = &mut FieldReader::new(list, "a list of attributes");
     let namespace = fields.u16()?;
     let name = usize::from(fields.u16()?);
     if namespace != SECURITY || fields.bytes(name)? != NAME {
@@ -137,8 +141,8 @@ fn capabilities(list: &[u8]) -> Result<FileCapabilities, ReadError> {
         .ok_or_else(|| unsupported("capabilities of length", length.into(), 20))
 }
 
-fn unsupported(what: &'static str, found: u64, expected: u64) -> ReadError {
-    ReadError::Unsupported {
+fn unsupported(what: &'static str, found: u64, expected: u64) -> SquashReadError {
+    SquashReadError::Unsupported {
         what,
         found,
         expected,

@@ -1,6 +1,6 @@
 //! Compresses blocks; contexts are kept and used again, whichever thread asks.
 
-use super::{Level, WriteError};
+use super::{Level, SquashWriteError};
 use std::borrow::Cow;
 use std::sync::{Mutex, PoisonError};
 use zstd::bulk::Compressor;
@@ -63,13 +63,13 @@ impl Block<'_> {
 pub(super) const FRAME_OVERHEAD: usize = 64;
 
 /// One thread's tools while it works on a block.
-struct Tools {
+struct BlockTools {
     full: Compressor<'static>,
     glance: Compressor<'static>,
 }
 
-impl Tools {
-    fn new(level: Level, checksum: bool) -> Result<Self, WriteError> {
+impl BlockTools {
+    fn new(level: Level, checksum: bool) -> Result<Self, SquashWriteError> {
         let compressor = |level| {
             let mut compressor = Compressor::new(level)?;
             compressor.include_checksum(checksum)?;
@@ -86,7 +86,7 @@ impl Tools {
         input: &[u8],
         nature: BlockKind,
         room: usize,
-    ) -> Result<Option<Vec<u8>>, WriteError> {
+    ) -> Result<Option<Vec<u8>>, SquashWriteError> {
         if nature == BlockKind::Packed {
             let glance = shrink(&mut self.glance, input, room)?;
             // A sixteenth is the least a packed file must yield at a glance.
@@ -102,13 +102,13 @@ impl Tools {
 }
 
 /// Compresses blocks at one level.
-pub(super) struct Codec {
+pub(super) struct BlockCodec {
     level: Level,
     checksum: bool,
-    idle: Mutex<Vec<Tools>>,
+    idle: Mutex<Vec<BlockTools>>,
 }
 
-impl Codec {
+impl BlockCodec {
     pub(super) const fn new(level: Level) -> Self {
         Self {
             level,
@@ -136,18 +136,18 @@ impl Codec {
         input: Cow<'a, [u8]>,
         nature: BlockKind,
         room: usize,
-    ) -> Result<Block<'a>, WriteError> {
+    ) -> Result<Block<'a>, SquashWriteError> {
         let kept = self.idle().pop();
         let mut tools = match kept {
             Some(tools) => tools,
-            None => Tools::new(self.level, self.checksum)?,
+            None => BlockTools::new(self.level, self.checksum)?,
         };
         let frame = tools.frame(&input, nature, room)?;
         self.idle().push(tools);
         Ok(frame.map_or(Block::Raw(input), Block::Zstd))
     }
 
-    fn idle(&self) -> std::sync::MutexGuard<'_, Vec<Tools>> {
+    fn idle(&self) -> std::sync::MutexGuard<'_, Vec<BlockTools>> {
         // Nothing can be half done in a list of idle tools.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -158,14 +158,14 @@ fn shrink(
     compressor: &mut Compressor<'static>,
     input: &[u8],
     room: usize,
-) -> Result<Option<Vec<u8>>, WriteError> {
+) -> Result<Option<Vec<u8>>, SquashWriteError> {
     let mut frame = Vec::with_capacity(room);
     // Vec may have taken more than asked for, and the result must not hang on that.
     match compressor.context_mut().compress2(&mut frame, input) {
         Ok(length) if length <= room => Ok(Some(frame)),
         Ok(_) => Ok(None),
         Err(code) if is_too_small(code) => Ok(None),
-        Err(code) => Err(WriteError::Compress(
+        Err(code) => Err(SquashWriteError::Compress(
             zstd_safe::get_error_name(code).to_owned(),
         )),
     }
@@ -177,8 +177,8 @@ fn is_too_small(code: usize) -> bool {
     code.wrapping_neg() == 70
 }
 
-fn refused(error: std::io::Error) -> WriteError {
-    WriteError::Compress(error.to_string())
+fn refused(error: std::io::Error) -> SquashWriteError {
+    SquashWriteError::Compress(error.to_string())
 }
 
 #[cfg(test)]
@@ -195,7 +195,7 @@ mod tests {
             .collect()
     }
 
-    fn pack(codec: &Codec, bytes: &[u8], nature: BlockKind, room: usize) -> (bool, Vec<u8>) {
+    fn pack(codec: &BlockCodec, bytes: &[u8], nature: BlockKind, room: usize) -> (bool, Vec<u8>) {
         let block = codec.pack(Cow::Borrowed(bytes), nature, room).unwrap();
         (block.is_raw(), block.bytes().to_vec())
     }
@@ -204,13 +204,13 @@ mod tests {
     fn a_used_context_compresses_like_a_new_one() {
         for level in [1, 3, 9, 15, 19] {
             let text: Vec<u8> = noise(20_000).iter().map(|byte| byte & 7).collect();
-            let used = Codec::new(Level::new(level).unwrap());
+            let used = BlockCodec::new(Level::new(level).unwrap());
             for round in 0..20 {
                 // Too little space truncates a frame.
                 pack(&used, &noise(5_000 + round), BlockKind::Plain, 5_000);
                 pack(&used, &text[round..], BlockKind::Packed, 20_000);
             }
-            let new = Codec::new(Level::new(level).unwrap());
+            let new = BlockCodec::new(Level::new(level).unwrap());
             for nature in [BlockKind::Plain, BlockKind::Packed] {
                 assert_eq!(
                     pack(&used, &text, nature, 20_000),
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn a_frame_has_a_checksum_and_only_what_has_no_room_for_one_stays_raw() {
-        let codec = Codec::new(Level::new(9).unwrap());
+        let codec = BlockCodec::new(Level::new(9).unwrap());
         for nature in [BlockKind::Plain, BlockKind::Packed] {
             for (bytes, room, raw) in [
                 (noise(4096), 4096, true),

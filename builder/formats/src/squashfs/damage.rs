@@ -100,9 +100,9 @@ fn tree() -> Tree {
 }
 
 fn image(tree: &Tree) -> (Vec<u8>, Summary) {
-    let options = Options {
+    let options = SquashOptions {
         block_size: BlockSize::new(16_384).unwrap(),
-        ..Options::new(Epoch::from_u32(1_700_000_000))
+        ..SquashOptions::new(Epoch::from_u32(1_700_000_000))
     };
     let mut out = Cursor::new(Vec::new());
     let summary = write(tree, &options, &mut out).unwrap();

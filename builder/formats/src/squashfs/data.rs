@@ -4,8 +4,8 @@
 //! compress them; the calling thread stores each when its turn has come. At most
 //! [`in_flight`] blocks are between the two, which bounds the memory.
 
-use super::WriteError;
-use super::codec::{Block, BlockKind, Codec, FRAME_OVERHEAD};
+use super::SquashWriteError;
+use super::codec::{Block, BlockCodec, BlockKind, FRAME_OVERHEAD};
 use super::inode::Tail;
 use super::layout::DATA_RAW;
 use super::placement::{self, settle};
@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// Where one body lies in the image.
 #[derive(Debug, Default)]
-pub(super) struct Stored {
+pub(super) struct BodyLocation {
     /// Position of the first stored block.
     start: Option<u64>,
     pub(super) size: u64,
@@ -30,7 +30,7 @@ pub(super) struct Stored {
     pub(super) blocks: Vec<u32>,
 }
 
-impl Stored {
+impl BodyLocation {
     pub(super) fn start(&self) -> u64 {
         self.start.unwrap_or(0)
     }
@@ -44,8 +44,8 @@ pub(super) struct Fragment {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Data {
-    files: Vec<Stored>,
+pub(super) struct DataBlocks {
+    files: Vec<BodyLocation>,
     by_digest: HashMap<Digest, usize>,
     pub(super) fragments: Vec<Fragment>,
     /// Bodies that were stored before.
@@ -58,9 +58,9 @@ pub(super) struct Data {
     pub(super) end: u64,
 }
 
-impl Data {
+impl DataBlocks {
     /// Where a body lies that was stored.
-    pub(super) fn of(&self, body: &Body) -> Option<&Stored> {
+    pub(super) fn of(&self, body: &Body) -> Option<&BodyLocation> {
         self.files.get(*self.by_digest.get(&body.digest())?)
     }
 }
@@ -69,12 +69,12 @@ impl Data {
 pub(super) fn store<'t>(
     bodies: impl Iterator<Item = &'t Body>,
     block_size: u32,
-    codec: &Codec,
+    codec: &BlockCodec,
     start: u64,
     out: &mut impl Write,
-) -> Result<Data, WriteError> {
+) -> Result<DataBlocks, SquashWriteError> {
     rayon::in_place_scope_fifo(|scope| {
-        let mut line = Line {
+        let mut line = BlockPipeline {
             scope,
             codec,
             out,
@@ -82,9 +82,9 @@ pub(super) fn store<'t>(
             room: in_flight(),
             block_size: usize::try_from(block_size).unwrap_or(usize::MAX),
             tails: [Tails::default(), Tails::default()],
-            data: Data {
+            data: DataBlocks {
                 end: start,
-                ..Data::default()
+                ..DataBlocks::default()
             },
         };
         for body in bodies {
@@ -101,7 +101,7 @@ fn in_flight() -> usize {
 
 /// What a block belongs to.
 #[derive(Clone, Copy)]
-enum Owner {
+enum BlockOwner {
     File { file: usize, block: usize },
     Fragment(usize),
 }
@@ -113,22 +113,22 @@ struct Tails {
     bytes: Vec<u8>,
 }
 
-type Packed<'t> = Result<Block<'t>, WriteError>;
+type BlockResult<'t> = Result<Block<'t>, SquashWriteError>;
 
-struct Line<'a, 'scope, W> {
+struct BlockPipeline<'a, 'scope, W> {
     scope: &'a ScopeFifo<'scope>,
-    codec: &'scope Codec,
+    codec: &'scope BlockCodec,
     out: &'a mut W,
-    waiting: VecDeque<(Owner, Receiver<Packed<'scope>>)>,
+    waiting: VecDeque<(BlockOwner, Receiver<BlockResult<'scope>>)>,
     room: usize,
     block_size: usize,
     /// By [`BlockKind`]: what is compressed already does not mix with what is not.
     tails: [Tails; 2],
-    data: Data,
+    data: DataBlocks,
 }
 
-impl<'scope, W: Write> Line<'_, 'scope, W> {
-    fn body(&mut self, body: &'scope Body) -> Result<(), WriteError> {
+impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
+    fn body(&mut self, body: &'scope Body) -> Result<(), SquashWriteError> {
         let bytes: &'scope [u8] = body.bytes();
         self.data.content += bytes.len() as u64;
         let file = self.data.files.len();
@@ -138,17 +138,21 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
         }
         let blocks = bytes.chunks_exact(self.block_size);
         let tail = blocks.remainder();
-        self.data.files.push(Stored {
+        self.data.files.push(BodyLocation {
             size: bytes.len() as u64,
             blocks: vec![0; blocks.len()],
-            ..Stored::default()
+            ..BodyLocation::default()
         });
         let nature = BlockKind::of(bytes);
         for (block, bytes) in blocks.enumerate() {
             if is_zero(bytes) {
                 self.data.files[file].sparse += bytes.len() as u64;
             } else {
-                self.submit(Owner::File { file, block }, Cow::Borrowed(bytes), nature)?;
+                self.submit(
+                    BlockOwner::File { file, block },
+                    Cow::Borrowed(bytes),
+                    nature,
+                )?;
             }
         }
         if !tail.is_empty() {
@@ -159,7 +163,12 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
 
     /// Puts the end of a file into a fragment block; a full one is handed out. Only between
     /// files, because a file's blocks must lie side by side.
-    fn tail(&mut self, file: usize, tail: &[u8], nature: BlockKind) -> Result<(), WriteError> {
+    fn tail(
+        &mut self,
+        file: usize,
+        tail: &[u8],
+        nature: BlockKind,
+    ) -> Result<(), SquashWriteError> {
         // Room is left for a frame around bytes that do not compress, so that each fragment
         // block has a checksum. Only a tail that has hardly any space by itself may lack one.
         let capacity = self.block_size - FRAME_OVERHEAD;
@@ -173,7 +182,7 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
             fragments.len() - 1
         });
         let narrow = |number: usize| {
-            u32::try_from(number).map_err(|_| WriteError::TooMany {
+            u32::try_from(number).map_err(|_| SquashWriteError::TooMany {
                 what: "fragments",
                 limit: u32::MAX.into(),
             })
@@ -187,20 +196,24 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
         Ok(())
     }
 
-    fn close(&mut self, nature: BlockKind) -> Result<(), WriteError> {
+    fn close(&mut self, nature: BlockKind) -> Result<(), SquashWriteError> {
         let tails = std::mem::take(&mut self.tails[slot(nature)]);
         match tails.number {
-            Some(number) => self.submit(Owner::Fragment(number), Cow::Owned(tails.bytes), nature),
+            Some(number) => self.submit(
+                BlockOwner::Fragment(number),
+                Cow::Owned(tails.bytes),
+                nature,
+            ),
             None => Ok(()),
         }
     }
 
     fn submit(
         &mut self,
-        owner: Owner,
+        owner: BlockOwner,
         bytes: Cow<'scope, [u8]>,
         nature: BlockKind,
-    ) -> Result<(), WriteError> {
+    ) -> Result<(), SquashWriteError> {
         while self.waiting.len() >= self.room {
             self.settle()?;
         }
@@ -219,7 +232,7 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
     }
 
     /// Stores the block whose turn it is.
-    fn settle(&mut self) -> Result<(), WriteError> {
+    fn settle(&mut self) -> Result<(), SquashWriteError> {
         let Some((owner, result)) = self.waiting.pop_front() else {
             return Ok(());
         };
@@ -240,17 +253,17 @@ impl<'scope, W: Write> Line<'_, 'scope, W> {
         let start = self.data.end;
         self.data.end += u64::from(length);
         match owner {
-            Owner::File { file, block } => {
+            BlockOwner::File { file, block } => {
                 let stored = &mut self.data.files[file];
                 stored.start.get_or_insert(start);
                 stored.blocks[block] = size;
             }
-            Owner::Fragment(number) => self.data.fragments[number] = Fragment { start, size },
+            BlockOwner::Fragment(number) => self.data.fragments[number] = Fragment { start, size },
         }
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Data, WriteError> {
+    fn finish(mut self) -> Result<DataBlocks, SquashWriteError> {
         self.close(BlockKind::Plain)?;
         self.close(BlockKind::Packed)?;
         while !self.waiting.is_empty() {
@@ -269,8 +282,12 @@ const fn slot(nature: BlockKind) -> usize {
 
 /// Waits for a block. A thread of the pool itself lends a hand meanwhile: in a pool of one
 /// thread nobody else would.
-fn wait<'t>(result: &Receiver<Packed<'t>>) -> Packed<'t> {
-    let lost = || Err(WriteError::Compress("its thread ended early".to_owned()));
+fn wait<'t>(result: &Receiver<BlockResult<'t>>) -> BlockResult<'t> {
+    let lost = || {
+        Err(SquashWriteError::Compress(
+            "its thread ended early".to_owned(),
+        ))
+    };
     loop {
         match result.try_recv() {
             Ok(packed) => return packed,

@@ -3,7 +3,7 @@
 use std::io;
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum SquashWriteError {
     #[error("{0} is not a valid block size: squashfs takes a power of two from 4096 to 1048576")]
     BlockSize(u32),
     #[error("{0} is not a zstd level: expected 1 to 22")]
@@ -37,7 +37,7 @@ pub enum WriteError {
 
 /// Why bytes are not a squashfs image that can be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
+pub enum SquashReadError {
     #[error("not a squashfs image: it starts with {found:#010x}, not with \"hsqs\"")]
     NotSquashfs {
         /// The first four bytes as a little-endian number.
@@ -67,7 +67,7 @@ pub enum ReadError {
         at: u64,
         reason: String,
     },
-    /// More than the [`Limits`](super::Limits) allow.
+    /// More than the [`Limits`](super::ReadLimits) allow.
     #[error("the squashfs image is too large: it has more than {limit} {what}")]
     TooLarge {
         /// What there is too much of.

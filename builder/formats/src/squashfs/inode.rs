@@ -1,7 +1,7 @@
 //! Inodes: what an entry is, who owns it, and where its content or listing lies.
 
-use super::error::ReadError;
-use super::layout::{Fields, MetadataRef, NONE_32};
+use super::error::SquashReadError;
+use super::layout::{FieldReader, MetadataRef, NONE_32};
 use std::borrow::Cow;
 
 /// Where the end of a file lies: the fragment block's number and the byte in it.
@@ -13,7 +13,7 @@ pub(super) struct Tail {
 
 /// What an inode is, by its basic type's number.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Node<'a> {
+pub(super) enum InodeKind<'a> {
     /// 1 or 8.
     Directory {
         listing: MetadataRef,
@@ -42,7 +42,7 @@ pub(super) enum Node<'a> {
     CharDevice { device: u32 },
 }
 
-impl Node<'_> {
+impl InodeKind<'_> {
     /// The type as directories store it.
     pub(super) const fn basic_type(&self) -> u16 {
         match self {
@@ -62,7 +62,7 @@ pub(super) struct Inode<'a> {
     pub(super) gid: u16,
     pub(super) mtime: u32,
     pub(super) number: u32,
-    pub(super) node: Node<'a>,
+    pub(super) node: InodeKind<'a>,
 }
 
 impl Inode<'_> {
@@ -75,7 +75,7 @@ impl Inode<'_> {
             }
         };
         let kind = match &self.node {
-            Node::Directory {
+            InodeKind::Directory {
                 listing,
                 size,
                 links,
@@ -93,7 +93,7 @@ impl Inode<'_> {
                     8
                 }
             },
-            Node::File {
+            InodeKind::File {
                 start,
                 size,
                 sparse,
@@ -122,12 +122,12 @@ impl Inode<'_> {
                 put(blocks);
                 kind
             }
-            Node::Symlink { target } => {
+            InodeKind::Symlink { target } => {
                 put(&[1, u32::try_from(target.len()).unwrap_or(NONE_32)]);
                 body.extend(*target);
                 3
             }
-            Node::CharDevice { device } => {
+            InodeKind::CharDevice { device } => {
                 put(&[1, *device]);
                 5
             }
@@ -143,15 +143,19 @@ impl Inode<'_> {
 
 impl<'a> Inode<'a> {
     /// Reads an inode; files of up to `largest` bytes.
-    pub(super) fn decode(bytes: &'a [u8], block_log: u8, largest: u64) -> Result<Self, ReadError> {
-        let f = &mut Fields::new(bytes, "an inode");
+    pub(super) fn decode(
+        bytes: &'a [u8],
+        block_log: u8,
+        largest: u64,
+    ) -> Result<Self, SquashReadError> {
+        let f = &mut FieldReader::new(bytes, "an inode");
         let [kind, mode, uid, gid] = [f.u16()?, f.u16()?, f.u16()?, f.u16()?];
         let (mtime, number) = (f.u32()?, f.u32()?);
         let node = match kind {
             1 => {
                 let (block, links) = (f.u32()?, f.u32()?);
                 let (size, offset) = (f.u16()?, f.u16()?);
-                Node::Directory {
+                InodeKind::Directory {
                     listing: MetadataRef { block, offset },
                     size: size.into(),
                     links,
@@ -163,7 +167,7 @@ impl<'a> Inode<'a> {
                 let _index_entries = f.u16()?;
                 let offset = f.u16()?;
                 no_attributes(f.u32()?)?;
-                Node::Directory {
+                InodeKind::Directory {
                     listing: MetadataRef { block, offset },
                     size,
                     links,
@@ -186,15 +190,15 @@ impl<'a> Inode<'a> {
             3 => {
                 let _links = f.u32()?;
                 let length = usize::try_from(f.u32()?).unwrap_or(usize::MAX);
-                Node::Symlink {
+                InodeKind::Symlink {
                     target: f.bytes(length)?,
                 }
             }
             5 => {
                 let _links = f.u32()?;
-                Node::CharDevice { device: f.u32()? }
+                InodeKind::CharDevice { device: f.u32()? }
             }
-            kind => return Err(ReadError::Kind { kind }),
+            kind => return Err(SquashReadError::Kind { kind }),
         };
         Ok(Self {
             mode,
@@ -207,11 +211,11 @@ impl<'a> Inode<'a> {
     }
 }
 
-fn no_attributes(index: u32) -> Result<(), ReadError> {
+fn no_attributes(index: u32) -> Result<(), SquashReadError> {
     if index == NONE_32 {
         return Ok(());
     }
-    Err(ReadError::Unsupported {
+    Err(SquashReadError::Unsupported {
         what: "a directory's extended attributes",
         found: index.into(),
         expected: NONE_32.into(),
@@ -228,15 +232,15 @@ const fn tail(fragment: u32, offset: u32) -> Option<Tail> {
 /// The list of blocks ends a file's inode: as many as are full, and one more if the rest is
 /// not in a fragment.
 fn file<'a>(
-    fields: &mut Fields<'a>,
+    fields: &mut FieldReader<'a>,
     block_log: u8,
     largest: u64,
     [start, size, sparse]: [u64; 3],
     tail: Option<Tail>,
     attributes: Option<u32>,
-) -> Result<Node<'a>, ReadError> {
+) -> Result<InodeKind<'a>, SquashReadError> {
     if size > largest {
-        return Err(ReadError::TooLarge {
+        return Err(SquashReadError::TooLarge {
             what: "bytes in a file",
             limit: largest,
         });
@@ -249,7 +253,7 @@ fn file<'a>(
         .chunks_exact(4)
         .map(|four| u32::from_le_bytes([four[0], four[1], four[2], four[3]]))
         .collect();
-    Ok(Node::File {
+    Ok(InodeKind::File {
         start,
         size,
         sparse,
@@ -275,7 +279,7 @@ mod tests {
     use super::super::layout::DATA_RAW;
     use super::*;
 
-    fn round_trip(node: Node<'_>) {
+    fn round_trip(node: InodeKind<'_>) {
         let inode = Inode {
             mode: 0o644,
             uid: 1,
@@ -299,7 +303,7 @@ mod tests {
             offset: 8191,
         };
         for size in [3, 65_535, 65_536] {
-            round_trip(Node::Directory {
+            round_trip(InodeKind::Directory {
                 listing,
                 size,
                 links: 2,
@@ -307,7 +311,7 @@ mod tests {
             });
         }
         for (start, sparse) in [(96, 0), (1 << 33, 0), (96, 4096)] {
-            round_trip(Node::File {
+            round_trip(InodeKind::File {
                 start,
                 size: 8192 + 7,
                 sparse,
@@ -315,7 +319,7 @@ mod tests {
                 attributes: None,
                 blocks: Cow::Owned(vec![1, 0, 3]),
             });
-            round_trip(Node::File {
+            round_trip(InodeKind::File {
                 start,
                 size: 4096 + 7,
                 sparse,
@@ -327,8 +331,8 @@ mod tests {
                 blocks: Cow::Owned(vec![DATA_RAW | 4096]),
             });
         }
-        round_trip(Node::Symlink { target: b"../x" });
-        round_trip(Node::CharDevice { device: 0x501 });
+        round_trip(InodeKind::Symlink { target: b"../x" });
+        round_trip(InodeKind::CharDevice { device: 0x501 });
     }
 
     #[test]

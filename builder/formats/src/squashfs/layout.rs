@@ -3,7 +3,7 @@
 //! All numbers are little-endian. An image is, in this order: superblock, data and fragment
 //! blocks, inode table, directory table, fragment table, id table, attribute table, padding.
 
-use super::error::ReadError;
+use super::error::SquashReadError;
 
 /// Bytes of the superblock.
 pub(super) const SUPERBLOCK: usize = 96;
@@ -32,41 +32,41 @@ const FLAG_NO_FRAGMENTS: u16 = 0x0010;
 const FLAG_NO_ATTRIBUTES: u16 = 0x0200;
 
 /// Takes numbers off the front of some bytes.
-pub(super) struct Fields<'a> {
+pub(super) struct FieldReader<'a> {
     rest: &'a [u8],
     what: &'static str,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     pub(super) const fn new(rest: &'a [u8], what: &'static str) -> Self {
         Self { rest, what }
     }
 
-    pub(super) fn bytes(&mut self, count: usize) -> Result<&'a [u8], ReadError> {
+    pub(super) fn bytes(&mut self, count: usize) -> Result<&'a [u8], SquashReadError> {
         let (taken, rest) = self
             .rest
             .split_at_checked(count)
-            .ok_or(ReadError::Truncated { what: self.what })?;
+            .ok_or(SquashReadError::Truncated { what: self.what })?;
         self.rest = rest;
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], ReadError> {
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], SquashReadError> {
         let taken = self.bytes(N)?;
         taken
             .try_into()
-            .map_err(|_| ReadError::Truncated { what: self.what })
+            .map_err(|_| SquashReadError::Truncated { what: self.what })
     }
 
-    pub(super) fn u16(&mut self) -> Result<u16, ReadError> {
+    pub(super) fn u16(&mut self) -> Result<u16, SquashReadError> {
         self.array().map(u16::from_le_bytes)
     }
 
-    pub(super) fn u32(&mut self) -> Result<u32, ReadError> {
+    pub(super) fn u32(&mut self) -> Result<u32, SquashReadError> {
         self.array().map(u32::from_le_bytes)
     }
 
-    pub(super) fn u64(&mut self) -> Result<u64, ReadError> {
+    pub(super) fn u64(&mut self) -> Result<u64, SquashReadError> {
         self.array().map(u64::from_le_bytes)
     }
 }
@@ -84,8 +84,8 @@ impl MetadataRef {
         u64::from(self.block) << 16 | u64::from(self.offset)
     }
 
-    pub(super) fn decode(raw: u64) -> Result<Self, ReadError> {
-        let block = u32::try_from(raw >> 16).map_err(|_| ReadError::Astray {
+    pub(super) fn decode(raw: u64) -> Result<Self, SquashReadError> {
+        let block = u32::try_from(raw >> 16).map_err(|_| SquashReadError::Astray {
             what: "an inode",
             at: raw,
         })?;
@@ -152,11 +152,11 @@ impl Superblock {
         out
     }
 
-    pub(super) fn decode(image: &[u8]) -> Result<Self, ReadError> {
-        let fields = &mut Fields::new(image, "the superblock");
+    pub(super) fn decode(image: &[u8]) -> Result<Self, SquashReadError> {
+        let fields = &mut FieldReader::new(image, "the superblock");
         let magic = fields.u32()?;
         if magic != MAGIC {
-            return Err(ReadError::NotSquashfs { found: magic });
+            return Err(SquashReadError::NotSquashfs { found: magic });
         }
         let [inodes, mtime, block_size, fragments] =
             [fields.u32()?, fields.u32()?, fields.u32()?, fields.u32()?];
@@ -172,7 +172,7 @@ impl Superblock {
             if found == expected {
                 Ok(())
             } else {
-                Err(ReadError::Unsupported {
+                Err(SquashReadError::Unsupported {
                     what,
                     found,
                     expected,
@@ -185,7 +185,7 @@ impl Superblock {
         let block_log = u8::try_from(block_log)
             .ok()
             .filter(|log| (12..=20).contains(log))
-            .ok_or(ReadError::Unsupported {
+            .ok_or(SquashReadError::Unsupported {
                 what: "block size as a power of two",
                 found: block_log.into(),
                 expected: 18,

@@ -1,14 +1,14 @@
 //! Metadata tables: streams cut into blocks of 8 KiB, each compressed on its own.
 
-use super::WriteError;
-use super::codec::{Block, BlockKind, Codec};
+use super::SquashWriteError;
+use super::codec::{Block, BlockCodec, BlockKind};
 use super::layout::{METADATA, METADATA_RAW, MetadataRef};
 use super::placement::settle;
 use std::borrow::Cow;
 
 /// A table that grows.
-pub(super) struct Metadata<'a> {
-    codec: &'a Codec,
+pub(super) struct MetadataWriter<'a> {
+    codec: &'a BlockCodec,
     stored: Vec<u8>,
     open: Vec<u8>,
     /// Where the table will start in the image, if that is known already.
@@ -18,14 +18,14 @@ pub(super) struct Metadata<'a> {
 }
 
 /// A table as it is stored.
-pub(super) struct Table {
+pub(super) struct StoredTable {
     pub(super) bytes: Vec<u8>,
     /// Where the frames in it end, from its start on: [`super::placement`] wants to know.
     pub(super) ends: Vec<u64>,
 }
 
-impl<'a> Metadata<'a> {
-    pub(super) fn new(codec: &'a Codec) -> Self {
+impl<'a> MetadataWriter<'a> {
+    pub(super) fn new(codec: &'a BlockCodec) -> Self {
         Self {
             codec,
             stored: Vec::new(),
@@ -36,7 +36,7 @@ impl<'a> Metadata<'a> {
     }
 
     /// A table that will start at `position` in the image.
-    pub(super) fn at(codec: &'a Codec, position: u64) -> Self {
+    pub(super) fn at(codec: &'a BlockCodec, position: u64) -> Self {
         Self {
             position: Some(position),
             ..Self::new(codec)
@@ -44,8 +44,8 @@ impl<'a> Metadata<'a> {
     }
 
     /// Where the next byte will lie.
-    pub(super) fn place(&self) -> Result<MetadataRef, WriteError> {
-        let too_many = |_| WriteError::TooMany {
+    pub(super) fn place(&self) -> Result<MetadataRef, SquashWriteError> {
+        let too_many = |_| SquashWriteError::TooMany {
             what: "bytes of metadata",
             limit: u32::MAX.into(),
         };
@@ -55,7 +55,7 @@ impl<'a> Metadata<'a> {
         })
     }
 
-    pub(super) fn push(&mut self, mut bytes: &[u8]) -> Result<(), WriteError> {
+    pub(super) fn push(&mut self, mut bytes: &[u8]) -> Result<(), SquashWriteError> {
         while !bytes.is_empty() {
             let (now, later) = bytes.split_at(bytes.len().min(METADATA - self.open.len()));
             self.open.extend(now);
@@ -68,7 +68,7 @@ impl<'a> Metadata<'a> {
     }
 
     /// Ends the block that is being filled; a frame for it may have `room` bytes.
-    fn close(&mut self, room: usize) -> Result<(), WriteError> {
+    fn close(&mut self, room: usize) -> Result<(), SquashWriteError> {
         const HEADER: u64 = 2;
         let open = Cow::Borrowed(&self.open[..]);
         let mut block = self.codec.pack(open, BlockKind::Plain, room)?;
@@ -95,12 +95,12 @@ impl<'a> Metadata<'a> {
     }
 
     /// The table as it is stored.
-    pub(super) fn finish(mut self) -> Result<Table, WriteError> {
+    pub(super) fn finish(mut self) -> Result<StoredTable, SquashWriteError> {
         if !self.open.is_empty() {
             // Linux reads no longer metadata block than this, compressed or not.
             self.close(METADATA)?;
         }
-        Ok(Table {
+        Ok(StoredTable {
             bytes: self.stored,
             ends: self.ends,
         })
@@ -113,11 +113,11 @@ impl<'a> Metadata<'a> {
 /// A block of `entries` that cannot be shrunk is stored raw: unsquashfs knows how long each
 /// has to be and refuses a longer frame.
 pub(super) fn lookup_table(
-    codec: &Codec,
+    codec: &BlockCodec,
     entries: &[u8],
     position: u64,
-) -> Result<(Vec<u8>, u64), WriteError> {
-    let mut metadata = Metadata::at(codec, position);
+) -> Result<(Vec<u8>, u64), SquashWriteError> {
+    let mut metadata = MetadataWriter::at(codec, position);
     let mut list = Vec::new();
     for block in entries.chunks(METADATA) {
         let at = position + u64::from(metadata.place()?.block);

@@ -5,7 +5,7 @@
 //! the bodies of files on all processors, `metadata` packs inodes and directories.
 //!
 //! What the writer promises:
-//! - the image depends on the tree and the [`Options`] only, not on the number of threads;
+//! - the image depends on the tree and the [`SquashOptions`] only, not on the number of threads;
 //! - equal bodies are stored once, tails shorter than a block share fragment blocks;
 //! - no more than 64 blocks are in flight, however large the tree.
 //!
@@ -42,6 +42,7 @@ mod data;
 mod error;
 mod inode;
 mod layout;
+mod limits;
 mod metadata;
 mod placement;
 mod read;
@@ -55,8 +56,9 @@ mod tests;
 
 use imgbuild_base::{ByteSize, Epoch};
 
-pub use error::{ReadError, WriteError};
-pub use read::{Limits, check, read, read_where, read_with};
+pub use error::{SquashReadError, SquashWriteError};
+pub use limits::ReadLimits;
+pub use read::{check, read, read_where, read_with};
 pub use write::write;
 
 #[cfg(doc)]
@@ -64,7 +66,7 @@ use imgbuild_base::Tree;
 
 /// How an image is written. Every field changes the bytes of the image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Options {
+pub struct SquashOptions {
     /// Size of a data block.
     pub block_size: BlockSize,
     pub level: Level,
@@ -72,7 +74,7 @@ pub struct Options {
     pub epoch: Epoch,
 }
 
-impl Options {
+impl SquashOptions {
     /// Blocks of 256 KiB at zstd level 9, which on a Debian root is six times as fast as
     /// level 15 and 4 % larger.
     #[must_use]
@@ -93,12 +95,12 @@ impl BlockSize {
     /// Takes a size in bytes.
     ///
     /// # Errors
-    /// [`WriteError::BlockSize`] when it is not a power of two from 4 KiB to 1 MiB.
-    pub fn new(bytes: u32) -> Result<Self, WriteError> {
+    /// [`SquashWriteError::BlockSize`] when it is not a power of two from 4 KiB to 1 MiB.
+    pub fn new(bytes: u32) -> Result<Self, SquashWriteError> {
         (12..=20)
             .find(|&log| 1_u32 << log == bytes)
             .map(Self)
-            .ok_or(WriteError::BlockSize(bytes))
+            .ok_or(SquashWriteError::BlockSize(bytes))
     }
 
     /// The size in bytes.
@@ -121,12 +123,12 @@ impl Level {
     /// Takes a level.
     ///
     /// # Errors
-    /// [`WriteError::Level`] when it is not from 1 to 22.
-    pub fn new(level: u8) -> Result<Self, WriteError> {
+    /// [`SquashWriteError::Level`] when it is not from 1 to 22.
+    pub fn new(level: u8) -> Result<Self, SquashWriteError> {
         (1..=22)
             .contains(&level)
             .then_some(Self(level))
-            .ok_or(WriteError::Level(level))
+            .ok_or(SquashWriteError::Level(level))
     }
 
     /// The level as zstd takes it.

@@ -1,13 +1,15 @@
 //! An image as a tree. The image may come from anywhere: whatever it holds, the reader ends,
-//! stays within its [`Limits`] and does not panic.
+//! stays within its [`ReadLimits`] and does not panic.
 
 use super::attributes;
-use super::error::ReadError;
-use super::inode::{Inode, Node, Tail, major_minor};
+use super::error::SquashReadError;
+use super::inode::{Inode, InodeKind, Tail, major_minor};
 use super::layout::{
-    DATA_RAW, DOTS, FRAGMENT, Fields, HEADER_ENTRIES, MetadataRef, NONE_64, SUPERBLOCK, Superblock,
+    DATA_RAW, DOTS, FRAGMENT, FieldReader, HEADER_ENTRIES, MetadataRef, NONE_64, SUPERBLOCK,
+    Superblock,
 };
-use super::stored::{Stored, Table, medium};
+use super::limits::ReadLimits;
+use super::stored::{MetadataTable, StoredImageBytes, medium};
 use crate::source::Source;
 use imgbuild_base::{Body, Entry, Epoch, FileCapabilities, Kind, Meta, Tree, TreePath};
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -19,61 +21,23 @@ const MOST_UNPACKED: u64 = 8;
 /// Fragment blocks kept decompressed: files side by side share few of them.
 const RECENT: usize = 8;
 
-/// What an image may cost at most. An image of some kilobytes can be made to hold any amount of
-/// zeros and any number of names, so each has its own limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Bytes of all different files together.
-    pub content: u64,
-    /// Bytes of each metadata table, decompressed.
-    pub metadata: u64,
-    /// Entries in all directories.
-    pub entries: u64,
-    /// Bytes of all paths and of the targets of all links together.
-    pub names: u64,
-}
-
-impl Default for Limits {
-    /// For images from anywhere: 384 MiB of content, 16 MiB for a table, 2^18 entries with
-    /// 32 MiB of names. A tree of that size takes less than 512 MiB of memory.
-    fn default() -> Self {
-        Self {
-            content: 384 << 20,
-            metadata: 16 << 20,
-            entries: 1 << 18,
-            names: 32 << 20,
-        }
-    }
-}
-
-impl Limits {
-    /// For layers that were made here, and for [`check`], which keeps no content: 4 GiB of it,
-    /// and a million entries.
-    pub const GENEROUS: Self = Self {
-        content: 4 << 30,
-        metadata: 64 << 20,
-        entries: 1 << 20,
-        names: 128 << 20,
-    };
-}
-
 /// Reads an image as [`super::write`] makes it (zstd, no extended attributes but capabilities),
-/// within the default [`Limits`]. The root directory's own owner and mode are not part of a tree.
+/// within the default [`ReadLimits`]. The root directory's own owner and mode are not part of a tree.
 ///
 /// # Errors
-/// [`ReadError`] when the image is damaged, too large, or uses what imgbuild does not write.
-pub fn read(image: &[u8]) -> Result<Tree, ReadError> {
-    read_with(image, &Limits::default())
+/// [`SquashReadError`] when the image is damaged, too large, or uses what imgbuild does not write.
+pub fn read(image: &[u8]) -> Result<Tree, SquashReadError> {
+    read_with(image, &ReadLimits::default())
 }
 
 /// As [`read`], within the given limits.
-pub fn read_with(image: &[u8], limits: &Limits) -> Result<Tree, ReadError> {
+pub fn read_with(image: &[u8], limits: &ReadLimits) -> Result<Tree, SquashReadError> {
     read_where(&image, limits, |_| true)
 }
 
 /// Reads every block of an image and keeps nothing of it.
-pub fn check(image: &dyn Source, limits: &Limits) -> Result<(), ReadError> {
-    let mut reader = Reader::open(image, limits, ContentMode::Nothing)?;
+pub fn check(image: &dyn Source, limits: &ReadLimits) -> Result<(), SquashReadError> {
+    let mut reader = SquashReader::open(image, limits, ContentMode::Nothing)?;
     reader.walk(&|_| true)
 }
 
@@ -81,13 +45,13 @@ pub fn check(image: &dyn Source, limits: &Limits) -> Result<(), ReadError> {
 /// tables are looked at. So a few files can be read from a large image on a slow medium.
 ///
 /// # Errors
-/// As [`read`], and [`ReadError::Medium`].
+/// As [`read`], and [`SquashReadError::Medium`].
 pub fn read_where(
     image: &dyn Source,
-    limits: &Limits,
+    limits: &ReadLimits,
     wanted: impl Fn(&TreePath) -> bool,
-) -> Result<Tree, ReadError> {
-    let mut reader = Reader::open(image, limits, ContentMode::Tree)?;
+) -> Result<Tree, SquashReadError> {
+    let mut reader = SquashReader::open(image, limits, ContentMode::Tree)?;
     reader.walk(&wanted)?;
     Ok(reader.tree)
 }
@@ -100,10 +64,10 @@ enum ContentMode {
 }
 
 /// Adds to what was counted, up to the limit.
-fn count(sum: &mut u64, more: u64, what: &'static str, limit: u64) -> Result<(), ReadError> {
+fn count(sum: &mut u64, more: u64, what: &'static str, limit: u64) -> Result<(), SquashReadError> {
     *sum = sum.saturating_add(more);
     if *sum > limit {
-        return Err(ReadError::TooLarge { what, limit });
+        return Err(SquashReadError::TooLarge { what, limit });
     }
     Ok(())
 }
@@ -114,27 +78,27 @@ fn index(number: u64) -> usize {
 
 /// The owners' numbers, and where their table starts.
 fn ids(
-    source: &mut Stored<'_>,
+    source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
-    limits: &Limits,
-) -> Result<(Vec<u32>, u64), ReadError> {
+    limits: &ReadLimits,
+) -> Result<(Vec<u32>, u64), SquashReadError> {
     let bytes = usize::from(superblock.ids) * 4;
     let (table, start) = source.lookup_table(superblock.id_table, bytes, limits.metadata)?;
-    let mut fields = Fields::new(&table, "the id table");
+    let mut fields = FieldReader::new(&table, "the id table");
     let ids: Result<_, _> = (0..superblock.ids).map(|_| fields.u32()).collect();
     Ok((ids?, start))
 }
 
 /// Where the fragment blocks lie with their stored sizes, and where the table of them starts.
 fn fragments(
-    source: &mut Stored<'_>,
+    source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
-    limits: &Limits,
-) -> Result<(Vec<(u64, u32)>, u64), ReadError> {
+    limits: &ReadLimits,
+) -> Result<(Vec<(u64, u32)>, u64), SquashReadError> {
     let bytes = index(superblock.fragments.into()).saturating_mul(FRAGMENT);
     let list = superblock.fragment_table;
     let (table, start) = source.lookup_table(list, bytes, limits.metadata)?;
-    let mut fields = Fields::new(&table, "the fragment table");
+    let mut fields = FieldReader::new(&table, "the fragment table");
     let mut fragments = Vec::with_capacity(table.len() / FRAGMENT);
     for _ in 0..table.len() / FRAGMENT {
         fragments.push((fields.u64()?, fields.u32()?));
@@ -144,17 +108,17 @@ fn fragments(
 }
 
 /// What makes two inodes' content one.
-type Content = (u64, u64, Option<Tail>, Vec<u32>);
+type ContentKey = (u64, u64, Option<Tail>, Vec<u32>);
 
-struct Reader<'a> {
-    source: Stored<'a>,
+struct SquashReader<'a> {
+    source: StoredImageBytes<'a>,
     superblock: Superblock,
-    limits: Limits,
+    limits: ReadLimits,
     ids: Vec<u32>,
     capabilities: Vec<Option<FileCapabilities>>,
     fragments: Vec<(u64, u32)>,
-    inodes: Table,
-    directories: Table,
+    inodes: MetadataTable,
+    directories: MetadataTable,
     keep: ContentMode,
     content: u64,
     entries: u64,
@@ -163,7 +127,7 @@ struct Reader<'a> {
     lists: u64,
     /// Bytes that blocks were unpacked to.
     unpacked: u64,
-    bodies: HashMap<Content, Body>,
+    bodies: HashMap<ContentKey, Body>,
     /// The fragment blocks read last, with their numbers.
     recent: VecDeque<(u32, Vec<u8>)>,
     tree: Tree,
@@ -176,12 +140,16 @@ struct PendingDirectory {
     size: u32,
 }
 
-impl<'a> Reader<'a> {
-    fn open(image: &'a dyn Source, limits: &Limits, keep: ContentMode) -> Result<Self, ReadError> {
+impl<'a> SquashReader<'a> {
+    fn open(
+        image: &'a dyn Source,
+        limits: &ReadLimits,
+        keep: ContentMode,
+    ) -> Result<Self, SquashReadError> {
         let head = usize::try_from(image.size().get()).unwrap_or(usize::MAX);
         let head = image.bytes(0, head.min(SUPERBLOCK));
         let superblock = Superblock::decode(&head.map_err(|error| medium(0, &error))?)?;
-        let mut source = Stored::new(image, &superblock)?;
+        let mut source = StoredImageBytes::new(image, &superblock)?;
         let capabilities = match superblock.attribute_table {
             NONE_64 => Vec::new(),
             header => attributes::read(&mut source, header, limits.metadata)?.0,
@@ -211,19 +179,19 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn walk(&mut self, wanted: &impl Fn(&TreePath) -> bool) -> Result<(), ReadError> {
+    fn walk(&mut self, wanted: &impl Fn(&TreePath) -> bool) -> Result<(), SquashReadError> {
         let root = self.superblock.root;
         let mut seen = HashSet::from([root]);
         let (listing, size) = match self.inode(root)?.node {
             // Nothing but the root lies in a directory that is not in the image.
-            Node::Directory {
+            InodeKind::Directory {
                 listing,
                 size,
                 parent,
                 ..
             } if parent > self.superblock.inodes => (listing, size),
             _ => {
-                return Err(ReadError::Astray {
+                return Err(SquashReadError::Astray {
                     what: "the root directory",
                     at: root.block.into(),
                 });
@@ -241,9 +209,9 @@ impl<'a> Reader<'a> {
                 let inode = self.inode(place)?;
                 let meta = self.meta(&inode)?;
                 let kind = match inode.node {
-                    Node::Directory { listing, size, .. } => {
+                    InodeKind::Directory { listing, size, .. } => {
                         if !seen.insert(place) {
-                            return Err(ReadError::Loop {
+                            return Err(SquashReadError::Loop {
                                 path: path.to_string(),
                             });
                         }
@@ -254,8 +222,8 @@ impl<'a> Reader<'a> {
                         });
                         Kind::Directory
                     }
-                    Node::File { .. } if !wanted(&path) => continue,
-                    Node::File {
+                    InodeKind::File { .. } if !wanted(&path) => continue,
+                    InodeKind::File {
                         start,
                         size,
                         tail,
@@ -266,11 +234,11 @@ impl<'a> Reader<'a> {
                         self.count_blocks(blocks.len())?;
                         Kind::File(self.body((start, size, tail, blocks))?)
                     }
-                    Node::Symlink { target } => {
+                    InodeKind::Symlink { target } => {
                         let target = match std::str::from_utf8(target) {
                             Ok(target) if target.len() < LONGEST_PATH => target.to_owned(),
                             _ => {
-                                return Err(ReadError::Target {
+                                return Err(SquashReadError::Target {
                                     path: path.to_string(),
                                 });
                             }
@@ -278,7 +246,7 @@ impl<'a> Reader<'a> {
                         self.count_names(target.len())?;
                         Kind::Symlink(target)
                     }
-                    Node::CharDevice { device } => {
+                    InodeKind::CharDevice { device } => {
                         let (major, minor) = major_minor(device);
                         Kind::CharDevice { major, minor }
                     }
@@ -291,39 +259,39 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn count_names(&mut self, bytes: usize) -> Result<(), ReadError> {
+    fn count_names(&mut self, bytes: usize) -> Result<(), SquashReadError> {
         let limit = self.limits.names;
         count(&mut self.names, bytes as u64, "names", limit)
     }
 
     /// Any number of entries may be the same file with a long list of blocks: then only the
     /// lists cost something. No more blocks can be needed than the content has.
-    fn count_blocks(&mut self, blocks: usize) -> Result<(), ReadError> {
+    fn count_blocks(&mut self, blocks: usize) -> Result<(), SquashReadError> {
         let most = (self.limits.content >> self.superblock.block_log) + self.limits.entries;
         let what = "blocks in files";
         count(&mut self.lists, blocks as u64, what, most)
     }
 
-    fn inode(&self, place: MetadataRef) -> Result<Inode<'_>, ReadError> {
+    fn inode(&self, place: MetadataRef) -> Result<Inode<'_>, SquashReadError> {
         let bytes = self.inodes.at(place, "an inode")?;
         Inode::decode(bytes, self.superblock.block_log, self.limits.content)
     }
 
-    fn meta(&self, inode: &Inode<'_>) -> Result<Meta, ReadError> {
+    fn meta(&self, inode: &Inode<'_>) -> Result<Meta, SquashReadError> {
         let id = |index: u16| {
             let id = self.ids.get(usize::from(index)).copied();
-            id.ok_or(ReadError::Astray {
+            id.ok_or(SquashReadError::Astray {
                 what: "an owner",
                 at: index.into(),
             })
         };
         let capabilities = match inode.node {
-            Node::File {
+            InodeKind::File {
                 attributes: Some(index),
                 ..
             } => {
                 let found = self.capabilities.get(self::index(index.into())).copied();
-                found.ok_or(ReadError::Astray {
+                found.ok_or(SquashReadError::Astray {
                     what: "a file's capabilities",
                     at: index.into(),
                 })?
@@ -343,7 +311,7 @@ impl<'a> Reader<'a> {
     fn listing(
         &mut self,
         dir: &PendingDirectory,
-    ) -> Result<Vec<(Vec<u8>, MetadataRef)>, ReadError> {
+    ) -> Result<Vec<(Vec<u8>, MetadataRef)>, SquashReadError> {
         let what = "a directory";
         let size = index(dir.size.saturating_sub(DOTS).into());
         let mut entries = Vec::new();
@@ -351,8 +319,10 @@ impl<'a> Reader<'a> {
             return Ok(entries);
         }
         let bytes = self.directories.at(dir.listing, what)?;
-        let bytes = bytes.get(..size).ok_or(ReadError::Truncated { what })?;
-        let mut fields = Fields::new(bytes, what);
+        let bytes = bytes
+            .get(..size)
+            .ok_or(SquashReadError::Truncated { what })?;
+        let mut fields = FieldReader::new(bytes, what);
         let mut left = size;
         while left > 0 {
             let count = index(fields.u32()?.into()).saturating_add(1);
@@ -360,7 +330,7 @@ impl<'a> Reader<'a> {
             let _number = fields.u32()?;
             left = left.saturating_sub(12);
             if count > HEADER_ENTRIES {
-                return Err(ReadError::Astray {
+                return Err(SquashReadError::Astray {
                     what: "a directory's header",
                     at: dir.listing.block.into(),
                 });
@@ -380,7 +350,7 @@ impl<'a> Reader<'a> {
         Ok(entries)
     }
 
-    fn body(&mut self, content: Content) -> Result<Body, ReadError> {
+    fn body(&mut self, content: ContentKey) -> Result<Body, SquashReadError> {
         if let Some(body) = self.bodies.get(&content) {
             return Ok(body.clone());
         }
@@ -405,7 +375,7 @@ impl<'a> Reader<'a> {
             }
             let block = self.block(at, stored, expected, "a data block")?;
             if block.len() != expected {
-                return Err(ReadError::Block {
+                return Err(SquashReadError::Block {
                     what: "a data block",
                     at,
                     reason: format!("{} bytes, expected {expected}", block.len()),
@@ -437,7 +407,7 @@ impl<'a> Reader<'a> {
         stored: u32,
         most: usize,
         what: &'static str,
-    ) -> Result<Vec<u8>, ReadError> {
+    ) -> Result<Vec<u8>, SquashReadError> {
         // Files may share blocks, and fragment blocks are unpacked again when they are needed
         // again, which for a sound image is seldom.
         let most_work = self.limits.content.saturating_mul(MOST_UNPACKED);
@@ -450,9 +420,9 @@ impl<'a> Reader<'a> {
         self.source.bytes(at, length.min(most), what)
     }
 
-    fn tail(&mut self, tail: Tail, length: usize) -> Result<Vec<u8>, ReadError> {
+    fn tail(&mut self, tail: Tail, length: usize) -> Result<Vec<u8>, SquashReadError> {
         let what = "a fragment";
-        let astray = ReadError::Astray {
+        let astray = SquashReadError::Astray {
             what,
             at: tail.fragment.into(),
         };
@@ -475,8 +445,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn join(directory: Option<&TreePath>, name: &[u8]) -> Result<TreePath, ReadError> {
-    let refused = || ReadError::Name {
+fn join(directory: Option<&TreePath>, name: &[u8]) -> Result<TreePath, SquashReadError> {
+    let refused = || SquashReadError::Name {
         directory: directory.map(TreePath::to_string).unwrap_or_default(),
         name: String::from_utf8_lossy(name).into_owned(),
     };

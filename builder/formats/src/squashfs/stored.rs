@@ -1,8 +1,8 @@
 //! Blocks and tables of an image as they are stored, read one at a time.
 
-use super::error::ReadError;
-use super::layout::{Fields, METADATA, METADATA_RAW, MetadataRef, NONE_64, Superblock};
-use crate::source::{Part, Source};
+use super::error::SquashReadError;
+use super::layout::{FieldReader, METADATA, METADATA_RAW, MetadataRef, NONE_64, Superblock};
+use crate::source::{Source, SourceRange};
 use std::collections::HashMap;
 use zstd::bulk::Decompressor;
 
@@ -10,21 +10,25 @@ use zstd::bulk::Decompressor;
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// The image's bytes and the means to decompress them.
-pub(super) struct Stored<'a> {
-    image: Part<&'a dyn Source>,
+pub(super) struct StoredImageBytes<'a> {
+    image: SourceRange<&'a dyn Source>,
     decompressor: Decompressor<'static>,
 }
 
 /// A metadata table, decompressed, and where in it each stored block starts.
-pub(super) struct Table {
+pub(super) struct MetadataTable {
     bytes: Vec<u8>,
     blocks: HashMap<u32, usize>,
 }
 
-impl Table {
+impl MetadataTable {
     /// The bytes from a place on.
-    pub(super) fn at(&self, place: MetadataRef, what: &'static str) -> Result<&[u8], ReadError> {
-        let astray = ReadError::Astray {
+    pub(super) fn at(
+        &self,
+        place: MetadataRef,
+        what: &'static str,
+    ) -> Result<&[u8], SquashReadError> {
+        let astray = SquashReadError::Astray {
             what,
             at: place.block.into(),
         };
@@ -37,14 +41,18 @@ impl Table {
     }
 }
 
-impl<'a> Stored<'a> {
+impl<'a> StoredImageBytes<'a> {
     /// The image as long as its superblock says.
-    pub(super) fn new(image: &'a dyn Source, superblock: &Superblock) -> Result<Self, ReadError> {
-        let image =
-            Part::new(image, 0..superblock.bytes_used).map_err(|_| ReadError::Truncated {
+    pub(super) fn new(
+        image: &'a dyn Source,
+        superblock: &Superblock,
+    ) -> Result<Self, SquashReadError> {
+        let image = SourceRange::new(image, 0..superblock.bytes_used).map_err(|_| {
+            SquashReadError::Truncated {
                 what: "the image: it is shorter than the size in its superblock",
-            })?;
-        let decompressor = Decompressor::new().map_err(|error| ReadError::Block {
+            }
+        })?;
+        let decompressor = Decompressor::new().map_err(|error| SquashReadError::Block {
             what: "nothing",
             at: 0,
             reason: error.to_string(),
@@ -60,10 +68,10 @@ impl<'a> Stored<'a> {
         at: u64,
         length: usize,
         what: &'static str,
-    ) -> Result<Vec<u8>, ReadError> {
+    ) -> Result<Vec<u8>, SquashReadError> {
         let bytes = self.image.bytes(at, length);
         bytes.map_err(|error| match error.kind() {
-            std::io::ErrorKind::UnexpectedEof => ReadError::Astray { what, at },
+            std::io::ErrorKind::UnexpectedEof => SquashReadError::Astray { what, at },
             _ => medium(at, &error),
         })
     }
@@ -75,12 +83,12 @@ impl<'a> Stored<'a> {
         length: usize,
         most: usize,
         what: &'static str,
-    ) -> Result<Vec<u8>, ReadError> {
+    ) -> Result<Vec<u8>, SquashReadError> {
         let stored = self.bytes(at, length, what)?;
         let mut out = Vec::with_capacity(most);
         self.decompressor
             .decompress_to_buffer(&stored[..], &mut out)
-            .map_err(|error| ReadError::Block {
+            .map_err(|error| SquashReadError::Block {
                 what,
                 at,
                 reason: error.to_string(),
@@ -89,9 +97,9 @@ impl<'a> Stored<'a> {
     }
 
     /// One metadata block and the position after it.
-    fn metadata(&mut self, at: u64) -> Result<(Vec<u8>, u64), ReadError> {
+    fn metadata(&mut self, at: u64) -> Result<(Vec<u8>, u64), SquashReadError> {
         let what = "a metadata block";
-        let header = Fields::new(&self.bytes(at, 2, what)?, what).u16()?;
+        let header = FieldReader::new(&self.bytes(at, 2, what)?, what).u16()?;
         let length = usize::from(header & !METADATA_RAW);
         let start = at.saturating_add(2);
         let bytes = if header & METADATA_RAW == 0 {
@@ -100,14 +108,14 @@ impl<'a> Stored<'a> {
             self.bytes(start, length, what)?
         };
         if header & METADATA_RAW != 0 && bytes.starts_with(&ZSTD_MAGIC) {
-            return Err(ReadError::Block {
+            return Err(SquashReadError::Block {
                 what,
                 at,
                 reason: "it is compressed, but its header declares it as uncompressed".to_owned(),
             });
         }
         if bytes.is_empty() || bytes.len() > METADATA {
-            return Err(ReadError::Block {
+            return Err(SquashReadError::Block {
                 what,
                 at,
                 reason: format!("{} bytes, expected 1 to {METADATA}", bytes.len()),
@@ -117,14 +125,19 @@ impl<'a> Stored<'a> {
     }
 
     /// All metadata blocks from `start` to `end`: full ones, and a last one that ends there.
-    pub(super) fn table(&mut self, start: u64, end: u64, limit: u64) -> Result<Table, ReadError> {
-        let mut table = Table {
+    pub(super) fn table(
+        &mut self,
+        start: u64,
+        end: u64,
+        limit: u64,
+    ) -> Result<MetadataTable, SquashReadError> {
+        let mut table = MetadataTable {
             bytes: Vec::new(),
             blocks: HashMap::new(),
         };
         let mut at = start;
         while at < end {
-            let block = u32::try_from(at - start).map_err(|_| ReadError::TooLarge {
+            let block = u32::try_from(at - start).map_err(|_| SquashReadError::TooLarge {
                 what: "bytes of metadata",
                 limit,
             })?;
@@ -132,14 +145,14 @@ impl<'a> Stored<'a> {
             table.blocks.insert(block, table.bytes.len());
             let full = bytes.len() == METADATA;
             if next > end || !full && next != end {
-                return Err(ReadError::Astray {
+                return Err(SquashReadError::Astray {
                     what: "the end of a table",
                     at: next,
                 });
             }
             table.bytes.extend(bytes);
             if table.bytes.len() as u64 > limit {
-                return Err(ReadError::TooLarge {
+                return Err(SquashReadError::TooLarge {
                     what: "bytes of metadata",
                     limit,
                 });
@@ -156,10 +169,10 @@ impl<'a> Stored<'a> {
         list: u64,
         length: usize,
         limit: u64,
-    ) -> Result<(Vec<u8>, u64), ReadError> {
+    ) -> Result<(Vec<u8>, u64), SquashReadError> {
         let what = "a table's list of blocks";
         if length as u64 > limit {
-            return Err(ReadError::TooLarge {
+            return Err(SquashReadError::TooLarge {
                 what: "bytes of metadata",
                 limit,
             });
@@ -169,7 +182,7 @@ impl<'a> Stored<'a> {
         }
         let count = length.div_ceil(METADATA);
         let positions = self.bytes(list, count * 8, what)?;
-        let mut positions = Fields::new(&positions, what);
+        let mut positions = FieldReader::new(&positions, what);
         let mut table = Vec::new();
         let mut start = NONE_64;
         for _ in 0..count {
@@ -178,15 +191,15 @@ impl<'a> Stored<'a> {
             table.extend(self.metadata(at)?.0);
         }
         if table.len() != length {
-            return Err(ReadError::Truncated { what: "a table" });
+            return Err(SquashReadError::Truncated { what: "a table" });
         }
         Ok((table, start))
     }
 }
 
 /// The medium's own fault.
-pub(super) fn medium(at: u64, error: &std::io::Error) -> ReadError {
-    ReadError::Medium {
+pub(super) fn medium(at: u64, error: &std::io::Error) -> SquashReadError {
+    SquashReadError::Medium {
         at,
         reason: error.to_string(),
     }

@@ -10,15 +10,15 @@ fn path(text: &str) -> TreePath {
     TreePath::new(text).unwrap()
 }
 
-fn options(block_size: u32) -> Options {
-    Options {
+fn options(block_size: u32) -> SquashOptions {
+    SquashOptions {
         block_size: BlockSize::new(block_size).unwrap(),
         level: Level::new(3).unwrap(),
         epoch: Epoch::from_u32(1_700_000_000),
     }
 }
 
-fn image(tree: &Tree, options: &Options) -> (Vec<u8>, Summary) {
+fn image(tree: &Tree, options: &SquashOptions) -> (Vec<u8>, Summary) {
     let mut out = Cursor::new(Vec::new());
     let summary = write(tree, options, &mut out).unwrap();
     assert_eq!(out.position(), summary.size.get());
@@ -143,9 +143,9 @@ fn duplicates_cost_an_inode_only() {
 fn refusals() {
     assert!(matches!(
         BlockSize::new(5000),
-        Err(WriteError::BlockSize(5000))
+        Err(SquashWriteError::BlockSize(5000))
     ));
-    assert!(matches!(Level::new(23), Err(WriteError::Level(23))));
+    assert!(matches!(Level::new(23), Err(SquashWriteError::Level(23))));
     let refuse = |tree: &Tree| {
         let error = write(tree, &options(4096), &mut Cursor::new(Vec::new()));
         error.unwrap_err().to_string()
@@ -165,35 +165,35 @@ fn refusals() {
     );
     assert_eq!(
         read(b"PK\x03\x04"),
-        Err(ReadError::NotSquashfs { found: 0x0403_4b50 })
+        Err(SquashReadError::NotSquashfs { found: 0x0403_4b50 })
     );
 }
 
 #[test]
 fn limits_hold() {
     let (image, _) = image(&sample(), &options(4096));
-    let limits = Limits::default();
+    let limits = ReadLimits::default();
     for tight in [
-        Limits {
+        ReadLimits {
             content: 10_000,
             ..limits
         },
-        Limits {
+        ReadLimits {
             metadata: 8000,
             ..limits
         },
-        Limits {
+        ReadLimits {
             entries: 100,
             ..limits
         },
-        Limits {
+        ReadLimits {
             names: 1000,
             ..limits
         },
     ] {
         assert!(matches!(
             read_with(&image, &tight),
-            Err(ReadError::TooLarge { .. })
+            Err(SquashReadError::TooLarge { .. })
         ));
     }
 }
@@ -211,12 +211,12 @@ fn a_bomb_of_zeros_is_refused_before_it_takes_memory() {
     let (bomb, _) = image(&tree, &options(4096));
     assert!(bomb.len() < 64 << 10, "{}", bomb.len());
     let error = read(&bomb).unwrap_err();
-    let limit = Limits::default().content;
+    let limit = ReadLimits::default().content;
     let what = "bytes of content";
-    assert_eq!(error, ReadError::TooLarge { what, limit });
+    assert_eq!(error, SquashReadError::TooLarge { what, limit });
     // Looking at all of it without keeping it is another matter.
-    assert_eq!(check(&&bomb[..], &Limits::GENEROUS), Ok(()));
-    assert!(check(&&bomb[..], &Limits::default()).is_err());
+    assert_eq!(check(&&bomb[..], &ReadLimits::GENEROUS), Ok(()));
+    assert!(check(&&bomb[..], &ReadLimits::default()).is_err());
 }
 
 /// The deepest tree that paths allow is an image of a few kilobytes.
@@ -417,7 +417,7 @@ proptest! {
         if let Some(cut) = cut {
             image.truncate(cut.index(image.len()));
         }
-        let limits = Limits {
+        let limits = ReadLimits {
             content: 1 << 24,
             metadata: 1 << 20,
             entries: 10_000,
@@ -473,5 +473,5 @@ fn directories_in_a_circle_are_refused() {
     let (outer, inner) = (entry(&image, "outer-dir"), entry(&image, "inner-dir"));
     image.copy_within(outer..outer + 2, inner);
     let error = read(&image).unwrap_err();
-    assert!(matches!(error, ReadError::Loop { .. }), "{error}");
+    assert!(matches!(error, SquashReadError::Loop { .. }), "{error}");
 }

@@ -2,13 +2,13 @@
 //! tables that say where all of it lies, and at last the superblock.
 
 use super::attributes::Attributes;
-use super::codec::Codec;
-use super::data::{self, Data};
-use super::inode::{Inode, Node, device};
+use super::codec::BlockCodec;
+use super::data::{self, DataBlocks};
+use super::inode::{Inode, InodeKind, device};
 use super::layout::{DOTS, FRAGMENT, HEADER_ENTRIES, MetadataRef, NONE_64, SUPERBLOCK, Superblock};
-use super::metadata::{Metadata, lookup_table};
+use super::metadata::{MetadataWriter, lookup_table};
 use super::placement::distance;
-use super::{Options, Summary, WriteError};
+use super::{SquashOptions, SquashWriteError, Summary};
 use imgbuild_base::{ByteSize, Entry, Kind, Meta, Tree, TreePath};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
@@ -27,16 +27,16 @@ const UNUSED_FRAGMENTS: usize = 16;
 /// The superblock is written last: what a broken run leaves behind is not taken for an image.
 ///
 /// # Errors
-/// [`WriteError`] when the tree does not fit the format or `out` fails.
+/// [`SquashWriteError`] when the tree does not fit the format or `out` fails.
 pub fn write<W: Write + Seek>(
     tree: &Tree,
-    options: &Options,
+    options: &SquashOptions,
     out: &mut W,
-) -> Result<Summary, WriteError> {
+) -> Result<Summary, SquashWriteError> {
     let origin = out.stream_position()?;
     out.write_all(&[0; SUPERBLOCK])?;
 
-    let codec = Codec::new(options.level);
+    let codec = BlockCodec::new(options.level);
     let bodies = tree.iter().filter_map(|(_, entry)| match &entry.kind {
         Kind::File(body) => Some(body),
         _ => None,
@@ -48,7 +48,7 @@ pub fn write<W: Write + Seek>(
     let distance = match distance(data.end, &tables.ends) {
         Some(distance) => distance,
         None => {
-            let plain = Codec::without_checksums(options.level);
+            let plain = BlockCodec::without_checksums(options.level);
             tables = Tables::build(tree, options, &plain, &data)?;
             0
         }
@@ -105,7 +105,7 @@ pub fn write<W: Write + Seek>(
         mtime: options.epoch.seconds_u32(),
         block_log: options.block_size.log(),
         fragments: table_entries,
-        ids: u16::try_from(tables.ids.len()).map_err(|_| Owners::TOO_MANY)?,
+        ids: u16::try_from(tables.ids.len()).map_err(|_| IdTable::TOO_MANY)?,
         root: tables.root,
         bytes_used,
         id_table,
@@ -127,24 +127,24 @@ pub fn write<W: Write + Seek>(
     })
 }
 
-fn narrow(number: usize, what: &'static str) -> Result<u32, WriteError> {
-    u32::try_from(number).map_err(|_| WriteError::TooMany {
+fn narrow(number: usize, what: &'static str) -> Result<u32, SquashWriteError> {
+    u32::try_from(number).map_err(|_| SquashWriteError::TooMany {
         what,
         limit: u32::MAX.into(),
     })
 }
 
 /// User and group numbers in the order they were met.
-struct Owners {
+struct IdTable {
     ids: Vec<u32>,
     index: HashMap<u32, u16>,
 }
 
-impl Owners {
+impl IdTable {
     /// The most entries before the first that is used.
     const MOST_UNUSED: usize = 256;
 
-    const TOO_MANY: WriteError = WriteError::TooMany {
+    const TOO_MANY: SquashWriteError = SquashWriteError::TooMany {
         what: "different users and groups",
         limit: 65_535 - Self::MOST_UNUSED as u64,
     };
@@ -168,7 +168,7 @@ impl Owners {
         }
     }
 
-    fn index(&mut self, id: u32) -> Result<u16, WriteError> {
+    fn index(&mut self, id: u32) -> Result<u16, SquashWriteError> {
         if let Some(&index) = self.index.get(&id) {
             return Ok(index);
         }
@@ -191,7 +191,7 @@ struct Child<'t> {
 }
 
 /// A directory whose entries are still coming.
-struct Open<'t> {
+struct OpenDirectory<'t> {
     path: Option<&'t TreePath>,
     meta: Meta,
     number: u32,
@@ -214,14 +214,14 @@ struct Tables {
 impl Tables {
     fn build(
         tree: &Tree,
-        options: &Options,
-        codec: &Codec,
-        data: &Data,
-    ) -> Result<Self, WriteError> {
-        let mut build = Build {
-            inodes: Metadata::new(codec),
-            directories: Metadata::new(codec),
-            owners: Owners::new(tree),
+        options: &SquashOptions,
+        codec: &BlockCodec,
+        data: &DataBlocks,
+    ) -> Result<Self, SquashWriteError> {
+        let mut build = InodeTables {
+            inodes: MetadataWriter::new(codec),
+            directories: MetadataWriter::new(codec),
+            owners: IdTable::new(tree),
             attributes: Attributes::default(),
             count: narrow(tree.len() + 1, "entries")?,
         };
@@ -229,7 +229,7 @@ impl Tables {
         // what it holds in the tree and after it in the table: it must know where its
         // entries lie.
         let mut above = Vec::new();
-        let mut here = Open {
+        let mut here = OpenDirectory {
             path: None,
             meta: Meta::root(0o755, options.epoch),
             number: 1,
@@ -239,13 +239,13 @@ impl Tables {
         for (number, (path, entry)) in (2..).zip(tree.iter()) {
             let parent = path.parent();
             while here.path != parent.as_ref() {
-                let orphan = || WriteError::NoParent(path.to_string());
+                let orphan = || SquashWriteError::NoParent(path.to_string());
                 let outer = above.pop().ok_or_else(orphan)?;
                 here = build.close(here, outer)?;
             }
             if matches!(entry.kind, Kind::Directory) {
                 here.subdirectories += 1;
-                let inner = Open {
+                let inner = OpenDirectory {
                     path: Some(path),
                     meta: entry.meta,
                     number,
@@ -286,30 +286,30 @@ impl Tables {
     }
 }
 
-struct Build<'c> {
-    inodes: Metadata<'c>,
-    directories: Metadata<'c>,
-    owners: Owners,
+struct InodeTables<'c> {
+    inodes: MetadataWriter<'c>,
+    directories: MetadataWriter<'c>,
+    owners: IdTable,
     attributes: Attributes,
     count: u32,
 }
 
-impl Build<'_> {
+impl InodeTables<'_> {
     /// What an entry that is not a directory becomes.
     fn node<'t>(
         &mut self,
         path: &TreePath,
         entry: &'t Entry,
-        data: &'t Data,
-    ) -> Result<Node<'t>, WriteError> {
+        data: &'t DataBlocks,
+    ) -> Result<InodeKind<'t>, SquashWriteError> {
         match &entry.kind {
             Kind::File(body) => {
                 let stored = data
                     .of(body)
-                    .ok_or_else(|| WriteError::Compress(format!("/{path} was not stored")))?;
+                    .ok_or_else(|| SquashWriteError::Compress(format!("/{path} was not stored")))?;
                 let capabilities = entry.meta.capabilities;
                 let attributes = capabilities.map(|set| self.attributes.index(set));
-                Ok(Node::File {
+                Ok(InodeKind::File {
                     start: stored.start(),
                     size: stored.size,
                     sparse: stored.sparse,
@@ -318,21 +318,21 @@ impl Build<'_> {
                     blocks: Cow::Borrowed(&stored.blocks),
                 })
             }
-            Kind::Symlink(target) if (1..4096).contains(&target.len()) => Ok(Node::Symlink {
+            Kind::Symlink(target) if (1..4096).contains(&target.len()) => Ok(InodeKind::Symlink {
                 target: target.as_bytes(),
             }),
-            Kind::Symlink(target) => Err(WriteError::Target {
+            Kind::Symlink(target) => Err(SquashWriteError::Target {
                 path: path.to_string(),
                 length: target.len(),
             }),
             Kind::CharDevice { major, minor } => device(*major, *minor)
-                .map(|device| Node::CharDevice { device })
-                .ok_or_else(|| WriteError::Device {
+                .map(|device| InodeKind::CharDevice { device })
+                .ok_or_else(|| SquashWriteError::Device {
                     path: path.to_string(),
                     major: *major,
                     minor: *minor,
                 }),
-            Kind::Directory => Err(WriteError::NoParent(path.to_string())),
+            Kind::Directory => Err(SquashWriteError::NoParent(path.to_string())),
         }
     }
 
@@ -340,8 +340,8 @@ impl Build<'_> {
         &mut self,
         meta: Meta,
         number: u32,
-        node: Node<'_>,
-    ) -> Result<MetadataRef, WriteError> {
+        node: InodeKind<'_>,
+    ) -> Result<MetadataRef, SquashWriteError> {
         let place = self.inodes.place()?;
         let inode = Inode {
             mode: meta.mode,
@@ -358,7 +358,11 @@ impl Build<'_> {
     }
 
     /// Writes a directory that is complete and lists it in the one above.
-    fn close<'t>(&mut self, dir: Open<'t>, mut outer: Open<'t>) -> Result<Open<'t>, WriteError> {
+    fn close<'t>(
+        &mut self,
+        dir: OpenDirectory<'t>,
+        mut outer: OpenDirectory<'t>,
+    ) -> Result<OpenDirectory<'t>, SquashWriteError> {
         let place = self.directory(&dir, outer.number)?;
         outer.children.push(Child {
             name: dir.path.map_or("", TreePath::name),
@@ -369,12 +373,16 @@ impl Build<'_> {
         Ok(outer)
     }
 
-    fn directory(&mut self, dir: &Open<'_>, parent: u32) -> Result<MetadataRef, WriteError> {
+    fn directory(
+        &mut self,
+        dir: &OpenDirectory<'_>,
+        parent: u32,
+    ) -> Result<MetadataRef, SquashWriteError> {
         let listing = self.directories.place()?;
         let bytes = encode_listing(&dir.children);
         let size = narrow(bytes.len(), "entries in a directory")?.saturating_add(DOTS);
         self.directories.push(&bytes)?;
-        let node = Node::Directory {
+        let node = InodeKind::Directory {
             listing,
             size,
             links: dir.subdirectories.saturating_add(2),

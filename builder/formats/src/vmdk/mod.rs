@@ -30,7 +30,7 @@ use std::io;
 pub use write::{rounded, write};
 
 #[derive(Debug, thiserror::Error)]
-pub enum WriteError {
+pub enum VmdkWriteError {
     #[error("a disk of {0} bytes is too large for VMDK: expected less than 2 TiB")]
     TooLarge(u64),
     #[error("writing the VMDK image: {0}")]

@@ -2,7 +2,7 @@ use super::layout::{
     AT_THE_END, GRAIN, GRAIN_BLOCK, GRAIN_SECTORS, Marker, OVERHEAD, SECTOR, TABLE_ENTRIES,
     descriptor, header,
 };
-use super::{ContentId, WriteError};
+use super::{ContentId, VmdkWriteError};
 use crate::FileName;
 use crate::deflate::Deflater;
 use crate::disk::{DiskImage, is_zero};
@@ -26,22 +26,22 @@ pub fn rounded(size: ByteSize) -> ByteSize {
 /// is [`rounded`] up.
 ///
 /// # Errors
-/// [`WriteError`] when the disk is too large or `out` fails.
+/// [`VmdkWriteError`] when the disk is too large or `out` fails.
 pub fn write<W: Write>(
     image: &DiskImage,
     name: &FileName,
     content: ContentId,
     out: &mut W,
-) -> Result<(), WriteError> {
+) -> Result<(), VmdkWriteError> {
     let size = image.size().get();
-    let too_large = || WriteError::TooLarge(size);
+    let too_large = || VmdkWriteError::TooLarge(size);
     if size > LARGEST {
         return Err(too_large());
     }
     let grains = rounded(image.size()).get() / GRAIN as u64;
     let capacity = grains * GRAIN_SECTORS;
     let tables = usize::try_from(grains.div_ceil(TABLE_ENTRIES as u64)).map_err(|_| too_large())?;
-    let mut file = Output {
+    let mut file = VmdkWriter {
         out,
         size,
         at: 0,
@@ -81,7 +81,7 @@ fn pack(image: &DiskImage, index: u64, deflater: &mut Deflater) -> Option<Vec<u8
     Some(grain)
 }
 
-struct Output<'o, W> {
+struct VmdkWriter<'o, W> {
     out: &'o mut W,
     /// The disk's size, for the error.
     size: u64,
@@ -91,8 +91,8 @@ struct Output<'o, W> {
     table: Option<(usize, Vec<u32>)>,
 }
 
-impl<W: Write> Output<'_, W> {
-    fn grain(&mut self, index: u64, grain: &[u8]) -> Result<(), WriteError> {
+impl<W: Write> VmdkWriter<'_, W> {
+    fn grain(&mut self, index: u64, grain: &[u8]) -> Result<(), VmdkWriteError> {
         // The directory lies in memory.
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let number = index / TABLE_ENTRIES;
@@ -106,7 +106,7 @@ impl<W: Write> Output<'_, W> {
         Ok(())
     }
 
-    fn close_table(&mut self) -> Result<(), WriteError> {
+    fn close_table(&mut self) -> Result<(), VmdkWriteError> {
         if let Some((number, entries)) = self.table.take() {
             self.directory[number] = self.announced(Marker::GrainTable, &numbers(&entries))?;
         }
@@ -114,15 +114,15 @@ impl<W: Write> Output<'_, W> {
     }
 
     /// Writes whole sectors, and says where they begin.
-    fn append(&mut self, sectors: &[u8]) -> Result<u32, WriteError> {
-        let place = u32::try_from(self.at).map_err(|_| WriteError::TooLarge(self.size))?;
+    fn append(&mut self, sectors: &[u8]) -> Result<u32, VmdkWriteError> {
+        let place = u32::try_from(self.at).map_err(|_| VmdkWriteError::TooLarge(self.size))?;
         self.out.write_all(sectors)?;
         self.at += (sectors.len() / SECTOR) as u64;
         Ok(place)
     }
 
     /// Writes a marker and what it announces, filled up to whole sectors.
-    fn announced(&mut self, marker: Marker, content: &[u8]) -> Result<u32, WriteError> {
+    fn announced(&mut self, marker: Marker, content: &[u8]) -> Result<u32, VmdkWriteError> {
         let mut content = content.to_vec();
         content.resize(content.len().next_multiple_of(SECTOR), 0);
         self.append(&marker.encode((content.len() / SECTOR) as u64))?;
@@ -130,14 +130,14 @@ impl<W: Write> Output<'_, W> {
     }
 
     /// Writes zeros up to a sector.
-    fn fill(&mut self, up_to: u64) -> Result<(), WriteError> {
+    fn fill(&mut self, up_to: u64) -> Result<(), VmdkWriteError> {
         while self.at < up_to {
             self.append(&[0; SECTOR])?;
         }
         Ok(())
     }
 
-    fn finish(mut self, capacity: u64) -> Result<(), WriteError> {
+    fn finish(mut self, capacity: u64) -> Result<(), VmdkWriteError> {
         self.close_table()?;
         let directory = std::mem::take(&mut self.directory);
         let place = self.announced(Marker::GrainDirectory, &numbers(&directory))?;

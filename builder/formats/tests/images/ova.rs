@@ -3,13 +3,13 @@
 use crate::support::{assert_reads_as, edges, image, mixed, qemu_img, run, same_on_any_threads};
 use imgbuild_base::{Digest, Epoch};
 use imgbuild_formats::disk::DiskImage;
-use imgbuild_formats::ova::{Appliance, Firmware, WriteError, write};
+use imgbuild_formats::ova::{Appliance, OvaError, OvfFirmware, write};
 use imgbuild_formats::vmdk;
 use std::io::Cursor;
 use std::path::Path;
 use std::process::Command;
 
-fn appliance(firmware: Firmware) -> Appliance {
+fn appliance(firmware: OvfFirmware) -> Appliance {
     Appliance {
         name: "node-1".parse().unwrap(),
         cpus: 2.try_into().unwrap(),
@@ -49,7 +49,7 @@ fn every_judge_agrees() {
     for (name, image) in edges() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("node-1.ova");
-        fs_err::write(&file, bytes(&image, &appliance(Firmware::Efi))).unwrap();
+        fs_err::write(&file, bytes(&image, &appliance(OvfFirmware::Efi))).unwrap();
         tar(&["-x"], &file);
         let sums = fs_err::read_to_string(dir.path().join("node-1.mf")).unwrap();
         let sums = sums
@@ -92,7 +92,7 @@ fn members_are_in_order_and_plain() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("node-1.ova");
     let image = image(3 << 20, vec![(0, vec![1])]);
-    fs_err::write(&file, bytes(&image, &appliance(Firmware::Efi))).unwrap();
+    fs_err::write(&file, bytes(&image, &appliance(OvfFirmware::Efi))).unwrap();
     let list = tar(&["-tv", "--numeric-owner"], &file);
     let words: Vec<Vec<&str>> = list
         .lines()
@@ -120,8 +120,8 @@ fn the_machine_is_the_one_asked_for() {
     let file = dir.path().join("node-1.ova");
     let image = image(3 << 20, vec![(0, vec![1])]);
     for (firmware, vmware, virtualbox) in [
-        (Firmware::Efi, "efi", "EFI"),
-        (Firmware::Bios, "bios", "BIOS"),
+        (OvfFirmware::Efi, "efi", "EFI"),
+        (OvfFirmware::Bios, "bios", "BIOS"),
     ] {
         fs_err::write(&file, bytes(&image, &appliance(firmware))).unwrap();
         tar(&["-x"], &file);
@@ -151,7 +151,7 @@ fn the_machine_is_the_one_asked_for() {
 
 #[test]
 fn the_bytes_are_pinned() {
-    let whole = same_on_any_threads(|| bytes(&mixed(), &appliance(Firmware::Efi)));
+    let whole = same_on_any_threads(|| bytes(&mixed(), &appliance(OvfFirmware::Efi)));
     insta::assert_snapshot!(whole, @"ca477b8593624912b4a1d67bcdfbe55aa0a041a7e19bbdb5a1f7d4bc3b4b87cd");
 }
 
@@ -160,8 +160,8 @@ fn a_name_without_room_for_the_members_is_refused() {
     let name = "x".repeat(95).parse().unwrap();
     let appliance = Appliance {
         name,
-        ..appliance(Firmware::Efi)
+        ..appliance(OvfFirmware::Efi)
     };
     let error = write(&mixed(), &appliance, &mut Cursor::new(Vec::new())).unwrap_err();
-    assert!(matches!(error, WriteError::Name(_)), "{error}");
+    assert!(matches!(error, OvaError::Name(_)), "{error}");
 }

@@ -68,7 +68,7 @@ fn disk(size: ByteSize, extents: Vec<Extent>) -> Vec<u8> {
 #[test]
 fn a_squashfs() {
     let mut image = Cursor::new(Vec::new());
-    squashfs::write(&tree(), &squashfs::Options::new(EPOCH), &mut image).unwrap();
+    squashfs::write(&tree(), &squashfs::SquashOptions::new(EPOCH), &mut image).unwrap();
     let image = image.into_inner();
     assert_pinned(
         &image,
@@ -102,7 +102,7 @@ fn a_fat_volume() {
     });
     let volume = fat::layout(
         &files,
-        &fat::Options {
+        &fat::VolumeOptions {
             volume_id: 0x1234_abcd,
             label: "BOOT".parse().unwrap(),
             size: ByteSize::mib(48),
@@ -139,8 +139,8 @@ fn compressed_disks() {
     }
 }
 
-fn gpt() -> gpt::Table {
-    let partition = |name: &str, kind, first, last| gpt::Partition {
+fn gpt() -> gpt::GptTable {
+    let partition = |name: &str, kind, first, last| gpt::GptPartition {
         kind,
         guid: gpt::Guid::derived(name, Digest::of(b"pinned")),
         name: name.to_owned(),
@@ -148,7 +148,7 @@ fn gpt() -> gpt::Table {
         last,
         attributes: 0,
     };
-    gpt::Table {
+    gpt::GptTable {
         disk: gpt::Guid::derived("disk", Digest::of(b"pinned")),
         partitions: vec![
             partition("boot", gpt::Guid::EFI_SYSTEM, 2048, 6143),
@@ -181,13 +181,13 @@ fn a_disk_with_a_gpt_that_a_bios_starts_too() {
 
 #[test]
 fn a_disk_with_an_mbr() {
-    let partition = |active, kind, first, sectors| mbr::Partition {
+    let partition = |active, kind, first, sectors| mbr::MbrPartition {
         active,
         kind,
         first,
         sectors,
     };
-    let table = mbr::Table {
+    let table = mbr::MbrTable {
         signature: 0x1234_abcd,
         partitions: vec![
             partition(true, mbr::FAT32, 2048, 4096),

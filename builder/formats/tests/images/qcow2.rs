@@ -7,7 +7,7 @@ use crate::support::{
 use imgbuild_base::ByteSize;
 use imgbuild_formats::FileName;
 use imgbuild_formats::disk::{DiskImage, Extent};
-use imgbuild_formats::qcow2::{WriteError, write, write_thin};
+use imgbuild_formats::qcow2::{Qcow2WriteError, write, write_thin};
 use proptest::prelude::*;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
@@ -128,7 +128,7 @@ fn too_large_a_disk_is_refused() {
     let image = DiskImage::new(ByteSize::bytes((2 << 50) + 1), []).unwrap();
     let error = write(&image, &mut Cursor::new(Vec::new())).unwrap_err();
     assert!(
-        matches!(error, WriteError::TooLarge(2_251_799_813_685_249)),
+        matches!(error, Qcow2WriteError::TooLarge(2_251_799_813_685_249)),
         "{error}"
     );
 }

@@ -6,7 +6,7 @@ use crate::support::{
 use imgbuild_base::ByteSize;
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::gpt::Guid;
-use imgbuild_formats::vhdx::{WriteError, rounded, write};
+use imgbuild_formats::vhdx::{VhdxWriteError, rounded, write};
 use proptest::prelude::*;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
@@ -85,7 +85,7 @@ fn too_large_a_disk_is_refused() {
     let image = DiskImage::new(ByteSize::bytes((64 << 40) + 1), []).unwrap();
     let error = write(&image, ID, &mut Cursor::new(Vec::new())).unwrap_err();
     assert!(
-        matches!(error, WriteError::TooLarge(70_368_744_177_665)),
+        matches!(error, VhdxWriteError::TooLarge(70_368_744_177_665)),
         "{error}"
     );
 }

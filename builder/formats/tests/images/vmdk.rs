@@ -6,7 +6,7 @@ use crate::support::{
 };
 use imgbuild_base::{ByteSize, Digest};
 use imgbuild_formats::disk::DiskImage;
-use imgbuild_formats::vmdk::{ContentId, WriteError, write};
+use imgbuild_formats::vmdk::{ContentId, VmdkWriteError, write};
 use proptest::prelude::*;
 use std::path::{Path, PathBuf};
 
@@ -74,7 +74,7 @@ fn too_large_a_disk_is_refused() {
     let name = "disk.vmdk".parse().unwrap();
     let error = write(&image, &name, content(), &mut Vec::new()).unwrap_err();
     assert!(
-        matches!(error, WriteError::TooLarge(2_199_023_255_552)),
+        matches!(error, VmdkWriteError::TooLarge(2_199_023_255_552)),
         "{error}"
     );
 }

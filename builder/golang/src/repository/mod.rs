@@ -13,7 +13,7 @@ mod commit;
 pub use commit::{Commit, CommitError};
 
 use crate::bundle::{self, publish};
-use crate::compiler::{Compiler, CompilerSetup, Program};
+use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
 use crate::dirhash::H1;
 use crate::download_progress::cache;
 use crate::gosum::{GoSum, GoSumError, ModuleHash};
@@ -52,7 +52,7 @@ pub struct RepositoryRequest<'a> {
 
 /// A file and its digest.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bundle {
+pub struct BundleFile {
     pub path: PathBuf,
     /// Its SHA-256.
     pub digest: Digest,
@@ -62,22 +62,22 @@ pub struct Bundle {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bundles {
     /// The repository's modules, each in its directory.
-    pub tree: Bundle,
+    pub tree: BundleFile,
     /// All other modules, as a proxy serves them.
-    pub modules: Bundle,
+    pub modules: BundleFile,
 }
 
 /// What is read of a `go.mod`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct GoMod {
-    require: Option<Vec<Required>>,
+    require: Option<Vec<RequiredModule>>,
     replace: Option<Vec<Replaced>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Required {
+struct RequiredModule {
     path: String,
     version: String,
 }
@@ -140,7 +140,7 @@ pub fn acquire(
     let bundle = |name: &str| scratch.join(name);
     let (tree, modules) = (bundle("tree.tar"), bundle("modules.tar"));
     Ok(Bundles {
-        tree: Bundle {
+        tree: BundleFile {
             digest: publish(&tree, None, |writer| {
                 files
                     .iter()
@@ -148,7 +148,7 @@ pub fn acquire(
             })?,
             path: tree,
         },
-        modules: Bundle {
+        modules: BundleFile {
             digest: modules::pack(&downloaded, &sum, &modules, None)?,
             path: modules,
         },
@@ -276,7 +276,10 @@ pub struct RepositoryBuild<'a> {
 }
 
 /// Compiles the programs.
-pub fn build(request: &RepositoryBuild<'_>, events: &Events) -> Result<Vec<Program>, AnyError> {
+pub fn build(
+    request: &RepositoryBuild<'_>,
+    events: &Events,
+) -> Result<Vec<CompiledProgram>, AnyError> {
     let Bundles { tree, modules } = request.bundles;
     let mut compiler = Compiler::set_up(&CompilerSetup {
         toolchain: request.toolchain,

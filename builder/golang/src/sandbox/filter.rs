@@ -148,7 +148,7 @@ const X32: u32 = 0x4000_0000;
 
 /// What a filter is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Files {
+pub(super) enum FileConfinement {
     /// Namespaces hide all files but the program's own.
     Hidden,
     /// Landlock keeps files from being opened; their paths can be reached.
@@ -159,17 +159,17 @@ pub(super) enum Files {
 ///
 /// # Errors
 /// A text that says why the kernel does not take it.
-pub(super) fn install(files: Files) -> Result<(), String> {
+pub(super) fn install(files: FileConfinement) -> Result<(), String> {
     let program = program(files).map_err(|error| error.to_string())?;
     apply_filter(&program).map_err(|error| error.to_string())
 }
 
 /// The filter as the kernel takes it. Calls of another architecture than this program's (32-bit
 /// ones on a 64-bit kernel) end the program; those of x32 are answered with `ENOSYS`.
-fn program(files: Files) -> Result<BpfProgram, seccompiler::BackendError> {
+fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendError> {
     let mut rules = BTreeMap::new();
     let mut groups = vec![SOCKETS, PROCESSES, SHARED, WATCHING, OLD_WATCHING, KERNEL];
-    if files == Files::Reachable {
+    if files == FileConfinement::Reachable {
         groups.extend([METADATA, OLD_METADATA]);
         // Without a path (a pointer, all of it) it is about an open file.
         let path = SeccompCondition::new(1, SeccompCmpArgLen::Qword, SeccompCmpOp::Ne, 0)?;
@@ -267,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_filter_fits_the_kernel() {
-        for files in [Files::Hidden, Files::Reachable] {
+        for files in [FileConfinement::Hidden, FileConfinement::Reachable] {
             // BPF_MAXINSNS, as the kernel has it.
             let length = program(files).unwrap().len();
             assert!((100..4096).contains(&length), "{length} instructions");

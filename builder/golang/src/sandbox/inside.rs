@@ -1,9 +1,10 @@
 //! What happens in the second process. It has one thread, so that every system call below
 //! acts on all of it.
 
-use super::filter::{self, Files};
+use super::filter::{self, FileConfinement};
 use super::{
-    Access, Confinement, MARK, Mount, Namespaces, Sandbox, SandboxReport, SandboxRequest, expand,
+    Confinement, MARK, Mount, MountAccess, Namespaces, Sandbox, SandboxReport, SandboxRequest,
+    expand,
 };
 use landlock::{
     ABI, Access as _, AccessFs, AccessNet, BitFlags, CompatLevel, Compatible as _, Ruleset,
@@ -79,9 +80,9 @@ fn serve() -> Result<i32, String> {
     }
     // Last, since it denies what the steps above are made of.
     let files = if inside {
-        Files::Hidden
+        FileConfinement::Hidden
     } else {
-        Files::Reachable
+        FileConfinement::Reachable
     };
     let filter = filter::install(files).is_ok();
     let confinement = if inside {
@@ -210,7 +211,14 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
     mount(Some("tmpfs"), root, Some("tmpfs"), plain, Some("mode=0755"))
         .map_err(|error| say("mounting a tmpfs on", root, &error))?;
 
-    let devices = DEVICES.map(|device| (PathBuf::from(device), device.into(), Access::Write, true));
+    let devices = DEVICES.map(|device| {
+        (
+            PathBuf::from(device),
+            device.into(),
+            MountAccess::Write,
+            true,
+        )
+    });
     let mounts = sandbox.mounts.iter().map(|mount| {
         let Mount {
             host,
@@ -245,7 +253,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
         if !device {
             flags |= MsFlags::MS_NODEV;
         }
-        if access == Access::Read {
+        if access == MountAccess::Read {
             flags |= MsFlags::MS_RDONLY;
         }
         flags |= locked(&target)?;
@@ -289,19 +297,19 @@ fn locked(path: &Path) -> Result<MsFlags, String> {
 fn restrict(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), String> {
     let abi = ABI::V6;
     let every = AccessFs::from_all(abi);
-    let of = |wanted: Access| -> BitFlags<AccessFs> {
+    let of = |wanted: MountAccess| -> BitFlags<AccessFs> {
         match wanted {
-            Access::Read => AccessFs::from_read(abi),
-            Access::Write => every & !AccessFs::Execute,
+            MountAccess::Read => AccessFs::from_read(abi),
+            MountAccess::Write => every & !AccessFs::Execute,
         }
     };
-    let paths = |wanted: Access| {
+    let paths = |wanted: MountAccess| {
         let devices = DEVICES.iter().map(PathBuf::from);
         mounts
             .iter()
             .filter(|mount| mount.access == wanted)
             .map(&path)
-            .chain(devices.filter(|_| wanted == Access::Write))
+            .chain(devices.filter(|_| wanted == MountAccess::Write))
             .collect::<Vec<_>>()
     };
     let text = |error: &dyn std::fmt::Display| error.to_string();
@@ -312,9 +320,15 @@ fn restrict(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), St
         .and_then(|rules| rules.scope(Scope::from_all(abi)))
         .and_then(Ruleset::create)
         .map_err(|error| text(&error))?
-        .add_rules(path_beneath_rules(paths(Access::Read), of(Access::Read)))
+        .add_rules(path_beneath_rules(
+            paths(MountAccess::Read),
+            of(MountAccess::Read),
+        ))
         .and_then(|rules| {
-            rules.add_rules(path_beneath_rules(paths(Access::Write), of(Access::Write)))
+            rules.add_rules(path_beneath_rules(
+                paths(MountAccess::Write),
+                of(MountAccess::Write),
+            ))
         })
         .and_then(|rules| rules.restrict_self())
         .map_err(|error| text(&error))?;

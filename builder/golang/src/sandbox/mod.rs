@@ -30,7 +30,7 @@ const MARK: &str = "__imgbuild_sandbox";
 
 /// What a directory or file of the host is to the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Access {
+pub enum MountAccess {
     /// It may be read, and programs in it run.
     Read,
     /// It may be changed, but nothing in it run.
@@ -45,7 +45,7 @@ pub struct Mount {
     pub host: PathBuf,
     /// Where the program sees it, absolute. Without namespaces it sees the host's path.
     pub inside: PathBuf,
-    pub access: Access,
+    pub access: MountAccess,
 }
 
 /// Whether to use namespaces.
@@ -114,7 +114,7 @@ impl Confinement {
 
 /// What a confined program did.
 #[derive(Clone, Debug)]
-pub struct Output {
+pub struct SandboxOutput {
     pub status: ExitStatus,
     pub stdout: Vec<u8>,
     pub stderr: Vec<u8>,
@@ -137,18 +137,22 @@ struct SandboxRequest {
 
 impl Sandbox {
     /// Runs the program and waits for its end. A failure of the program itself is in
-    /// [`Output::status`].
+    /// [`SandboxOutput::status`].
     ///
     /// The program is killed when the calling thread ends.
     ///
     /// # Errors
     /// When it could not be confined or started; then it did not run.
-    pub fn run(&self, events: &Events) -> Result<Output, AnyError> {
+    pub fn run(&self, events: &Events) -> Result<SandboxOutput, AnyError> {
         self.run_telling(events, |_| {})
     }
 
     /// As [`Self::run`]; `told` gets each line that the program writes to its standard error.
-    pub fn run_telling(&self, events: &Events, told: impl FnMut(&str)) -> Result<Output, AnyError> {
+    pub fn run_telling(
+        &self,
+        events: &Events,
+        told: impl FnMut(&str),
+    ) -> Result<SandboxOutput, AnyError> {
         let order = SandboxRequest {
             sandbox: self.clone(),
             parent: std::process::id(),
@@ -174,7 +178,7 @@ impl Sandbox {
                 if let Some(warning) = confinement.warning() {
                     events.warn(warning);
                 }
-                Ok(Output {
+                Ok(SandboxOutput {
                     status: output.status,
                     stdout: output.stdout[..at].to_vec(),
                     stderr: output.stderr,

@@ -7,7 +7,9 @@
 mod probe;
 
 use imgbuild_base::Events;
-use imgbuild_golang::sandbox::{Access, Confinement, Mount, Namespaces, Output, Sandbox};
+use imgbuild_golang::sandbox::{
+    Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput,
+};
 use nix::libc;
 use probe::{INHERITED, Outside};
 use std::net::{TcpListener, UdpSocket};
@@ -76,14 +78,14 @@ fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
             "probe",
             std::env::current_exe().unwrap(),
             "/probe",
-            Access::Read,
+            MountAccess::Read,
         ),
-        mount("scratch", scratch, "/scratch", Access::Write),
+        mount("scratch", scratch, "/scratch", MountAccess::Write),
     ];
     // What a dynamically linked program needs.
     for dir in ["/lib", "/lib64", "/usr/lib"] {
         if Path::new(dir).exists() {
-            mounts.push(mount(dir, dir.into(), dir, Access::Read));
+            mounts.push(mount(dir, dir.into(), dir, MountAccess::Read));
         }
     }
     let home = nix::unistd::User::from_uid(nix::unistd::geteuid()).unwrap();
@@ -106,7 +108,7 @@ fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
 }
 
 /// Runs the probe while something listens wherever it may try, and a process waits to be harmed.
-fn run(dir: &Path, namespaces: Namespaces) -> (Output, String) {
+fn run(dir: &Path, namespaces: Namespaces) -> (SandboxOutput, String) {
     let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = tcp.local_addr().unwrap().port();
     let udp = UdpSocket::bind(("127.0.0.1", port)).unwrap();

@@ -22,14 +22,14 @@ pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::InitArgs;
-pub(crate) use machine::Machine;
+pub(crate) use machine::ImitatedMachine;
 pub(crate) use operate::{
     ClusterArgs, DefragArgs, DeployArgs, EtcdctlArgs, MemberArgs, NodesArgs, RenewArgs,
     RestoreArgs, SnapshotArgs, StatusArgs, UpdatesArgs, UpdatesChange, UpgradeArgs,
 };
 pub(crate) use pki::{PkiArgs, PkiCommand};
 pub(crate) use release::{ReleaseArgs, VerifyArgs};
-pub(crate) use run::{AcceleratorArg, FirmwareArg, Network, RunArgs, Until};
+pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
 pub(crate) use secret::{SecretArgs, SecretCommand};
 pub(crate) use store::StoreCommand;
 
@@ -91,12 +91,12 @@ pub(crate) struct Cli {
     pub(crate) global: GlobalArgs,
 
     #[command(subcommand)]
-    pub(crate) command: Option<Command>,
+    pub(crate) command: Option<CliCommand>,
 }
 
 /// The commands.
 #[derive(Subcommand, Debug)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     /// Build all images of a recipe.
     Build {
         /// The recipe.

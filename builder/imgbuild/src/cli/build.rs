@@ -4,7 +4,7 @@ use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
 use super::request::request;
 use crate::drawing;
 use crate::failure::Result;
-use crate::invocation::Invocation;
+use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::date;
@@ -59,7 +59,7 @@ fn write_timings(
     file: Option<&PathBuf>,
 ) -> Result<PathBuf> {
     let unchanged = built.images.iter().filter(|image| image.unchanged);
-    let page = drawing::timings::html(&drawing::timings::Build {
+    let page = drawing::timings::html(&drawing::timings::FinishedBuild {
         recipe: &built.name,
         began,
         took: built.took,
@@ -108,7 +108,7 @@ fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
 }
 
 /// The build for people.
-fn text(built: &Built, checked: bool, invocation: &Invocation) -> String {
+fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     let rows: Vec<Vec<String>> = built
         .images
         .iter()
@@ -177,7 +177,7 @@ fn text(built: &Built, checked: bool, invocation: &Invocation) -> String {
 }
 
 /// What to do with files of a format, as a line.
-fn next_step(built: &Built, format: Format, invocation: &Invocation) -> String {
+fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> String {
     let file = |name: &str| quoted(built.out.join(name));
     match format {
         Format::Img => {

@@ -6,10 +6,10 @@ use super::args::{CacheCommand, GlobalArgs};
 use super::signing::{public_key, signing_key};
 use crate::failure::Result;
 use crate::messages::{self, Message};
-use crate::settings::Settings;
+use crate::settings::UserSettings;
 use crate::terminal::Terminal;
 use imgbuild_base::{ByteSize, Failure, counted, with_causes};
-use imgbuild_cache::{Address, AddressError, Cache, CacheOptions, Usage};
+use imgbuild_cache::{AddressError, Cache, CacheAddress, CacheContents, CacheOptions};
 use imgbuild_engine::checks::audit::Sample;
 use imgbuild_engine::resources::{self, ResourceOptions};
 use imgbuild_store::Store;
@@ -25,10 +25,10 @@ pub(super) fn resources(terminal: &Terminal, global: &GlobalArgs) -> Result<Reso
 
 /// Opens the caches that the command line, the environment or the settings name.
 fn open(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
-    let (args, settings) = (&global.cache, Settings::read()?.cache);
+    let (args, settings) = (&global.cache, UserSettings::read()?.cache);
     let mut addresses = args.cache.clone();
     if addresses.is_empty() {
-        let named = settings.urls.iter().map(|url| url.parse::<Address>());
+        let named = settings.urls.iter().map(|url| url.parse::<CacheAddress>());
         addresses = named
             .collect::<Result<_, AddressError>>()
             .map_err(|error| {
@@ -101,7 +101,7 @@ pub(super) fn cache(
             dry_run,
         } => {
             let done = cache.collect(*older_than, *dry_run)?;
-            terminal.message(&Message::CacheGc(messages::cache::Gc {
+            terminal.message(&Message::CacheGc(messages::cache::CacheGc {
                 removed: message(done.removed),
                 kept: message(done.kept),
                 dry_run: *dry_run,
@@ -117,7 +117,7 @@ pub(super) fn cache(
 
 fn verify(terminal: &Terminal, cache: &Cache) -> Result<()> {
     let checked = cache.check()?;
-    terminal.message(&Message::CacheVerify(messages::cache::Verify {
+    terminal.message(&Message::CacheVerify(messages::cache::CacheVerify {
         usage: message(checked.usage),
         wrong: checked.wrong.clone(),
     }));
@@ -153,15 +153,15 @@ fn revoke(terminal: &Terminal, global: &GlobalArgs, key: &str) -> Result<()> {
     Ok(())
 }
 
-fn message(usage: Usage) -> messages::cache::Usage {
-    messages::cache::Usage {
+fn message(usage: CacheContents) -> messages::cache::CacheUsage {
+    messages::cache::CacheUsage {
         results: usage.records,
         objects: usage.objects,
         bytes: usage.bytes,
     }
 }
 
-fn text(usage: Usage) -> String {
+fn text(usage: CacheContents) -> String {
     format!(
         "{} and {} ({})",
         counted(usage.records, "result"),

@@ -4,7 +4,7 @@ use super::args::{BuildArgs, GlobalArgs, GraphForm};
 use super::request::project;
 use crate::drawing;
 use crate::failure::Result;
-use crate::messages::explain::{StepState, ToDo};
+use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_base::{ByteSize, Failure};
@@ -42,7 +42,7 @@ pub(crate) fn show(
         Ok(request) => {
             let (steps, download) = to_do(&request)?;
             text.push_str("# what a build does\n");
-            for (kind, ToDo { all, to_do }) in &steps {
+            for (kind, StepsToRun { all, to_do }) in &steps {
                 text.push_str(&format!("# {kind:12} {to_do} of {all} steps to run\n"));
             }
             text.push_str(&format!("# to download: {}", ByteSize::bytes(download)));
@@ -83,11 +83,11 @@ pub(crate) fn show(
 }
 
 /// By kind of step what there is to do, and how much there is to download, in bytes.
-fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, ToDo>, u64)> {
+fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
     let plan = request.plan()?;
     let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
     let needed = plan.graph.needed_beside(&plan.goals(), &at_hand);
-    let mut steps: BTreeMap<&'static str, ToDo> = BTreeMap::new();
+    let mut steps: BTreeMap<&'static str, StepsToRun> = BTreeMap::new();
     for step in plan.graph.views() {
         steps.entry(step.kind().name()).or_default().all += 1;
     }

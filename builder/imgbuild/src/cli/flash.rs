@@ -7,7 +7,7 @@ use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Failure, counted};
 use imgbuild_engine::{build, checks::previous_images};
-use imgbuild_media::flash::content::{Content, ImageFile};
+use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
 use imgbuild_media::flash::{self, Flashed};
 use imgbuild_media::inspect::NodeIdentity;
@@ -16,7 +16,7 @@ use imgbuild_recipe::resolved::{DiskSize, Node};
 use std::path::{Path, PathBuf};
 
 /// What is to be written, as the command line says it.
-enum Selection<'a> {
+enum FlashSource<'a> {
     Image(&'a Path),
     Node(&'a str, &'a str),
     All(&'a str),
@@ -35,7 +35,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
         host: SysRoot::this(),
     };
     match selection {
-        Selection::Image(file) => {
+        FlashSource::Image(file) => {
             let task = terminal.events().start(
                 format!("reading {}", file.display()),
                 None,
@@ -47,14 +47,14 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             task.done();
             session.one(&file.display().to_string(), &content, None)
         }
-        Selection::Node(recipe, node) => {
+        FlashSource::Node(recipe, node) => {
             let build = args.keys.build(vec![node.to_owned()]);
             for (node, disk) in session.disks(global, recipe, &build)? {
                 session.one(&node.node, &*disk, Some(&node))?;
             }
             Ok(())
         }
-        Selection::All(recipe) => {
+        FlashSource::All(recipe) => {
             if !terminal.can_ask() {
                 let text = "--all prompts for each card, so it needs a terminal";
                 return Err(Failure::Device.error(text).hint(
@@ -73,7 +73,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
 }
 
 /// What is to be written, and the device; nothing when the line says neither.
-fn selection(args: &FlashArgs) -> Result<Option<(Selection<'_>, Option<&str>)>> {
+fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>> {
     let wrong = |what: &str| {
         let usage = "expected NAME NODE [DEVICE], NAME --all [DEVICE], or --image FILE [DEVICE]";
         let error = Failure::Usage.error(format!("{what}: {usage}"));
@@ -81,12 +81,12 @@ fn selection(args: &FlashArgs) -> Result<Option<(Selection<'_>, Option<&str>)>> 
     };
     let words: Vec<&str> = args.what.iter().map(String::as_str).collect();
     Ok(Some(match (&args.image, args.all, &words[..]) {
-        (Some(file), false, []) => (Selection::Image(file), None),
-        (Some(file), false, [device]) => (Selection::Image(file), Some(device)),
-        (None, true, [name]) => (Selection::All(name), None),
-        (None, true, [name, device]) => (Selection::All(name), Some(device)),
-        (None, false, [name, node]) => (Selection::Node(name, node), None),
-        (None, false, [name, node, device]) => (Selection::Node(name, node), Some(device)),
+        (Some(file), false, []) => (FlashSource::Image(file), None),
+        (Some(file), false, [device]) => (FlashSource::Image(file), Some(device)),
+        (None, true, [name]) => (FlashSource::All(name), None),
+        (None, true, [name, device]) => (FlashSource::All(name), Some(device)),
+        (None, false, [name, node]) => (FlashSource::Node(name, node), None),
+        (None, false, [name, node, device]) => (FlashSource::Node(name, node), Some(device)),
         (None, false, []) => return Ok(None),
         (None, false, [_]) => return wrong("which node"),
         (None, true, []) => return wrong("which recipe"),
@@ -100,7 +100,7 @@ fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
     let listed = disks.iter().map(|disk| {
         // Nothing is too small yet.
         let refusal = disk.refusal(ByteSize::default(), args.allow_fixed);
-        Candidate {
+        CandidateDisk {
             disk: disk.clone(),
             refusal: refusal.map(|refusal| refusal.to_string()),
         }
@@ -109,10 +109,10 @@ fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
     Ok(())
 }
 
-fn show(terminal: &Terminal, listed: &[Candidate]) {
-    let devices = listed.iter().map(Candidate::message).collect();
+fn show(terminal: &Terminal, listed: &[CandidateDisk]) {
+    let devices = listed.iter().map(CandidateDisk::message).collect();
     terminal.message(&Message::Devices(devices));
-    let rows: Vec<Vec<String>> = listed.iter().map(Candidate::row).collect();
+    let rows: Vec<Vec<String>> = listed.iter().map(CandidateDisk::row).collect();
     let head = ["device", "size", "model", "holds", ""];
     terminal.result(&table(&head, &rows));
 }
@@ -134,7 +134,7 @@ impl Session<'_> {
         global: &GlobalArgs,
         name: &str,
         build: &BuildArgs,
-    ) -> Result<Vec<(NodeIdentity, Box<dyn Content>)>> {
+    ) -> Result<Vec<(NodeIdentity, Box<dyn DiskContent>)>> {
         let request = request(self.terminal, global, name, build)?;
         if let Some(device) = &self.device {
             let sizes = request
@@ -160,20 +160,25 @@ impl Session<'_> {
                 );
                 self.terminal.events().note(note);
                 let file = ImageFile::open(&path, LARGEST)?;
-                Ok((identity(node), Box::new(file) as Box<dyn Content>))
+                Ok((identity(node), Box::new(file) as Box<dyn DiskContent>))
             });
             return opened.collect();
         }
         let disks = build::node_disks(&request)?;
         let disks = disks.iter().map(|own| {
-            let disk: Box<dyn Content> = Box::new(own.disk()?.image.clone());
+            let disk: Box<dyn DiskContent> = Box::new(own.disk()?.image.clone());
             Ok((identity(own.node), disk))
         });
         disks.collect()
     }
 
     /// Writes one card, that of `node` unless it is an image's file.
-    fn one(&self, what: &str, content: &dyn Content, node: Option<&NodeIdentity>) -> Result<()> {
+    fn one(
+        &self,
+        what: &str,
+        content: &dyn DiskContent,
+        node: Option<&NodeIdentity>,
+    ) -> Result<()> {
         let device = match &self.device {
             Some(device) => device.clone(),
             None => self.choose(content)?,
@@ -201,7 +206,7 @@ impl Session<'_> {
     }
 
     /// Asks which device it shall be.
-    fn choose(&self, content: &dyn Content) -> Result<PathBuf> {
+    fn choose(&self, content: &dyn DiskContent) -> Result<PathBuf> {
         let disks = self.host.disks();
         let listed: Vec<_> = disks
             .iter()
@@ -220,9 +225,9 @@ impl Session<'_> {
         }
     }
 
-    fn candidate(&self, disk: &BlockDevice, content: &dyn Content) -> Candidate {
+    fn candidate(&self, disk: &BlockDevice, content: &dyn DiskContent) -> CandidateDisk {
         let refusal = disk.refusal(content.size(), self.args.allow_fixed);
-        Candidate {
+        CandidateDisk {
             disk: disk.clone(),
             refusal: refusal.map(|refusal| refusal.to_string()),
         }
@@ -234,7 +239,7 @@ impl Session<'_> {
         what: &str,
         device: &Path,
         found: &PathKind,
-        content: &dyn Content,
+        content: &dyn DiskContent,
     ) -> Result<()> {
         if self.args.yes {
             return Ok(());
@@ -284,12 +289,12 @@ impl Session<'_> {
 
 /// A disk that could be written to, or why not.
 #[derive(Debug)]
-struct Candidate {
+struct CandidateDisk {
     disk: BlockDevice,
     refusal: Option<String>,
 }
 
-impl Candidate {
+impl CandidateDisk {
     fn message(&self) -> messages::card::Candidate {
         let disk = self.disk.clone();
         messages::card::Candidate {

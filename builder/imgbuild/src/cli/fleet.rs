@@ -88,7 +88,7 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
         counted(own.len(), "cluster"),
         quoted(&args.out)
     ));
-    terminal.message(&Message::FleetBuild(messages::fleet::Build {
+    terminal.message(&Message::FleetBuild(messages::fleet::WorkerBuild {
         shard: shard.to_string(),
         clusters: own.iter().map(|one| one.name().to_owned()).collect(),
         record,

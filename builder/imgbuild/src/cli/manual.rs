@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 
 /// A line of a section: what is explained, the explanation, and one of the options or words that a
 /// command must have for it, by its name in the program; none where it is for all.
-type Entry = (&'static str, &'static str, Option<&'static str>);
+type ManualEntry = (&'static str, &'static str, Option<&'static str>);
 
-const FILES: &[Entry] = &[
+const FILES: &[ManualEntry] = &[
     (
         "recipes/NAME.toml",
         "The recipe NAME, relative to the working directory.",
@@ -45,7 +45,7 @@ const FILES: &[Entry] = &[
     ),
 ];
 
-const ENVIRONMENT: &[Entry] = &[
+const ENVIRONMENT: &[ManualEntry] = &[
     (
         "IMGBUILD_STORE",
         "The store's directory, as --store.",
@@ -169,7 +169,7 @@ fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
         "EXAMPLES",
         examples.map(|(_, what, line)| (format!("{what}:"), *line)),
     );
-    let uses = |(_, _, needs): &&Entry| {
+    let uses = |(_, _, needs): &&ManualEntry| {
         let shown = |id: &str| {
             let mut arguments = command.get_arguments();
             arguments.any(|argument| argument.get_id() == id && !argument.is_hide_set())

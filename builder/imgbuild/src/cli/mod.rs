@@ -36,7 +36,7 @@ use crate::caller::Caller;
 use crate::failure::{self, Result};
 use crate::interrupt;
 use crate::terminal::{Style, Terminal};
-use args::{Cli, Command, Topic};
+use args::{Cli, CliCommand, Topic};
 use imgbuild_engine::lock::create::LockOptions;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::Format;
@@ -100,12 +100,12 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         return build::build(terminal, &global, &name, &cli.build, &cli.timings);
     };
     match command {
-        Command::Build {
+        CliCommand::Build {
             name,
             build: args,
             timings,
         } => build::build(terminal, &global, &name, &args, &timings),
-        Command::Lock {
+        CliCommand::Lock {
             name,
             update,
             all,
@@ -122,21 +122,21 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             };
             lock::lock(terminal, &global, &name, &options)
         }
-        Command::Init(args) => init::init(terminal, &args),
-        Command::Recipes => program::recipes(terminal),
-        Command::Show { name, build } => explain::show(terminal, &global, &name, &build),
-        Command::Why { name, step, build } => {
+        CliCommand::Init(args) => init::init(terminal, &args),
+        CliCommand::Recipes => program::recipes(terminal),
+        CliCommand::Show { name, build } => explain::show(terminal, &global, &name, &build),
+        CliCommand::Why { name, step, build } => {
             explain::why(terminal, &request(terminal, &global, &name, &build)?, &step)
         }
-        Command::Graph(args) => {
+        CliCommand::Graph(args) => {
             let request = request(terminal, &global, &args.name, &args.build())?;
             explain::graph(terminal, &request, args.form())
         }
-        Command::Store(command) => store::store(terminal, &global, &command),
-        Command::Cache(command) => cache::cache(terminal, &global, &command),
-        Command::Fleet(command) => fleet::fleet(terminal, &global, &command),
-        Command::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
-        Command::Run(args) => {
+        CliCommand::Store(command) => store::store(terminal, &global, &command),
+        CliCommand::Cache(command) => cache::cache(terminal, &global, &command),
+        CliCommand::Fleet(command) => fleet::fleet(terminal, &global, &command),
+        CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
+        CliCommand::Run(args) => {
             let mut request = request(terminal, &global, &args.name, &args.build)?;
             // Whatever else is wanted: what is booted is the images.
             request.formats.insert(Format::Img);
@@ -144,27 +144,27 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             let built = imgbuild_engine::build::build(&request)?;
             run::run(terminal, &args, &request, &built)
         }
-        Command::Secret(command) => secret::secret(terminal, &command),
-        Command::Status(args) => status::status(terminal, &args),
-        Command::Etcdctl(args) => etcdctl::etcdctl(terminal, &global, &args),
-        Command::Snapshot(args) => operate::snapshot(terminal, &args),
-        Command::Defrag(args) => operate::defrag(terminal, &args),
-        Command::Updates(args) => updates::updates(terminal, &args),
-        Command::Deploy(args) => deploy::deploy(terminal, &global, &args),
-        Command::Upgrade(args) => deploy::upgrade(terminal, &global, &args),
-        Command::Renew(args) => deploy::renew(terminal, &global, &args),
-        Command::Member(args) => deploy::member(terminal, &global, &args),
-        Command::Restore(args) => deploy::restore(terminal, &global, &args),
-        Command::Pki(args) => pki::pki(terminal, &args),
-        Command::NodeLayer(args) => node_layer::node_layer(terminal, &global, &args),
-        Command::Flash(args) => flash::flash(terminal, &global, &args),
-        Command::Inspect { path, report } => inspect::inspect(terminal, &path, report),
-        Command::Release(args) => release::release(terminal, &global, &args),
-        Command::Verify(args) => release::verify(terminal, &global, &args),
-        Command::Reproduce { name } => reproduce::reproduce(terminal, &global, &name),
-        Command::Completions { shell } => program::completions(terminal, shell),
-        Command::Man { dir } => program::man(terminal, &dir),
-        Command::Reference { output, schema } => {
+        CliCommand::Secret(command) => secret::secret(terminal, &command),
+        CliCommand::Status(args) => status::status(terminal, &args),
+        CliCommand::Etcdctl(args) => etcdctl::etcdctl(terminal, &global, &args),
+        CliCommand::Snapshot(args) => operate::snapshot(terminal, &args),
+        CliCommand::Defrag(args) => operate::defrag(terminal, &args),
+        CliCommand::Updates(args) => updates::updates(terminal, &args),
+        CliCommand::Deploy(args) => deploy::deploy(terminal, &global, &args),
+        CliCommand::Upgrade(args) => deploy::upgrade(terminal, &global, &args),
+        CliCommand::Renew(args) => deploy::renew(terminal, &global, &args),
+        CliCommand::Member(args) => deploy::member(terminal, &global, &args),
+        CliCommand::Restore(args) => deploy::restore(terminal, &global, &args),
+        CliCommand::Pki(args) => pki::pki(terminal, &args),
+        CliCommand::NodeLayer(args) => node_layer::node_layer(terminal, &global, &args),
+        CliCommand::Flash(args) => flash::flash(terminal, &global, &args),
+        CliCommand::Inspect { path, report } => inspect::inspect(terminal, &path, report),
+        CliCommand::Release(args) => release::release(terminal, &global, &args),
+        CliCommand::Verify(args) => release::verify(terminal, &global, &args),
+        CliCommand::Reproduce { name } => reproduce::reproduce(terminal, &global, &name),
+        CliCommand::Completions { shell } => program::completions(terminal, shell),
+        CliCommand::Man { dir } => program::man(terminal, &dir),
+        CliCommand::Reference { output, schema } => {
             let topic = match output {
                 true => Topic::Output,
                 false => Topic::Recipe,

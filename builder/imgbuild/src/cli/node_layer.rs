@@ -6,7 +6,7 @@ use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_engine::build;
-use imgbuild_engine::images::layout::Layer;
+use imgbuild_engine::images::layout::LayerFile;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{make_private_dir, put_file};
 
@@ -27,7 +27,7 @@ pub(crate) fn node_layer(
     }
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());
     for disk in &disks {
-        let (node, Layer { name, body }) = (&disk.node.name, &disk.layer);
+        let (node, LayerFile { name, body }) = (&disk.node.name, &disk.layer);
         put_file(&out, name, body.bytes(), 0o600)?;
         let path = out.join(name);
         terminal.message(&Message::NodeLayer(messages::card::NodeLayer {

@@ -10,22 +10,22 @@ use crate::terminal::{Terminal, table};
 use imgbuild_engine::project::Project;
 use imgbuild_operate::access::Credentials;
 use imgbuild_operate::addresses::{self, Addresses, LocalCluster, MemberAddress};
-use imgbuild_operate::api::{Alarm, Client};
+use imgbuild_operate::api::{Alarm, EtcdClient};
 use imgbuild_operate::defrag::{self, DefragOptions};
-use imgbuild_operate::node::{self, Keys, NodeState};
+use imgbuild_operate::node::{self, NodeState, SshKeys};
 use imgbuild_operate::snapshot;
 use imgbuild_operate::survey::Survey;
 use std::collections::BTreeMap;
 
 /// A running cluster, ready to be asked.
 pub(crate) struct ClusterConnection {
-    pub(crate) client: Client,
+    pub(crate) client: EtcdClient,
     /// Those of its members.
     pub(crate) addresses: Vec<MemberAddress>,
     pub(super) credentials: Credentials,
     all: Addresses,
     /// What opens its nodes, if anything does.
-    keys: Option<Keys>,
+    keys: Option<SshKeys>,
     /// The nodes that it does not open.
     closed: Vec<String>,
 }
@@ -77,7 +77,7 @@ impl ClusterConnection {
         let nodes = project.recipe.nodes.iter();
         let closed = nodes.filter(|node| !node.access.deploy);
         Ok(Self {
-            client: Client::new(&credentials)?,
+            client: EtcdClient::new(&credentials)?,
             credentials,
             addresses: all.members.clone(),
             all,

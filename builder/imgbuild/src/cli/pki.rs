@@ -5,7 +5,7 @@ use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{AnyError, Epoch, Failure, date, with_causes};
-use imgbuild_cluster::{ClientRequest, Composer, Sources};
+use imgbuild_cluster::{ClientRequest, Composer, RecipeFiles};
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{make_private_dir, put_file};
 use imgbuild_engine::project::Project;
@@ -39,7 +39,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     let record = record.or_else(|| SecretRecord::of_lock(&project, &lock));
     let secret = secret.read(record, &terminal.events())?;
     // No certificate is made of files next to the recipe.
-    let sources = Sources::default();
+    let sources = RecipeFiles::default();
     let composer = authority::composer(
         &project,
         &args.authority.files(),

@@ -6,7 +6,7 @@ use crate::failure::{PrintError, Result};
 use crate::messages::program::Reference;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
-use imgbuild_recipe::Origin;
+use imgbuild_recipe::RecipeOrigin;
 use std::path::Path;
 
 /// `imgbuild recipes`.
@@ -17,8 +17,8 @@ pub(crate) fn recipes(terminal: &Terminal) -> Result<()> {
         .map(|source| messages::program::Recipe {
             name: source.name.clone(),
             origin: match &source.origin {
-                Origin::File(path) => path.display().to_string(),
-                Origin::Builtin { .. } => "built in".to_owned(),
+                RecipeOrigin::File(path) => path.display().to_string(),
+                RecipeOrigin::Builtin { .. } => "built in".to_owned(),
             },
             about: source.summary().to_owned(),
         })

@@ -4,7 +4,7 @@ use super::args::{GlobalArgs, ReleaseArgs, VerifyArgs};
 use super::cache;
 use super::signing::{public_key, signing_key};
 use crate::failure::Result;
-use crate::invocation::Invocation;
+use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
@@ -76,7 +76,7 @@ fn released_message(released: &Released) -> messages::release::Release {
     }
 }
 
-fn released_text(released: &Released, invocation: &Invocation) -> String {
+fn released_text(released: &Released, invocation: &CliInvocation) -> String {
     let rows: Vec<Vec<String>> = released
         .files
         .iter()
@@ -124,8 +124,8 @@ pub(crate) fn verify(terminal: &Terminal, global: &GlobalArgs, args: &VerifyArgs
     Ok(())
 }
 
-fn verified_message(verified: &Verified) -> messages::release::Verify {
-    messages::release::Verify {
+fn verified_message(verified: &Verified) -> messages::release::VerifiedReleaseReport {
+    messages::release::VerifiedReleaseReport {
         name: verified.name.clone(),
         files: verified.files,
         images: verified.images,

@@ -9,8 +9,8 @@ use imgbuild_base::Failure;
 use imgbuild_engine::checks::reproduce::{self, Reproduced};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::resources::Resources;
-use imgbuild_etcd::reproduce::Comparison;
-use imgbuild_golang::Difference;
+use imgbuild_etcd::reproduce::BinaryComparison;
+use imgbuild_golang::BuildDifference;
 use imgbuild_golang::repository::Commit;
 
 /// Runs `imgbuild reproduce`.
@@ -89,12 +89,12 @@ fn text(done: &Reproduced) -> String {
 }
 
 /// What is known of the reasons, a line each.
-fn differences(one: &Comparison) -> String {
+fn differences(one: &BinaryComparison) -> String {
     let Some(place) = &one.place else {
         return String::new();
     };
     let mut lines = format!("\n{}: {} differ", one.name, place.sections.join(", "));
-    for Difference {
+    for BuildDifference {
         what,
         first,
         second,
@@ -110,7 +110,7 @@ fn differences(one: &Comparison) -> String {
     lines
 }
 
-fn program(one: &Comparison) -> Program {
+fn program(one: &BinaryComparison) -> Program {
     let place = one.place.clone();
     Program {
         name: one.name.to_owned(),

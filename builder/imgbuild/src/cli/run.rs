@@ -23,7 +23,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::Request;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::addresses::LocalCluster;
-use page::Page;
+use page::LabPage;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
@@ -62,7 +62,7 @@ pub(super) fn run(
     let told = tell(built, &lab.status())?;
     let (sender, commands) = channel();
     control::read_input(sender.clone());
-    let page = Page::serve(built, &lab.status(), sender, told.is_some());
+    let page = LabPage::serve(built, &lab.status(), sender, told.is_some());
     let mut page = page?;
     if args.web {
         terminal
@@ -130,7 +130,7 @@ pub(super) fn attach(terminal: &Terminal, args: &RunArgs) -> Result<()> {
     let answer = control::ask(&out, &line)
         .map_err(|error| Failure::Cluster.error(format!("{line}: {error}")))?;
     terminal.result(&answer);
-    terminal.message(&Message::Answer(program::Answer { text: answer }));
+    terminal.message(&Message::Answer(program::TextAnswer { text: answer }));
     Ok(())
 }
 

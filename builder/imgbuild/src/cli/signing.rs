@@ -2,7 +2,7 @@
 
 use crate::failure::Result;
 use imgbuild_attest::PublicKey;
-use imgbuild_attest::sign::{KeyError, SigningKey};
+use imgbuild_attest::sign::{SigningKey, SigningKeyError};
 use imgbuild_base::{AnyError, Events, Failure, with_causes};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use std::path::{Path, PathBuf};
@@ -37,7 +37,7 @@ pub(super) fn signing_key(
     SigningKey::read(&text, line).map_err(|error| {
         let failed = Failure::Other.error(format!("{what}: {}", with_causes(&error)));
         failed.hint(match error {
-            KeyError::Passphrase => {
+            SigningKeyError::Passphrase => {
                 format!("give its passphrase in {PASSPHRASE} or with --sign-passphrase FILE")
             }
             _ => "`minisign -G` creates a key pair".to_owned(),

@@ -11,11 +11,11 @@ use imgbuild_base::{ByteSize, Epoch, Failure, Untrusted, date};
 use imgbuild_cluster::admin;
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
-use imgbuild_operate::advice::{Expected, Urgency, advice};
+use imgbuild_operate::advice::{ExpectedCluster, Urgency, advice};
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
 use imgbuild_operate::node::NodeState;
 use imgbuild_operate::protection;
-use imgbuild_operate::survey::{Role, Survey, SurveyedMember};
+use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_recipe::Recipe;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
@@ -174,7 +174,7 @@ pub(super) fn check_status(
     others: &[&str],
     recipe: &str,
 ) -> messages::Status {
-    let expected = Expected {
+    let expected = ExpectedCluster {
         nodes,
         recipe,
         now: now(),
@@ -223,7 +223,7 @@ fn member(seen: &SurveyedMember) -> messages::Member {
         endpoint: seen.endpoint.as_ref().map(ToString::to_string),
         state: match (&answer, seen.role()) {
             (Err(reason), _) => (*reason).clone(),
-            (Ok(_), role) => role.map_or("", Role::as_str).to_owned(),
+            (Ok(_), role) => role.map_or("", MemberRole::as_str).to_owned(),
         },
         answer: answer.ok(),
     }

@@ -7,7 +7,7 @@ use crate::messages::Message;
 use crate::messages::operate as messages;
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{Untrusted, date, quoted};
-use imgbuild_operate::updates::{self, Updates};
+use imgbuild_operate::updates::{self, UpdateStatus};
 
 /// Runs `imgbuild updates`.
 pub(crate) fn updates(terminal: &Terminal, args: &UpdatesArgs) -> Result<()> {
@@ -25,7 +25,7 @@ pub(crate) fn updates(terminal: &Terminal, args: &UpdatesArgs) -> Result<()> {
     Ok(())
 }
 
-fn text(updates: &Updates, recipe: &str) -> String {
+fn text(updates: &UpdateStatus, recipe: &str) -> String {
     let rows = updates.nodes.iter();
     let rows: Vec<Vec<String>> = rows
         .map(|(node, told)| vec![node.clone(), date(told.at), told.what.clone()])
@@ -55,7 +55,7 @@ fn text(updates: &Updates, recipe: &str) -> String {
     Untrusted(text).lines()
 }
 
-fn message(updates: Updates) -> messages::Updates {
+fn message(updates: UpdateStatus) -> messages::Updates {
     let nodes = updates.nodes.into_iter();
     messages::Updates {
         held: updates.held,

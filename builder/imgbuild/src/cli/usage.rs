@@ -3,21 +3,21 @@
 use super::args::{Cli, grammar};
 use super::help;
 use crate::failure;
-use crate::invocation::Invocation;
+use crate::invocation::CliInvocation;
 use crate::messages::{Message, work};
 use crate::terminal::{Color, Style, Terminal};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, ColorChoice, FromArgMatches, ValueEnum};
 use imgbuild_base::{Failure, quoted};
-use imgbuild_recipe::Origin;
+use imgbuild_recipe::RecipeOrigin;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Reads the command line, which begins with the program's name. An error, or the help that was
 /// asked for, is printed; its exit code is then returned.
-pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, Invocation), ExitCode> {
+pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode> {
     let style = output_style(&args);
     let color = match style.color {
         Color::Auto => ColorChoice::Auto,
@@ -35,7 +35,8 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, Invocation), ExitCode> {
             false => 0,
         };
         if style.json && code != 0 {
-            let terminal = Terminal::new(style, Invocation::unknown(super::args::grammar()), None);
+            let terminal =
+                Terminal::new(style, CliInvocation::unknown(super::args::grammar()), None);
             terminal.message(&Message::Error(work::Error {
                 exit_code: code,
                 text: error.render().to_string().trim_end().to_owned(),
@@ -52,7 +53,7 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, Invocation), ExitCode> {
 fn parse(
     mut grammar: clap::Command,
     args: Vec<OsString>,
-) -> Result<(Cli, Invocation), clap::Error> {
+) -> Result<(Cli, CliInvocation), clap::Error> {
     grammar.build();
     let matches = grammar.try_get_matches_from_mut(&args);
     let matches = matches.map_err(|error| completed(error, &grammar, &args))?;
@@ -65,7 +66,7 @@ fn parse(
         let text = what_to_do(&program, Path::new(""));
         return Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, text));
     }
-    let invocation = Invocation::new(grammar, &args, &matches, store_of_environment());
+    let invocation = CliInvocation::new(grammar, &args, &matches, store_of_environment());
     Ok((cli, invocation))
 }
 
@@ -144,7 +145,7 @@ fn what_to_do(program: &str, dir: &Path) -> String {
     let recipes = imgbuild_recipe::list(dir).unwrap_or_default();
     let own = recipes
         .iter()
-        .find(|recipe| matches!(recipe.origin, Origin::File(_)));
+        .find(|recipe| matches!(recipe.origin, RecipeOrigin::File(_)));
     let (head, build, name) = match own {
         Some(recipe) => (
             "which recipe, or which command?",

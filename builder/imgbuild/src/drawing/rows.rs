@@ -25,7 +25,7 @@ pub(super) struct Point {
 }
 
 #[derive(Debug)]
-pub(super) struct Layout {
+pub(super) struct RowLayout {
     pub(super) width: f64,
     pub(super) height: f64,
     /// The boxes' upper left corners.
@@ -43,7 +43,7 @@ struct Rows {
 }
 
 /// Lays out boxes with arrows between them.
-pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Layout {
+pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLayout {
     let (mut rows, ways) = Rows::new(boxes, arrows);
     rows.untangle();
     let places = rows.places();
@@ -55,7 +55,7 @@ pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Layout
         x: places[item].x - first,
         y: places[item].y,
     };
-    Layout {
+    RowLayout {
         width: last.fold(first, f64::max) - first,
         height: rows.rows.len() as f64 * (HEIGHT + FALL) - FALL,
         boxes: (0..boxes)

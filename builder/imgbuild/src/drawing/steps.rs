@@ -1,11 +1,11 @@
 //! The steps of a build as an SVG: a box for each kind, with how many steps it has and how long they
 //! took last time.
 
-use super::rows::{HEIGHT, Layout, Point, WIDTH, lay_out};
+use super::rows::{HEIGHT, Point, RowLayout, WIDTH, lay_out};
 use super::{ALL_KEPT, class, escaped, legend};
 use crate::duration::precise;
 use imgbuild_base::counted;
-use imgbuild_engine::plan::{Graph, Kind};
+use imgbuild_engine::plan::{Kind, StepGraph};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -46,7 +46,11 @@ const STYLE: &str = "\
     }\n";
 
 /// Draws the steps of the recipe's build. `last` knows how long steps of a kind took, by its name.
-pub(crate) fn svg(recipe: &str, graph: &Graph, last: impl Fn(&str) -> Option<Duration>) -> String {
+pub(crate) fn svg(
+    recipe: &str,
+    graph: &StepGraph,
+    last: impl Fn(&str) -> Option<Duration>,
+) -> String {
     let steps = Collapsed::of(graph);
     let layout = lay_out(steps.kinds.len(), &steps.arrows);
     let times: Vec<Option<Duration>> = steps
@@ -101,7 +105,7 @@ struct Collapsed {
 }
 
 impl Collapsed {
-    fn of(graph: &Graph) -> Self {
+    fn of(graph: &StepGraph) -> Self {
         let mut kinds: Vec<(Kind, usize)> = Vec::new();
         let mut places = BTreeMap::new();
         for step in graph.views() {
@@ -140,7 +144,7 @@ fn legend_lines(steps: &Collapsed, has_times: bool) -> Vec<(Option<&'static str>
     lines
 }
 
-fn draw(svg: &mut String, steps: &Collapsed, layout: &Layout, times: &[Option<Duration>]) {
+fn draw(svg: &mut String, steps: &Collapsed, layout: &RowLayout, times: &[Option<Duration>]) {
     for way in &layout.arrows {
         arrow(svg, way);
     }

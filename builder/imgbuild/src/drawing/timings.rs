@@ -4,8 +4,8 @@ use super::{ALL_KEPT, class, escaped, legend};
 use crate::duration::precise;
 use crate::timings::{critical, name};
 use imgbuild_base::counted;
-use imgbuild_base::event::Span;
-use imgbuild_engine::plan::{Graph, ResultStorage};
+use imgbuild_base::event::TimeSpan;
+use imgbuild_engine::plan::{ResultStorage, StepGraph};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::num::NonZeroUsize;
@@ -41,23 +41,23 @@ const STYLE: &str = "\
     summary { cursor: pointer; margin: .6rem 0 }\n";
 
 /// A build that is over.
-pub(crate) struct Build<'a> {
+pub(crate) struct FinishedBuild<'a> {
     pub(crate) recipe: &'a str,
     pub(crate) began: Instant,
     pub(crate) took: Duration,
     /// How many steps could compute at once.
     pub(crate) jobs: NonZeroUsize,
-    pub(crate) graph: &'a Graph,
-    pub(crate) spans: &'a [Span],
+    pub(crate) graph: &'a StepGraph,
+    pub(crate) spans: &'a [TimeSpan],
     /// Files that already existed.
     pub(crate) unchanged: Vec<&'a str>,
 }
 
-pub(crate) fn html(build: &Build<'_>) -> String {
+pub(crate) fn html(build: &FinishedBuild<'_>) -> String {
     let recipe = escaped(build.recipe);
     let critical = critical(build.spans, build.graph);
     let found = found(build);
-    let busy: Duration = build.spans.iter().map(Span::took).sum();
+    let busy: Duration = build.spans.iter().map(TimeSpan::took).sum();
     let at_once = busy.as_secs_f64() / build.took.as_secs_f64().max(f64::MIN_POSITIVE);
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
@@ -81,7 +81,7 @@ pub(crate) fn html(build: &Build<'_>) -> String {
 }
 
 /// What did not have to run, by kind.
-fn found<'a>(build: &Build<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+fn found<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
     let ran: BTreeSet<(&str, &str)> = build
         .spans
         .iter()
@@ -107,7 +107,7 @@ struct Scale {
 }
 
 impl Scale {
-    fn of(build: &Build<'_>) -> Self {
+    fn of(build: &FinishedBuild<'_>) -> Self {
         let whole = build.took.as_secs_f64().max(1e-6);
         Self {
             began: build.began,
@@ -122,11 +122,11 @@ impl Scale {
 }
 
 /// The steps of a kind in lanes, in each of which one runs after the other.
-fn lanes<'a>(spans: &[&'a Span]) -> Vec<Vec<&'a Span>> {
-    let mut lanes: Vec<Vec<&Span>> = Vec::new();
+fn lanes<'a>(spans: &[&'a TimeSpan]) -> Vec<Vec<&'a TimeSpan>> {
+    let mut lanes: Vec<Vec<&TimeSpan>> = Vec::new();
     for span in spans {
         let is_free =
-            |lane: &&mut Vec<&Span>| lane.last().is_none_or(|last| last.ended <= span.began);
+            |lane: &&mut Vec<&TimeSpan>| lane.last().is_none_or(|last| last.ended <= span.began);
         match lanes.iter_mut().find(is_free) {
             Some(lane) => lane.push(span),
             None => lanes.push(vec![span]),
@@ -135,11 +135,11 @@ fn lanes<'a>(spans: &[&'a Span]) -> Vec<Vec<&'a Span>> {
     lanes
 }
 
-fn chart(page: &mut String, build: &Build<'_>, critical: &[&Span]) {
+fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     let scale = Scale::of(build);
-    let mut sorted: Vec<&Span> = build.spans.iter().collect();
+    let mut sorted: Vec<&TimeSpan> = build.spans.iter().collect();
     sorted.sort_by_key(|span| (span.began, span.ended));
-    let mut kinds: Vec<(&str, Vec<&Span>)> = Vec::new();
+    let mut kinds: Vec<(&str, Vec<&TimeSpan>)> = Vec::new();
     for span in sorted {
         match kinds.iter_mut().find(|(kind, _)| *kind == span.kind) {
             Some((_, spans)) => spans.push(span),
@@ -181,12 +181,19 @@ fn chart(page: &mut String, build: &Build<'_>, critical: &[&Span]) {
 }
 
 /// Where results of a kind go.
-fn kept(graph: &Graph, kind: &str) -> Option<ResultStorage> {
+fn kept(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
     let mut kinds = graph.views().map(|step| step.kind());
     kinds.find(|one| one.name() == kind).map(|one| one.kept())
 }
 
-fn bar(bars: &mut String, span: &Span, class: &str, y: f64, scale: &Scale, critical: &[&Span]) {
+fn bar(
+    bars: &mut String,
+    span: &TimeSpan,
+    class: &str,
+    y: f64,
+    scale: &Scale,
+    critical: &[&TimeSpan],
+) {
     let x = scale.at(span.began);
     let width = (scale.at(span.ended) - x).max(0.8);
     let critical = match critical.contains(&span) {
@@ -212,7 +219,7 @@ fn bar(bars: &mut String, span: &Span, class: &str, y: f64, scale: &Scale, criti
 }
 
 /// Lines at round times, about ten, with their words at `y`.
-fn ticks(build: &Build<'_>, scale: &Scale, y: f64) -> String {
+fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
     let whole = build.took.as_secs_f64();
     let mut step = Duration::from_millis(1);
     // From 1 to 2, 5 and 10, and on from there.
@@ -239,7 +246,7 @@ fn ticks(build: &Build<'_>, scale: &Scale, y: f64) -> String {
 }
 
 /// How many steps ran at each time, above the line at `floor`.
-fn curve(page: &mut String, build: &Build<'_>, scale: &Scale, floor: f64) {
+fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64) {
     let begins = build.spans.iter().map(|span| (span.began, 1));
     let ends = build.spans.iter().map(|span| (span.ended, -1));
     let mut changes: Vec<(Instant, i32)> = begins.chain(ends).collect();
@@ -279,7 +286,7 @@ fn curve(page: &mut String, build: &Build<'_>, scale: &Scale, floor: f64) {
     }
 }
 
-fn table(page: &mut String, build: &Build<'_>, critical: &[&Span]) {
+fn table(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     let mut longest = critical.to_vec();
     longest.sort_by_key(|span| (std::cmp::Reverse(span.took()), span.began));
     longest.truncate(LONGEST);
@@ -323,8 +330,8 @@ fn list_found(page: &mut String, found: &BTreeMap<&str, BTreeSet<&str>>) {
     page.push_str("</div>\n");
 }
 
-fn list_all(page: &mut String, build: &Build<'_>) {
-    let mut longest: Vec<&Span> = build.spans.iter().collect();
+fn list_all(page: &mut String, build: &FinishedBuild<'_>) {
+    let mut longest: Vec<&TimeSpan> = build.spans.iter().collect();
     longest.sort_by_key(|span| (std::cmp::Reverse(span.took()), span.began));
     page.push_str(
         "<h2>What ran</h2>\n<details><summary>All steps, the longest first</summary>\n\

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 /// What a cache holds.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Usage {
+pub(crate) struct CacheUsage {
     /// How many results of steps.
     pub(crate) results: usize,
     /// How many objects.
@@ -16,10 +16,10 @@ pub(crate) struct Usage {
 
 /// What was found.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Verify {
+pub(crate) struct CacheVerify {
     /// All that was read.
     #[serde(flatten)]
-    pub(crate) usage: Usage,
+    pub(crate) usage: CacheUsage,
     /// Files with content that does not match their names, each with the reason.
     pub(crate) wrong: Vec<String>,
 }
@@ -46,11 +46,11 @@ pub(crate) struct Audited {
 
 /// What was removed.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Gc {
+pub(crate) struct CacheGc {
     /// What was removed.
-    pub(crate) removed: Usage,
+    pub(crate) removed: CacheUsage,
     /// What stays.
-    pub(crate) kept: Usage,
+    pub(crate) kept: CacheUsage,
     /// Whether this was a dry run, which removes nothing.
     pub(crate) dry_run: bool,
 }

@@ -105,8 +105,8 @@ impl From<&stage::NodeReport> for Node {
     }
 }
 
-impl From<&admin::Copies> for Copies {
-    fn from(copies: &admin::Copies) -> Self {
+impl From<&admin::ClientCopies> for Copies {
+    fn from(copies: &admin::ClientCopies) -> Self {
         Self {
             machines: copies.machines.clone(),
             files: copies.files.clone(),

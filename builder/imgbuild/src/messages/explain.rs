@@ -25,9 +25,9 @@ pub(crate) struct Show {
     /// Where each value is set, by key (`image.board`, `node[0]`); empty if the recipe does not
     /// extend another.
     #[schemars(with = "BTreeMap<String, ShownPlace>")]
-    pub(crate) places: imgbuild_recipe::Places,
+    pub(crate) places: imgbuild_recipe::KeyLocations,
     /// By kind of step.
-    pub(crate) steps: BTreeMap<&'static str, ToDo>,
+    pub(crate) steps: BTreeMap<&'static str, StepsToRun>,
     /// Size of the Debian packages that a build would download, in bytes.
     pub(crate) download: u64,
     /// Services and other units that the recipe's packages enable.
@@ -79,7 +79,7 @@ struct ShownPlace {
 
 /// Steps of a kind.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct ToDo {
+pub(crate) struct StepsToRun {
     /// Number of steps in the plan.
     pub(crate) all: usize,
     /// Number of steps still to run.

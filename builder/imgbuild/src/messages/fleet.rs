@@ -6,16 +6,16 @@ use std::path::PathBuf;
 
 /// How the work is spread.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Plan {
+pub(crate) struct FleetPlan {
     /// What each worker does.
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<PlannedShard>,
     /// Steps that need to run only once, for a shared cache.
-    pub(crate) shared: Vec<Shared>,
+    pub(crate) shared: Vec<SharedResult>,
 }
 
 /// A step with a result that several clusters may need.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Shared {
+pub(crate) struct SharedResult {
     /// The step, as `etcd:build-amd64`.
     pub(crate) step: String,
     /// How many clusters need it.
@@ -28,7 +28,7 @@ pub(crate) struct Shared {
 
 /// What a worker does.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Part {
+pub(crate) struct PlannedShard {
     /// Which part, as `2/16`.
     pub(crate) shard: String,
     /// How many nodes its clusters have.
@@ -39,7 +39,7 @@ pub(crate) struct Part {
 
 /// What a worker did.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Build {
+pub(crate) struct WorkerBuild {
     /// Which part, as `2/16`.
     pub(crate) shard: String,
     /// The names of the clusters that it built.

@@ -54,7 +54,7 @@ impl From<&LockReport> for Lock {
             },
             packages: report.packages,
             changes: changes
-                .map(|diff::Change { what, old, new }| Change { what, old, new })
+                .map(|diff::LockChange { what, old, new }| Change { what, old, new })
                 .collect(),
         }
     }

@@ -62,11 +62,11 @@ pub(crate) enum Message {
     /// `imgbuild graph`: all steps, by name.
     Graph(explain::Steps),
     /// `imgbuild run`: a node, printed each time that its state changes.
-    Node(run::Node),
+    Node(run::RunningNode),
     /// `imgbuild run`: all nodes are healthy.
     Healthy(run::Healthy),
     /// `imgbuild run --attach`: the reply of the running `imgbuild run`.
-    Answer(program::Answer),
+    Answer(program::TextAnswer),
     /// `imgbuild status`: the state of a running cluster. If something is urgent, an `error` follows.
     Status(operate::Status),
     /// `imgbuild snapshot`: a snapshot was written and checked.
@@ -102,7 +102,7 @@ pub(crate) enum Message {
     /// `imgbuild release`: a release was made.
     Release(release::Release),
     /// `imgbuild verify`: a release was verified.
-    Verify(release::Verify),
+    Verify(release::VerifiedReleaseReport),
     /// `imgbuild reproduce`: upstream's etcd compared with a rebuild. If a binary differs, an
     /// `error` follows.
     Reproduce(release::Reproduce),
@@ -113,19 +113,19 @@ pub(crate) enum Message {
     /// `imgbuild store verify`: the result of the check. If something was damaged, an `error` follows.
     StoreVerify(store::Verify),
     /// `imgbuild cache du`: what a cache holds.
-    CacheDu(cache::Usage),
+    CacheDu(cache::CacheUsage),
     /// `imgbuild cache verify`: the result of the check. If something was wrong, an `error` follows.
-    CacheVerify(cache::Verify),
+    CacheVerify(cache::CacheVerify),
     /// `imgbuild cache audit`: the rebuilt results. If one differs, an `error` follows.
     CacheAudit(cache::Audit),
     /// `imgbuild cache gc`: what was removed.
-    CacheGc(cache::Gc),
+    CacheGc(cache::CacheGc),
     /// `imgbuild cache revoke`: what was forgotten.
     CacheRevoke(cache::Revoke),
     /// `imgbuild fleet plan`: the work of each worker, and the shared steps.
-    FleetPlan(fleet::Plan),
+    FleetPlan(fleet::FleetPlan),
     /// `imgbuild fleet build`: what this worker did.
-    FleetBuild(fleet::Build),
+    FleetBuild(fleet::WorkerBuild),
     /// `imgbuild fleet check`: the fleet is complete.
     FleetCheck(fleet::Check),
     /// `imgbuild completions`: the script.

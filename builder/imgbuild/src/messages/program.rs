@@ -53,7 +53,7 @@ pub(crate) struct Reference {
 
 /// An answer in words.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Answer {
+pub(crate) struct TextAnswer {
     /// The text, of one or more lines.
     pub(crate) text: String,
 }

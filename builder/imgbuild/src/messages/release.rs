@@ -30,7 +30,7 @@ pub(crate) struct File {
 
 /// A release that passed verification.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Verify {
+pub(crate) struct VerifiedReleaseReport {
     /// Its name.
     pub(crate) name: String,
     /// How many files it has.

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 /// A node that runs.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Node {
+pub(crate) struct RunningNode {
     /// Its name.
     pub(crate) node: String,
     /// The machine that QEMU imitates, as `--machine` names it.

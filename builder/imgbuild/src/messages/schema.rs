@@ -25,7 +25,7 @@ pub(crate) fn schema() -> Value {
 /// The messages in Markdown: a section for each, with a table of its fields.
 pub(crate) fn reference() -> String {
     let schema = schema();
-    let page = Page {
+    let page = ReferencePage {
         definitions: &schema["$defs"],
     };
     let mut text = format!(
@@ -52,11 +52,11 @@ pub(crate) fn reference() -> String {
 }
 
 /// What is referred to.
-struct Page<'a> {
+struct ReferencePage<'a> {
     definitions: &'a Value,
 }
 
-impl<'a> Page<'a> {
+impl<'a> ReferencePage<'a> {
     /// The schema itself, where another is only named.
     fn resolve(&self, schema: &'a Value) -> &'a Value {
         schema["$ref"]

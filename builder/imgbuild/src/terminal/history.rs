@@ -16,12 +16,12 @@ const MOST: usize = 200;
 
 /// How long work took, by what it was. Where it cannot be read or kept, nothing is known.
 #[derive(Debug, Default)]
-pub(crate) struct History {
+pub(crate) struct DurationHistory {
     store: Option<PathBuf>,
     seconds: Mutex<BTreeMap<String, f64>>,
 }
 
-impl History {
+impl DurationHistory {
     /// What this store remembers.
     pub(super) fn of(store: Option<PathBuf>) -> Self {
         let text = store.as_ref().map(|store| fs_err::read(store.join(FILE)));
@@ -82,22 +82,22 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = Some(dir.path().to_owned());
         let (short, long) = (Duration::from_secs(1), Duration::from_secs(95));
-        History::of(store.clone()).remember("compiling", long);
+        DurationHistory::of(store.clone()).remember("compiling", long);
         assert_eq!(
-            History::of(store.clone()).last("compiling"),
+            DurationHistory::of(store.clone()).last("compiling"),
             None,
             "no store"
         );
         fs_err::write(dir.path().join("VERSION"), "").unwrap();
-        let history = History::of(store.clone());
+        let history = DurationHistory::of(store.clone());
         history.remember("compiling", long);
         history.remember("looking", short);
-        let history = History::of(store);
+        let history = DurationHistory::of(store);
         assert_eq!(history.last("compiling"), Some(long));
         assert_eq!(history.last("looking"), None);
         let soon = Duration::from_millis(45);
         history.remember_steps(&[("unpack", soon)].into());
-        let history = History::of(Some(dir.path().to_owned()));
+        let history = DurationHistory::of(Some(dir.path().to_owned()));
         assert_eq!(history.last("unpack"), Some(soon));
         assert_eq!(history.last("compiling"), Some(long));
     }

@@ -1,7 +1,7 @@
 //! How the work goes, for people: on a terminal in lines that rewrite themselves, and that leave
 //! what was done and how long it took; elsewhere in plain lines.
 
-use super::history::History;
+use super::history::DurationHistory;
 use super::lines::{shown, write_err};
 use crate::duration::words;
 use imgbuild_base::ByteSize;
@@ -30,16 +30,16 @@ struct Work {
 }
 
 /// All work under way.
-pub(super) struct Progress {
+pub(super) struct ProgressDisplay {
     bars: MultiProgress,
     unicode: bool,
-    history: History,
+    history: DurationHistory,
     open: HashMap<u64, Work>,
 }
 
-impl Progress {
+impl ProgressDisplay {
     /// Shown by these bars, or in plain lines when they are hidden.
-    pub(super) fn new(bars: MultiProgress, unicode: bool, history: History) -> Self {
+    pub(super) fn new(bars: MultiProgress, unicode: bool, history: DurationHistory) -> Self {
         Self {
             bars,
             unicode,

@@ -2,7 +2,7 @@
 //! it: the recipe's.
 
 use super::host::Host;
-use crate::switch::{Reach, Rules};
+use crate::switch::{NetworkRules, Reach};
 use ipnet::IpNet;
 use smoltcp::iface::{SocketHandle, SocketSet};
 use smoltcp::socket::udp;
@@ -25,7 +25,7 @@ const LEASE: u32 = 24 * 3600;
 pub(super) struct Server {
     own: Ipv4Addr,
     mask: Ipv4Addr,
-    rules: Rules,
+    rules: NetworkRules,
     leases: Vec<(EthernetAddress, Ipv4Addr, Ipv4Addr)>,
     socket: SocketHandle,
 }
@@ -36,7 +36,7 @@ impl Server {
         own: IpAddr,
         subnet: IpNet,
         hosts: &[Host],
-        rules: Rules,
+        rules: NetworkRules,
         sockets: &mut SocketSet<'_>,
     ) -> Option<Self> {
         let (IpAddr::V4(own), IpNet::V4(subnet)) = (own, subnet) else {

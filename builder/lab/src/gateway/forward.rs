@@ -21,10 +21,10 @@ pub(super) struct ForwardListener {
     listener: TcpListener,
     port: u16,
     next: u16,
-    open: Vec<Connection>,
+    open: Vec<ForwardedConnection>,
 }
 
-struct Connection {
+struct ForwardedConnection {
     here: TcpStream,
     there: SocketHandle,
     /// Everything from here was read.
@@ -71,7 +71,7 @@ impl ForwardListener {
             let begun = socket.connect(interface.context(), self.forward.to, from);
             // One that cannot begin is closed by being dropped.
             if ready && begun.is_ok() {
-                self.open.push(Connection {
+                self.open.push(ForwardedConnection {
                     here,
                     there: sockets.add(socket),
                     said_all: false,
@@ -103,7 +103,7 @@ impl ForwardListener {
     }
 }
 
-impl Connection {
+impl ForwardedConnection {
     fn pump(&mut self, socket: &mut tcp::Socket<'_>) {
         while socket.can_recv() && !self.broken {
             let mut stuck = false;

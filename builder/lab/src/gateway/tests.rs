@@ -1,5 +1,5 @@
 use super::*;
-use crate::switch::{Reach, Rules};
+use crate::switch::{NetworkRules, Reach};
 use smoltcp::socket::{dhcpv4, tcp};
 use smoltcp::wire::DhcpPacket;
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ fn node(
 
 /// Sends more than the buffers hold through the gateway to a node that sends it back.
 fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -> IpAddr {
-    let switch = Switch::new(Rules::default());
+    let switch = Switch::new(NetworkRules::default());
     let subnet: IpNet = subnet.parse().unwrap();
     let address: IpAddr = address.parse().unwrap();
     let forward = Forward {
@@ -133,7 +133,7 @@ fn it_comes_as_the_client_that_is_let_in() {
 }
 
 /// What the DHCP server of a network with these rules says to the node 192.168.1.20.
-fn lease(rules: Rules) -> Vec<u8> {
+fn lease(rules: NetworkRules) -> Vec<u8> {
     let switch = Switch::new(rules);
     let hosts = [host("192.168.1.20", None)];
     let subnet = "192.168.1.0/24".parse().unwrap();
@@ -162,7 +162,7 @@ fn options(lease: &[u8]) -> BTreeMap<u8, Vec<u8>> {
 
 #[test]
 fn the_reserved_address_is_handed_out() {
-    let lease = lease(Rules::default());
+    let lease = lease(NetworkRules::default());
     let address = DhcpPacket::new_checked(&lease[..]).unwrap().your_ip();
     assert_eq!(address.to_string(), "192.168.1.20");
     let options = options(&lease);
@@ -174,10 +174,10 @@ fn the_reserved_address_is_handed_out() {
 
 #[test]
 fn a_routed_narrow_network_says_so() {
-    let options = options(&lease(Rules {
+    let options = options(&lease(NetworkRules {
         reach: Reach::Routed,
         mtu: Some(1460),
-        ..Rules::default()
+        ..NetworkRules::default()
     }));
     assert_eq!(options[&1], [255; 4]);
     assert_eq!(options[&26], 1460_u16.to_be_bytes());

@@ -11,7 +11,7 @@ pub(crate) type Mac = [u8; 6];
 
 /// The rules of a network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Rules {
+pub struct NetworkRules {
     pub reach: Reach,
     /// Whether machines may send under their own addresses only.
     pub guarded: bool,
@@ -32,7 +32,7 @@ pub enum Reach {
 
 /// A machine as its network knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guest {
+pub struct GuestAddress {
     pub mac: Mac,
     pub address: IpAddr,
     pub gateway: IpAddr,
@@ -52,7 +52,7 @@ pub(super) enum Way {
 /// The largest packet on an Ethernet, in bytes.
 const ETHERNET_MTU: u16 = 1500;
 
-impl Rules {
+impl NetworkRules {
     /// The largest packet that passes, in bytes.
     #[must_use]
     pub fn mtu(&self) -> u16 {
@@ -60,7 +60,7 @@ impl Rules {
     }
 
     /// Where a frame goes that came from a machine, or, without one, from the gateway.
-    pub(super) fn way(&self, from: Option<&Guest>, frame: &[u8]) -> Way {
+    pub(super) fn way(&self, from: Option<&GuestAddress>, frame: &[u8]) -> Way {
         let packet = Packet::of(frame);
         if self
             .mtu
@@ -166,7 +166,7 @@ impl Packet {
     }
 
     /// Whether this machine may send it: under its address, or while it has none yet.
-    fn is_of(&self, guest: &Guest) -> bool {
+    fn is_of(&self, guest: &GuestAddress) -> bool {
         let sender = match self {
             Self::Arp { sender, .. } => IpAddr::V4(*sender),
             Self::Ip { from, .. } => *from,
@@ -183,8 +183,8 @@ mod tests {
 
     const GATEWAY: Mac = [2, 0, 0, 0, 0, 1];
 
-    fn guest() -> Guest {
-        Guest {
+    fn guest() -> GuestAddress {
+        GuestAddress {
             mac: [2, 0, 0, 0, 0, 10],
             address: [10, 0, 0, 10].into(),
             gateway: [10, 0, 0, 1].into(),
@@ -218,9 +218,9 @@ mod tests {
 
     #[test]
     fn a_routed_network_answers_for_its_gateway_only() {
-        let rules = Rules {
+        let rules = NetworkRules {
             reach: Reach::Routed,
-            ..Rules::default()
+            ..NetworkRules::default()
         };
         let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
         assert_eq!(way(&arp(1, OWN, PEER)), Way::Lost);
@@ -236,9 +236,9 @@ mod tests {
 
     #[test]
     fn a_guarded_network_knows_its_machines() {
-        let rules = Rules {
+        let rules = NetworkRules {
             guarded: true,
-            ..Rules::default()
+            ..NetworkRules::default()
         };
         let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
         assert_eq!(way(&ip(OWN, PEER, 60)), Way::Flat);
@@ -254,9 +254,9 @@ mod tests {
 
     #[test]
     fn large_packets_are_lost_in_both_directions() {
-        let rules = Rules {
+        let rules = NetworkRules {
             mtu: Some(1450),
-            ..Rules::default()
+            ..NetworkRules::default()
         };
         for from in [None, Some(guest())] {
             let way = |length| rules.way(from.as_ref(), &ip(OWN, PEER, length));
@@ -273,7 +273,7 @@ mod tests {
 
     #[test]
     fn short_frames_are_nothing_special() {
-        let rules = Rules {
+        let rules = NetworkRules {
             reach: Reach::Alone,
             guarded: true,
             mtu: Some(1450),

@@ -14,10 +14,10 @@ pub const PIECE: u64 = 1 << 20;
 const BLOCK: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not zero");
 
 /// A disk that can be walked through as often as wanted.
-pub trait Content {
+pub trait DiskContent {
     fn size(&self) -> ByteSize;
 
-    /// How many bytes [`Content::walk`] shows.
+    /// How many bytes [`DiskContent::walk`] shows.
     fn total(&self) -> u64;
 
     /// Shows all that has to be written, in rising order; no piece crosses a multiple of
@@ -25,7 +25,7 @@ pub trait Content {
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()>;
 }
 
-impl Content for DiskImage {
+impl DiskContent for DiskImage {
     fn size(&self) -> ByteSize {
         Self::size(self)
     }
@@ -85,7 +85,7 @@ impl ImageFile {
     }
 }
 
-impl Content for ImageFile {
+impl DiskContent for ImageFile {
     fn size(&self) -> ByteSize {
         self.size
     }
@@ -117,15 +117,15 @@ impl Content for ImageFile {
 
 /// The first piece of a disk, which has its partition table.
 #[derive(Clone, Debug)]
-pub struct Head {
+pub struct DiskHead {
     /// Its bytes; what the disk does not have is zero.
     pub bytes: Vec<u8>,
     size: ByteSize,
 }
 
-impl Head {
+impl DiskHead {
     /// The head of a disk; what it does not have is zero.
-    pub fn of(content: &dyn Content) -> io::Result<Self> {
+    pub fn of(content: &dyn DiskContent) -> io::Result<Self> {
         Ok(Self {
             bytes: piece(content, 0)?,
             size: content.size(),
@@ -134,7 +134,7 @@ impl Head {
 }
 
 /// The piece of a disk at `start`, a multiple of [`PIECE`]; what the disk does not have is zero.
-pub(crate) fn piece(content: &dyn Content, start: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn piece(content: &dyn DiskContent, start: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; usize::try_from(PIECE).map_err(io::Error::other)?];
     let mut done = false;
     let walked = content.walk(&mut |at, piece| {
@@ -155,7 +155,7 @@ pub(crate) fn piece(content: &dyn Content, start: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-impl Source for Head {
+impl Source for DiskHead {
     fn size(&self) -> ByteSize {
         self.size
     }
@@ -171,7 +171,7 @@ mod tests {
     use imgbuild_formats::compress::{self, Codec};
     use imgbuild_formats::disk::Extent;
 
-    fn flat(content: &dyn Content) -> Vec<u8> {
+    fn flat(content: &dyn DiskContent) -> Vec<u8> {
         let mut bytes = vec![0; usize::try_from(content.size().get()).unwrap()];
         content
             .walk(&mut |at, piece| {
@@ -193,8 +193,8 @@ mod tests {
         ];
         let disk = DiskImage::new(ByteSize::bytes((5 << 20) + 512), extents).unwrap();
         let whole = flat(&disk);
-        assert!(Content::total(&disk) < 2 << 20);
-        let head = Head::of(&disk).unwrap();
+        assert!(DiskContent::total(&disk) < 2 << 20);
+        let head = DiskHead::of(&disk).unwrap();
         assert_eq!(head.bytes[..], whole[..1 << 20]);
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a.img");
@@ -207,7 +207,7 @@ mod tests {
             fs_err::write(&path, &packed[0]).unwrap();
             let file = ImageFile::open(&path, disk.size()).unwrap();
             assert_eq!(flat(&file), whole);
-            assert_eq!(Head::of(&file).unwrap().bytes, head.bytes);
+            assert_eq!(DiskHead::of(&file).unwrap().bytes, head.bytes);
             fs_err::write(&path, &packed[0][..packed[0].len() - 9]).unwrap();
             assert!(ImageFile::open(&path, disk.size()).is_err());
         }

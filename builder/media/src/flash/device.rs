@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// A device or file that is opened exclusively.
 #[derive(Debug)]
-pub(crate) struct Device {
+pub(crate) struct OpenDevice {
     file: File,
     /// The same, without the page cache; nothing where its file system cannot do that.
     direct: Option<File>,
@@ -28,7 +28,7 @@ pub(crate) struct Device {
     size: u64,
 }
 
-impl Device {
+impl OpenDevice {
     /// Opens a device or an existing file for this process alone.
     pub(crate) fn open(path: &Path) -> Result<Self, AnyError> {
         let mut flags = OFlags::RDWR | OFlags::CLOEXEC;
@@ -87,7 +87,7 @@ fn lock(file: &File) -> Result<(), AnyError> {
     }
 }
 
-impl WriteTarget for Device {
+impl WriteTarget for OpenDevice {
     fn size(&self) -> u64 {
         self.size
     }

@@ -43,7 +43,7 @@ pub enum PathKind {
 
 /// Why a disk is not written to.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum DiskRefusal {
     #[error("it is in use: {}", .0.join(", "))]
     InUse(Vec<String>),
     #[error("it is write-protected")]
@@ -62,19 +62,19 @@ pub enum Refusal {
 
 impl BlockDevice {
     /// Why an image of `needed` bytes must not be written to it, if so.
-    pub fn refusal(&self, needed: ByteSize, allow_fixed: bool) -> Option<Refusal> {
+    pub fn refusal(&self, needed: ByteSize, allow_fixed: bool) -> Option<DiskRefusal> {
         if !self.uses.is_empty() {
-            return Some(Refusal::InUse(self.uses.clone()));
+            return Some(DiskRefusal::InUse(self.uses.clone()));
         }
         let has = ByteSize::bytes(self.size);
         match self {
-            Self { size: 0, .. } => Some(Refusal::Empty),
+            Self { size: 0, .. } => Some(DiskRefusal::Empty),
             Self {
                 read_only: true, ..
-            } => Some(Refusal::ReadOnly),
-            Self { sector, .. } if *sector != SECTOR => Some(Refusal::Sectors(*sector)),
-            _ if has < needed => Some(Refusal::TooSmall { has, needed }),
-            _ if !self.removable && !allow_fixed => Some(Refusal::Fixed),
+            } => Some(DiskRefusal::ReadOnly),
+            Self { sector, .. } if *sector != SECTOR => Some(DiskRefusal::Sectors(*sector)),
+            _ if has < needed => Some(DiskRefusal::TooSmall { has, needed }),
+            _ if !self.removable && !allow_fixed => Some(DiskRefusal::Fixed),
             _ => None,
         }
     }
@@ -305,8 +305,8 @@ mod tests {
         let disks = host(dir.path()).disks();
         let need = ByteSize::mib(60);
         let refusal = |at: usize| disks[at].refusal(need, false);
-        assert_eq!(refusal(0), Some(Refusal::ReadOnly));
-        assert!(matches!(refusal(1), Some(Refusal::InUse(_))));
+        assert_eq!(refusal(0), Some(DiskRefusal::ReadOnly));
+        assert!(matches!(refusal(1), Some(DiskRefusal::InUse(_))));
         assert!(disks[1].refusal(need, true).is_some());
         assert_eq!(refusal(2), None);
         let small = BlockDevice {
@@ -315,23 +315,23 @@ mod tests {
         };
         assert!(matches!(
             small.refusal(need, false),
-            Some(Refusal::TooSmall { .. })
+            Some(DiskRefusal::TooSmall { .. })
         ));
         let none = BlockDevice {
             size: 0,
             ..disks[2].clone()
         };
-        assert_eq!(none.refusal(need, false), Some(Refusal::Empty));
+        assert_eq!(none.refusal(need, false), Some(DiskRefusal::Empty));
         let large = BlockDevice {
             sector: 4096,
             ..disks[2].clone()
         };
-        assert_eq!(large.refusal(need, true), Some(Refusal::Sectors(4096)));
+        assert_eq!(large.refusal(need, true), Some(DiskRefusal::Sectors(4096)));
         let fixed = BlockDevice {
             removable: false,
             ..disks[2].clone()
         };
-        assert_eq!(fixed.refusal(need, false), Some(Refusal::Fixed));
+        assert_eq!(fixed.refusal(need, false), Some(DiskRefusal::Fixed));
         assert_eq!(fixed.refusal(need, true), None);
     }
 }

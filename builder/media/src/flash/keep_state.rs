@@ -1,7 +1,7 @@
 //! Rewrites the system on a node's existing disk, and keeps its partition table and state
 //! partition.
 
-use super::content::{Content, Head, PIECE, piece};
+use super::content::{DiskContent, DiskHead, PIECE, piece};
 use super::preparation::{LastPiece, Preparation};
 use crate::inspect::{LIMITS, NodeIdentity};
 use crate::luks;
@@ -10,7 +10,7 @@ use imgbuild_base::{AnyError, ByteSize, Failure, TreePath, with_causes};
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_formats::fat::{self, ListedKind};
 use imgbuild_formats::partitions::{Partitions, PartitionsError};
-use imgbuild_formats::source::{Part, Source};
+use imgbuild_formats::source::{Source, SourceRange};
 use imgbuild_formats::squashfs;
 use std::io;
 use std::ops::Range;
@@ -28,7 +28,7 @@ const LARGEST_LAYER: ByteSize = ByteSize::mib(16);
 
 /// An image as far as it lies in front of a state partition that is there.
 pub(super) struct SystemImage<'a> {
-    image: &'a dyn Content,
+    image: &'a dyn DiskContent,
     /// The first piece, with the medium's own partition table.
     head: Vec<u8>,
     boot: Range<u64>,
@@ -41,10 +41,10 @@ impl<'a> SystemImage<'a> {
     /// them.
     pub(super) fn find(
         card: &(impl Source + ?Sized),
-        image: &'a dyn Content,
+        image: &'a dyn DiskContent,
         node: &NodeIdentity,
     ) -> Result<Self, AnyError> {
-        let mut head = Head::of(image).map_err(incomparable)?;
+        let mut head = DiskHead::of(image).map_err(incomparable)?;
         let new = Partitions::primary(&head).map_err(not_a_node)?.ranges();
         let table = Partitions::read(card).map_err(not_a_node)?;
         let old = table.ranges();
@@ -113,7 +113,7 @@ impl<'a> SystemImage<'a> {
     }
 }
 
-impl Content for SystemImage<'_> {
+impl DiskContent for SystemImage<'_> {
     fn size(&self) -> ByteSize {
         ByteSize::bytes(self.state)
     }
@@ -164,7 +164,7 @@ fn name(node: &NodeIdentity) -> String {
 
 /// The node whose disk has this boot partition: each generation of it has a layer that says so.
 fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, AnyError> {
-    let boot = Part::new(card, boot.clone()).map_err(incomparable)?;
+    let boot = SourceRange::new(card, boot.clone()).map_err(incomparable)?;
     let start = boot.bytes(0, 512).map_err(incomparable)?;
     if let Some(rest) = start.strip_prefix(UNFINISHED.as_bytes()) {
         let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
@@ -213,14 +213,16 @@ mod tests {
     /// Where the state partition begins.
     const STATE: usize = 8 * MIB;
 
-    fn table(partitions: &[(u32, u32)]) -> mbr::Table {
-        let partitions = partitions.iter().map(|&(first, sectors)| mbr::Partition {
-            active: false,
-            kind: mbr::FAT32,
-            first,
-            sectors,
-        });
-        mbr::Table {
+    fn table(partitions: &[(u32, u32)]) -> mbr::MbrTable {
+        let partitions = partitions
+            .iter()
+            .map(|&(first, sectors)| mbr::MbrPartition {
+                active: false,
+                kind: mbr::FAT32,
+                first,
+                sectors,
+            });
+        mbr::MbrTable {
             signature: 1,
             partitions: partitions.collect(),
         }

@@ -16,9 +16,9 @@ mod write;
 
 use crate::inspect::NodeIdentity;
 use crate::medium::{LARGEST, Medium};
-use content::Content;
-use device::Device;
-use host::{PathKind, Refusal, SysRoot};
+use content::DiskContent;
+use device::OpenDevice;
+use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, quoted, with_causes};
 use keep_state::SystemImage;
 use preparation::{Preparation, unreadable_image};
@@ -61,7 +61,7 @@ pub fn free_space(host: &SysRoot, path: &Path) -> Option<ByteSize> {
 /// Refuses a file that holds no whole disk, and one that would be written to itself.
 pub fn check_image(
     path: &Path,
-    content: &dyn Content,
+    content: &dyn DiskContent,
     device: Option<&Path>,
 ) -> Result<(), AnyError> {
     Preparation::new(content, content.size().get()).map_err(|error| {
@@ -116,7 +116,7 @@ pub fn check(
                 .hint("pass a whole disk, such as /dev/sdX, or a file"),
         ),
         PathKind::File(has) if *has < needed => {
-            let refusal = Refusal::TooSmall { has: *has, needed };
+            let refusal = DiskRefusal::TooSmall { has: *has, needed };
             let hint = format!("enlarge it first: {}", file(needed, path));
             Err(refused(refusal.to_string()).hint(hint))
         }
@@ -137,7 +137,7 @@ fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
 }
 
 /// Writes content to a device and reads it back.
-pub fn flash(path: &Path, content: &dyn Content, events: &Events) -> Result<Flashed, AnyError> {
+pub fn flash(path: &Path, content: &dyn DiskContent, events: &Events) -> Result<Flashed, AnyError> {
     let started = Instant::now();
     let mut device = open(path)?;
     let preparation = Preparation::new(content, device.size())?;
@@ -148,7 +148,7 @@ pub fn flash(path: &Path, content: &dyn Content, events: &Events) -> Result<Flas
 /// are.
 pub fn flash_keeping_state(
     path: &Path,
-    content: &dyn Content,
+    content: &dyn DiskContent,
     node: &NodeIdentity,
     events: &Events,
 ) -> Result<Flashed, AnyError> {
@@ -164,14 +164,14 @@ pub fn flash_keeping_state(
     write(&mut device, path, &kept, &preparation, started, events)
 }
 
-fn open(path: &Path) -> Result<Device, AnyError> {
-    Device::open(path).map_err(|error| error.while_doing(format!("opening {}", path.display())))
+fn open(path: &Path) -> Result<OpenDevice, AnyError> {
+    OpenDevice::open(path).map_err(|error| error.while_doing(format!("opening {}", path.display())))
 }
 
 fn write(
-    device: &mut Device,
+    device: &mut OpenDevice,
     path: &Path,
-    content: &dyn Content,
+    content: &dyn DiskContent,
     preparation: &Preparation,
     started: Instant,
     events: &Events,

@@ -1,7 +1,7 @@
 //! What a flash does to a medium besides writing the content.
 
 use super::capacity;
-use super::content::{Content, Head, PIECE};
+use super::content::{DiskContent, DiskHead, PIECE};
 use imgbuild_base::{AnyError, Failure, with_causes};
 use imgbuild_formats::partitions::Partitions;
 use std::io;
@@ -38,8 +38,8 @@ pub(super) fn unreadable_image(error: io::Error) -> AnyError {
 
 impl Preparation {
     /// The preparation of a medium of `size` bytes.
-    pub(crate) fn new(content: &dyn Content, size: u64) -> Result<Self, AnyError> {
-        let head = Head::of(content).map_err(unreadable_image)?;
+    pub(crate) fn new(content: &dyn DiskContent, size: u64) -> Result<Self, AnyError> {
+        let head = DiskHead::of(content).map_err(unreadable_image)?;
         let partitions = Partitions::primary(&head).map_err(|error| {
             let why = with_causes(&error);
             Failure::Verify.error(format!("the image has no partition table: {why}"))

@@ -10,7 +10,7 @@
 //! Every step is on the medium before the next begins.
 
 use super::capacity;
-use super::content::{Content, PIECE};
+use super::content::{DiskContent, PIECE};
 use super::preparation::Preparation;
 use super::target::WriteTarget;
 use imgbuild_base::event::Unit;
@@ -21,7 +21,7 @@ use std::io;
 const UNSETTLED: u64 = 32 << 20;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum WriteError {
+pub(super) enum CardWriteError {
     #[error("it is too small: it has {has}, but the image needs {needed}")]
     TooSmall { has: ByteSize, needed: ByteSize },
     #[error("the image cannot be read")]
@@ -68,7 +68,7 @@ pub(super) enum WriteError {
     },
 }
 
-impl WriteError {
+impl CardWriteError {
     /// Whether there was no space left under a file.
     pub(super) fn is_full(&self) -> bool {
         match self {
@@ -81,16 +81,16 @@ impl WriteError {
 /// Writes a disk and proves that it is there. Returns how many bytes were written.
 pub(crate) fn write(
     target: &mut dyn WriteTarget,
-    content: &dyn Content,
+    content: &dyn DiskContent,
     preparation: &Preparation,
     events: &Events,
-) -> Result<u64, WriteError> {
+) -> Result<u64, CardWriteError> {
     let needed = content.size();
     if target.size() < needed.get() {
         let has = ByteSize::bytes(target.size());
-        return Err(WriteError::TooSmall { has, needed });
+        return Err(CardWriteError::TooSmall { has, needed });
     }
-    let mut run = Run {
+    let mut run = FlashRun {
         target,
         content,
         preparation,
@@ -106,9 +106,9 @@ pub(crate) fn write(
     Ok(written)
 }
 
-struct Run<'a> {
+struct FlashRun<'a> {
     target: &'a mut dyn WriteTarget,
-    content: &'a dyn Content,
+    content: &'a dyn DiskContent,
     preparation: &'a Preparation,
     /// What was read back last.
     buffer: Vec<u8>,
@@ -117,10 +117,10 @@ struct Run<'a> {
 /// Shows all pieces but the one at `last`. What ends the walk early is the content's own error, or the
 /// medium's.
 fn pieces(
-    content: &dyn Content,
+    content: &dyn DiskContent,
     last: u64,
-    mut each: impl FnMut(u64, &[u8]) -> Result<(), WriteError>,
-) -> Result<(), WriteError> {
+    mut each: impl FnMut(u64, &[u8]) -> Result<(), CardWriteError>,
+) -> Result<(), CardWriteError> {
     let mut stopped = None;
     let walked = content.walk(&mut |at, bytes| {
         if at / PIECE * PIECE == last {
@@ -133,29 +133,29 @@ fn pieces(
     });
     match stopped {
         Some(error) => Err(error),
-        None => walked.map_err(WriteError::Content),
+        None => walked.map_err(CardWriteError::Content),
     }
 }
 
-impl Run<'_> {
-    fn settle(&mut self, at: u64) -> Result<(), WriteError> {
+impl FlashRun<'_> {
+    fn settle(&mut self, at: u64) -> Result<(), CardWriteError> {
         let settled = self.target.settle();
-        settled.map_err(|source| WriteError::Settle { at, source })
+        settled.map_err(|source| CardWriteError::Settle { at, source })
     }
 
-    fn zero(&mut self, range: std::ops::Range<u64>) -> Result<(), WriteError> {
+    fn zero(&mut self, range: std::ops::Range<u64>) -> Result<(), CardWriteError> {
         let at = range.start;
         let zeroed = self.target.zero(range);
-        zeroed.map_err(|source| WriteError::Write { at, source })
+        zeroed.map_err(|source| CardWriteError::Write { at, source })
     }
 
-    fn put(&mut self, at: u64, bytes: &[u8]) -> Result<(), WriteError> {
+    fn put(&mut self, at: u64, bytes: &[u8]) -> Result<(), CardWriteError> {
         let put = self.target.write_at(at, bytes);
-        put.map_err(|source| WriteError::Write { at, source })
+        put.map_err(|source| CardWriteError::Write { at, source })
     }
 
     /// Steps 1 and 2.
-    fn clear(&mut self) -> Result<(), WriteError> {
+    fn clear(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
         let (start, end) = (last.at, (last.at + PIECE).min(self.target.size()));
         // At no moment there is neither the old content nor this.
@@ -170,7 +170,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn body(&mut self, events: &Events) -> Result<u64, WriteError> {
+    fn body(&mut self, events: &Events) -> Result<u64, CardWriteError> {
         let task = events.start("writing", Some(self.content.total()), Unit::Bytes);
         let (mut written, mut unsettled) = (PIECE, 0);
         let Self {
@@ -182,7 +182,7 @@ impl Run<'_> {
         let mut each = |at: u64, bytes: &[u8]| {
             target
                 .write_at(at, bytes)
-                .map_err(|source| WriteError::Write { at, source })?;
+                .map_err(|source| CardWriteError::Write { at, source })?;
             let length = bytes.len() as u64;
             written += length;
             unsettled += length;
@@ -190,7 +190,7 @@ impl Run<'_> {
                 unsettled = 0;
                 target
                     .settle()
-                    .map_err(|source| WriteError::Settle { at, source })?;
+                    .map_err(|source| CardWriteError::Settle { at, source })?;
             }
             task.advance(length);
             Ok(())
@@ -200,7 +200,7 @@ impl Run<'_> {
         Ok(written)
     }
 
-    fn mark(&mut self) -> Result<Vec<u64>, WriteError> {
+    fn mark(&mut self) -> Result<Vec<u64>, CardWriteError> {
         let marks = self.preparation.marks.clone();
         for &at in &marks {
             self.put(at, &capacity::mark(at))?;
@@ -208,7 +208,7 @@ impl Run<'_> {
         Ok(marks)
     }
 
-    fn unmark(&mut self, marks: &[u64]) -> Result<(), WriteError> {
+    fn unmark(&mut self, marks: &[u64]) -> Result<(), CardWriteError> {
         for &at in marks {
             self.zero(at..at + capacity::MARK)?;
         }
@@ -216,7 +216,7 @@ impl Run<'_> {
     }
 
     /// Step 4.
-    fn compare(&mut self, events: &Events) -> Result<(), WriteError> {
+    fn compare(&mut self, events: &Events) -> Result<(), CardWriteError> {
         let total = self.content.total();
         let task = events.start("verifying", Some(total), Unit::Bytes);
         let Self {
@@ -236,7 +236,7 @@ impl Run<'_> {
         })?;
         for &at in &preparation.marks {
             same(*target, buffer, at, &capacity::mark(at)).map_err(|error| match error {
-                WriteError::Differs { .. } => WriteError::Loses { at },
+                CardWriteError::Differs { .. } => CardWriteError::Loses { at },
                 other => other,
             })?;
         }
@@ -245,7 +245,7 @@ impl Run<'_> {
     }
 
     /// Step 5.
-    fn last(&mut self) -> Result<(), WriteError> {
+    fn last(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
         self.put(last.at, &last.bytes)?;
         self.settle(last.at + PIECE)?;
@@ -259,11 +259,11 @@ fn same(
     buffer: &mut Vec<u8>,
     start: u64,
     expected: &[u8],
-) -> Result<(), WriteError> {
+) -> Result<(), CardWriteError> {
     buffer.resize(expected.len(), 0);
     target
         .read_back(start, buffer)
-        .map_err(|source| WriteError::Read { at: start, source })?;
+        .map_err(|source| CardWriteError::Read { at: start, source })?;
     // Where they differ takes far longer to find than whether they do.
     let place = || buffer.iter().zip(expected).position(|(a, b)| a != b);
     let Some(first) = (buffer != expected).then(place).flatten() else {
@@ -272,13 +272,13 @@ fn same(
     let at = start + first as u64;
     match capacity::offset(&buffer[capacity::block(start, at, buffer.len())]) {
         Some(written) if written != at / capacity::MARK * capacity::MARK => {
-            Err(WriteError::Wraps {
+            Err(CardWriteError::Wraps {
                 at,
                 written_at: written,
                 has: ByteSize::bytes(written.abs_diff(at / capacity::MARK * capacity::MARK)),
             })
         }
-        _ => Err(WriteError::Differs { at }),
+        _ => Err(CardWriteError::Differs { at }),
     }
 }
 
@@ -294,13 +294,13 @@ mod tests {
     const CARD: usize = 40 << 20;
 
     fn disk() -> DiskImage {
-        let part = mbr::Partition {
+        let part = mbr::MbrPartition {
             active: true,
             kind: mbr::FAT32,
             first: 8192,
             sectors: 4096,
         };
-        let table = mbr::Table {
+        let table = mbr::MbrTable {
             signature: 1,
             partitions: vec![part],
         };
@@ -309,7 +309,7 @@ mod tests {
         DiskImage::new(SIZE, extents).unwrap()
     }
 
-    fn flash(fault: Fault) -> (Memory, Result<u64, WriteError>) {
+    fn flash(fault: Fault) -> (Memory, Result<u64, CardWriteError>) {
         let mut card = Memory::used(CARD, fault);
         let disk = disk();
         let preparation = Preparation::new(&disk, CARD as u64).unwrap();
@@ -358,17 +358,17 @@ mod tests {
             let error = done.unwrap_err();
             assert!(!boots(&card), "{fault:?}: {error}");
             match (fault, &error) {
-                (Fault::Wraps(real), WriteError::Wraps { has, .. }) => {
+                (Fault::Wraps(real), CardWriteError::Wraps { has, .. }) => {
                     assert_eq!(has.get() % real, 0, "{fault:?}: {error}");
                 }
-                (Fault::Drops(real), WriteError::Loses { at }) => {
+                (Fault::Drops(real), CardWriteError::Loses { at }) => {
                     assert!(*at >= real, "{error}");
                 }
-                (Fault::Flips(_), WriteError::Differs { at: found }) => assert_eq!(*found, at),
-                (Fault::Refuses(_), WriteError::Write { at: found, .. }) => {
+                (Fault::Flips(_), CardWriteError::Differs { at: found }) => assert_eq!(*found, at),
+                (Fault::Refuses(_), CardWriteError::Write { at: found, .. }) => {
                     assert!((*found..*found + PIECE).contains(&at), "{error}");
                 }
-                (Fault::Vanishes(_), WriteError::Write { source, .. }) => {
+                (Fault::Vanishes(_), CardWriteError::Write { source, .. }) => {
                     assert_eq!(source.raw_os_error(), Some(6));
                 }
                 _ => panic!("{fault:?}: {error}"),
@@ -394,7 +394,7 @@ mod tests {
         let disk = disk();
         let preparation = Preparation::new(&disk, 5 << 20).unwrap();
         let error = write(&mut card, &disk, &preparation, &Events::none()).unwrap_err();
-        assert!(matches!(error, WriteError::TooSmall { .. }), "{error}");
+        assert!(matches!(error, CardWriteError::TooSmall { .. }), "{error}");
         assert_eq!(card.order, [0_u64; 0]);
     }
 }

@@ -1,12 +1,12 @@
 //! etcd's answers.
 
-use super::message::{Malformed, MessageReader, Value};
+use super::message::{FieldValue, Malformed, MessageReader};
 use imgbuild_recipe::values::EtcdVersion;
 use std::fmt;
 
 /// What a role may do with a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Access {
+pub enum KeyAccess {
     #[default]
     Read,
     Write,
@@ -30,14 +30,14 @@ impl fmt::Display for MemberId {
 
 /// What every answer begins with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Header {
+pub(super) struct ResponseHeader {
     pub(super) member_id: MemberId,
     pub(super) cluster_id: u64,
     pub(super) revision: u64,
 }
 
-impl MessageReader for Header {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+impl MessageReader for ResponseHeader {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.cluster_id = value.number()?,
             2 => self.member_id = MemberId(value.number()?),
@@ -50,8 +50,8 @@ impl MessageReader for Header {
 
 /// How a member is (`Maintenance/Status`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Status {
-    header: Header,
+pub struct EndpointStatus {
+    header: ResponseHeader,
     pub version: String,
     /// The version its files are in; etcd 3.6 and later.
     pub storage_version: Option<String>,
@@ -82,7 +82,7 @@ struct DowngradeInfo {
 }
 
 impl MessageReader for DowngradeInfo {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.is_on = value.is_on()?,
             2 => self.target = value.text()?,
@@ -92,8 +92,8 @@ impl MessageReader for DowngradeInfo {
     }
 }
 
-impl MessageReader for Status {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+impl MessageReader for EndpointStatus {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.header = value.message()?,
             2 => self.version = value.text()?,
@@ -116,7 +116,7 @@ impl MessageReader for Status {
     }
 }
 
-impl Status {
+impl EndpointStatus {
     #[must_use]
     pub const fn id(&self) -> MemberId {
         self.header.member_id
@@ -156,7 +156,7 @@ pub struct Member {
 }
 
 impl MessageReader for Member {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.id = MemberId(value.number()?),
             2 => self.name = value.text()?,
@@ -211,7 +211,7 @@ struct AlarmFields {
 }
 
 impl MessageReader for AlarmFields {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.member = MemberId(value.number()?),
             2 => self.kind = value.number()?,
@@ -222,10 +222,10 @@ impl MessageReader for AlarmFields {
 }
 
 #[derive(Default)]
-pub(super) struct Members(pub(super) Vec<Member>);
+pub(super) struct MemberList(pub(super) Vec<Member>);
 
-impl MessageReader for Members {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+impl MessageReader for MemberList {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
             self.0.push(value.message()?);
         }
@@ -237,7 +237,7 @@ impl MessageReader for Members {
 pub(super) struct Alarms(pub(super) Vec<Alarm>);
 
 impl MessageReader for Alarms {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
             let AlarmFields { member, kind } = value.message()?;
             let kinds = [AlarmKind::NoSpace, AlarmKind::Corrupt];
@@ -254,11 +254,11 @@ impl MessageReader for Alarms {
 /// An answer of which only the head counts.
 #[derive(Default)]
 pub(super) struct EmptyResponse {
-    pub(super) header: Header,
+    pub(super) header: ResponseHeader,
 }
 
 impl MessageReader for EmptyResponse {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 1 {
             self.header = value.message()?;
         }
@@ -268,10 +268,10 @@ impl MessageReader for EmptyResponse {
 
 /// Keys with their values.
 #[derive(Default)]
-pub(super) struct Keys(pub(super) Vec<(String, String)>);
+pub(super) struct KeyValues(pub(super) Vec<(String, String)>);
 
-impl MessageReader for Keys {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+impl MessageReader for KeyValues {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
             let KeyValue { key, value } = value.message()?;
             self.0.push((key, value));
@@ -287,7 +287,7 @@ struct KeyValue {
 }
 
 impl MessageReader for KeyValue {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             1 => self.key = value.text()?,
             5 => self.value = value.text()?,
@@ -299,12 +299,12 @@ impl MessageReader for KeyValue {
 
 /// What a role may do with which keys.
 #[derive(Default)]
-pub(super) struct Permissions(pub(super) Vec<(String, Access)>);
+pub(super) struct Permissions(pub(super) Vec<(String, KeyAccess)>);
 
 impl MessageReader for Permissions {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
-            let Permission { key, access } = value.message()?;
+            let RolePermission { key, access } = value.message()?;
             self.0.push((key, access));
         }
         Ok(())
@@ -312,15 +312,15 @@ impl MessageReader for Permissions {
 }
 
 #[derive(Default)]
-struct Permission {
+struct RolePermission {
     key: String,
-    access: Access,
+    access: KeyAccess,
 }
 
-impl MessageReader for Permission {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+impl MessageReader for RolePermission {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
-            1 if value.is_on()? => self.access = Access::Write,
+            1 if value.is_on()? => self.access = KeyAccess::Write,
             2 => self.key = value.text()?,
             _ => {}
         }
@@ -333,7 +333,7 @@ impl MessageReader for Permission {
 pub(super) struct Transaction(pub(super) bool);
 
 impl MessageReader for Transaction {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
             self.0 = value.is_on()?;
         }
@@ -346,7 +346,7 @@ impl MessageReader for Transaction {
 pub(super) struct LeaseGranted(pub(super) u64);
 
 impl MessageReader for LeaseGranted {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 2 {
             self.0 = value.number()?;
         }
@@ -359,7 +359,7 @@ impl MessageReader for LeaseGranted {
 pub(super) struct Lives(pub(super) u64);
 
 impl MessageReader for Lives {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         if field == 3 {
             self.0 = value.number()?;
         }
@@ -377,7 +377,7 @@ pub struct SnapshotChunk {
 }
 
 impl MessageReader for SnapshotChunk {
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
         match field {
             2 => self.remaining_bytes = value.number()?,
             3 => self.blob = value.bytes()?.to_vec(),
@@ -409,7 +409,7 @@ mod tests {
             .bytes(11, "3.6.0")
             .bytes(13, downgrade.into_bytes())
             .bytes(99, "?");
-        let status = Status::read(&status.into_bytes()).unwrap();
+        let status = EndpointStatus::read(&status.into_bytes()).unwrap();
         assert_eq!(status.id().to_string(), "8e9e");
         assert_eq!((status.cluster(), status.leader()), (7, Some(status.id())));
         assert_eq!((status.size, status.in_use), (20_480, 16_384));
@@ -421,7 +421,7 @@ mod tests {
     #[test]
     fn what_is_left_out_has_its_default() {
         let status = MessageWriter::default().bytes(2, "3.5.16").into_bytes();
-        let status = Status::read(&status).unwrap();
+        let status = EndpointStatus::read(&status).unwrap();
         assert_eq!((status.leader(), status.quota), (None, 0));
         assert_eq!(status.stored_as(), "3.5.16".parse().ok());
     }

@@ -1,5 +1,5 @@
 use super::answers::{
-    Alarm, Alarms, EmptyResponse, Member, MemberId, Members, SnapshotChunk, Status,
+    Alarm, Alarms, EmptyResponse, EndpointStatus, Member, MemberId, MemberList, SnapshotChunk,
 };
 use super::channel::{self, Messages};
 use super::endpoint::Endpoint;
@@ -34,14 +34,14 @@ const REWRITE: Duration = Duration::from_secs(30 * 60);
 
 /// What the connection to a member tells of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Connection {
+pub struct ConnectionInfo {
     /// When the certificate ends that it shows.
     pub certificate_until: Option<Epoch>,
 }
 
 /// Asks the members of one cluster. Not for use by asynchronous code: it waits for their answers.
 #[derive(Clone)]
-pub struct Client {
+pub struct EtcdClient {
     runtime: Arc<Runtime>,
     /// For calls, and for what is served without gRPC at the same port.
     calls: Http,
@@ -49,7 +49,7 @@ pub struct Client {
     streaming: Http,
 }
 
-impl Client {
+impl EtcdClient {
     /// A client that trusts the cluster's CA only and shows the administrator's certificate.
     ///
     /// # Errors
@@ -98,7 +98,7 @@ impl Client {
     }
 
     /// How a member is, and what the connection tells.
-    pub fn status(&self, at: &Endpoint) -> Result<(Status, Connection), ApiError> {
+    pub fn status(&self, at: &Endpoint) -> Result<(EndpointStatus, ConnectionInfo), ApiError> {
         self.call(at, "Maintenance/Status", MessageWriter::default(), ANSWER)
     }
 
@@ -112,7 +112,7 @@ impl Client {
 
     /// The members that the one at `at` knows of; it does not ask the others.
     pub fn members(&self, at: &Endpoint) -> Result<Vec<Member>, ApiError> {
-        let Members(members) = self.ask(at, "Cluster/MemberList", MessageWriter::default())?;
+        let MemberList(members) = self.ask(at, "Cluster/MemberList", MessageWriter::default())?;
         Ok(members)
     }
 
@@ -238,7 +238,7 @@ impl Client {
         what: &str,
         question: MessageWriter,
         patience: Duration,
-    ) -> Result<(A, Connection), ApiError> {
+    ) -> Result<(A, ConnectionInfo), ApiError> {
         let call = self.calls.post(channel::url(at, what)).timeout(patience);
         self.runtime.block_on(async {
             let response = channel::ask(at, call, question).await?;
@@ -249,11 +249,11 @@ impl Client {
     }
 }
 
-fn connection(response: &Response) -> Connection {
+fn connection(response: &Response) -> ConnectionInfo {
     let info = response.extensions().get::<TlsInfo>();
     let shown = info.and_then(|info| info.peer_certificate());
     let certificate = shown.and_then(|der| Certificate::from_der(der.to_vec()).ok());
-    Connection {
+    ConnectionInfo {
         certificate_until: certificate.map(|certificate| certificate.validity().not_after()),
     }
 }

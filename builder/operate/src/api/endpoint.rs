@@ -1,4 +1,4 @@
-use imgbuild_base::{Class, Classified, Failure};
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use std::fmt;
 use std::str::FromStr;
 
@@ -20,7 +20,7 @@ impl Endpoint {
 pub struct EndpointError(String);
 
 impl Classified for EndpointError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         Failure::Usage.into()
     }
 }

@@ -1,5 +1,5 @@
 use super::endpoint::Endpoint;
-use imgbuild_base::{Class, Classified, Failure};
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use std::error::Error;
 
 /// The credentials cannot be used.
@@ -11,7 +11,7 @@ pub struct CredentialsError {
 }
 
 impl Classified for CredentialsError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         Failure::Other.into()
     }
 }
@@ -88,8 +88,8 @@ impl ApiError {
 }
 
 impl Classified for ApiError {
-    fn class(&self) -> Class {
-        Class {
+    fn class(&self) -> ErrorClass {
+        ErrorClass {
             failure: Failure::Cluster,
             hint: self.hint(),
         }

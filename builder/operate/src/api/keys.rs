@@ -1,7 +1,7 @@
 //! The few keys that imgbuild has in a cluster.
 
-use super::answers::{EmptyResponse, Keys, LeaseGranted, Lives, Transaction};
-use super::client::Client;
+use super::answers::{EmptyResponse, KeyValues, LeaseGranted, Lives, Transaction};
+use super::client::EtcdClient;
 use super::endpoint::Endpoint;
 use super::error::ApiError;
 use super::message::MessageWriter;
@@ -22,14 +22,14 @@ fn all(prefix: &str) -> MessageWriter {
     MessageWriter::default().bytes(1, prefix).bytes(2, end)
 }
 
-impl Client {
+impl EtcdClient {
     /// The keys that begin with `prefix`, without it, and their values.
     pub fn values(
         &self,
         at: &Endpoint,
         prefix: &str,
     ) -> Result<BTreeMap<String, String>, ApiError> {
-        let Keys(found) = self.ask(at, "KV/Range", all(prefix))?;
+        let KeyValues(found) = self.ask(at, "KV/Range", all(prefix))?;
         let found = found.into_iter().map(|(key, value)| {
             let key = key.strip_prefix(prefix).unwrap_or(&key).to_owned();
             (key, value)

@@ -69,7 +69,7 @@ impl std::error::Error for Malformed {}
 /// A message that can be read.
 pub(super) trait MessageReader: Default {
     /// Takes what a field holds; newer versions have fields that are unknown here.
-    fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed>;
+    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed>;
 
     /// Reads a whole message.
     fn read(mut bytes: &[u8]) -> Result<Self, Malformed> {
@@ -77,13 +77,13 @@ pub(super) trait MessageReader: Default {
         while !bytes.is_empty() {
             let head = varint(&mut bytes)?;
             let value = match head & 7 {
-                NUMBER => Value::Number(varint(&mut bytes)?),
-                EIGHT_BYTES => Value::Bytes(first(&mut bytes, 8)?),
+                NUMBER => FieldValue::Number(varint(&mut bytes)?),
+                EIGHT_BYTES => FieldValue::Bytes(first(&mut bytes, 8)?),
                 BYTES => {
                     let length = varint(&mut bytes)?;
-                    Value::Bytes(first(&mut bytes, length)?)
+                    FieldValue::Bytes(first(&mut bytes, length)?)
                 }
-                FOUR_BYTES => Value::Bytes(first(&mut bytes, 4)?),
+                FOUR_BYTES => FieldValue::Bytes(first(&mut bytes, 4)?),
                 _ => return Err(Malformed),
             };
             answer.take(head >> 3, value)?;
@@ -94,12 +94,12 @@ pub(super) trait MessageReader: Default {
 
 /// What a field holds.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Value<'a> {
+pub(super) enum FieldValue<'a> {
     Number(u64),
     Bytes(&'a [u8]),
 }
 
-impl<'a> Value<'a> {
+impl<'a> FieldValue<'a> {
     pub(super) fn number(self) -> Result<u64, Malformed> {
         match self {
             Self::Number(number) => Ok(number),
@@ -156,10 +156,10 @@ mod tests {
     struct Fields(Vec<(u64, Vec<u8>)>);
 
     impl MessageReader for Fields {
-        fn take(&mut self, field: u64, value: Value<'_>) -> Result<(), Malformed> {
+        fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
             let held = match value {
-                Value::Number(number) => number.to_string().into_bytes(),
-                Value::Bytes(bytes) => bytes.to_vec(),
+                FieldValue::Number(number) => number.to_string().into_bytes(),
+                FieldValue::Bytes(bytes) => bytes.to_vec(),
             };
             self.0.push((field, held));
             Ok(())

@@ -13,8 +13,8 @@ mod keys;
 mod message;
 mod roles;
 
-pub use answers::{Access, Alarm, AlarmKind, Member, MemberId, SnapshotChunk, Status};
-pub use client::{Client, Connection, SnapshotChunks};
+pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId, SnapshotChunk};
+pub use client::{ConnectionInfo, EtcdClient, SnapshotChunks};
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{ApiError, CredentialsError};
 pub(crate) use error::{STRANGER, is_untrusted_certificate};

@@ -1,12 +1,12 @@
 //! Roles of etcd's users. They can be made while the database is full, when no key and no lease can.
 
-use super::answers::{Access, EmptyResponse, Permissions};
-use super::client::Client;
+use super::answers::{EmptyResponse, KeyAccess, Permissions};
+use super::client::EtcdClient;
 use super::endpoint::Endpoint;
 use super::error::ApiError;
 use super::message::MessageWriter;
 
-impl Client {
+impl EtcdClient {
     /// Makes a role; whether there was none of that name.
     pub fn create_role(&self, at: &Endpoint, name: &str) -> Result<bool, ApiError> {
         let question = MessageWriter::default().bytes(1, name);
@@ -34,10 +34,10 @@ impl Client {
         at: &Endpoint,
         role: &str,
         key: &str,
-        access: Access,
+        access: KeyAccess,
     ) -> Result<(), ApiError> {
         let permission = MessageWriter::default()
-            .number(1, u64::from(access == Access::Write))
+            .number(1, u64::from(access == KeyAccess::Write))
             .bytes(2, key);
         let question = MessageWriter::default()
             .bytes(1, role)
@@ -51,7 +51,7 @@ impl Client {
         &self,
         at: &Endpoint,
         role: &str,
-    ) -> Result<Option<Vec<(String, Access)>>, ApiError> {
+    ) -> Result<Option<Vec<(String, KeyAccess)>>, ApiError> {
         let question = MessageWriter::default().bytes(1, role);
         match self.ask(at, "Auth/RoleGet", question) {
             Ok(Permissions(found)) => Ok(Some(found)),

@@ -3,7 +3,7 @@
 //! A signing key is replaced by two deploys. In the first, the firmware learns the new key and the node starts
 //! a system signed with it. In the second, the old key and the generations that it has signed are removed.
 
-use crate::node::{DbUpdate, Node, NodeError, Protection};
+use crate::node::{DbUpdate, NodeError, Protection, RemoteNode};
 use crate::protection::check_kind;
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Digest, Epoch, Failure};
@@ -82,7 +82,7 @@ impl BootChainUpdate {
 
     /// In this order, the firmware trusts all that it may start at every moment. `kept` are the generation that
     /// runs and the new one.
-    pub(super) fn apply(&self, node: &Node<'_>, kept: [u32; 2]) -> Result<(), NodeError> {
+    pub(super) fn apply(&self, node: &RemoteNode<'_>, kept: [u32; 2]) -> Result<(), NodeError> {
         if let Some((DbUpdate::TrustNew, update)) = &self.db {
             node.enrol(DbUpdate::TrustNew, update)?;
         }

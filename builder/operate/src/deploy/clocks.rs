@@ -6,7 +6,7 @@
 
 use super::{DeploySource, NodePlan};
 use crate::addresses::Addresses;
-use crate::node::{Node, NodeError};
+use crate::node::{NodeError, RemoteNode};
 use crate::survey::Survey;
 use imgbuild_base::Epoch;
 use imgbuild_cluster::CLOCK_FLOOR;
@@ -40,7 +40,7 @@ pub(super) fn advance(
         theirs.or_else(told).is_some_and(|time| time < first)
     });
     for member in late {
-        Node::find(&member.name, addresses, keys)?.advance_clock(floor)?;
+        RemoteNode::find(&member.name, addresses, keys)?.advance_clock(floor)?;
     }
     Ok(())
 }

@@ -19,9 +19,9 @@ mod versions;
 
 pub use changes::Effect;
 pub use run::run;
-pub use versions::VersionError;
+pub use versions::VersionChangeError;
 
-use crate::node::{Node, NodeState};
+use crate::node::{NodeState, RemoteNode};
 use crate::stage::NodeReport;
 use crate::survey::{Survey, SurveyedMember};
 use boot_chain::BootChainUpdate;
@@ -84,7 +84,7 @@ impl Default for DeployOptions {
 /// What is to happen to one node.
 #[derive(Debug)]
 pub struct NodePlan<'a> {
-    node: Node<'a>,
+    node: RemoteNode<'a>,
     state: NodeState,
     source: DeploySource<'a>,
     boot_chain: BootChainUpdate,
@@ -104,7 +104,7 @@ enum DeploySource<'a> {
 
 impl DeploySource<'_> {
     /// As files on a node that is as `state` says.
-    fn target(&self, node: &Node<'_>, state: &NodeState) -> Result<NewGeneration, AnyError> {
+    fn target(&self, node: &RemoteNode<'_>, state: &NodeState) -> Result<NewGeneration, AnyError> {
         match self {
             Self::Built(system) => NewGeneration::of_system(system, state),
             Self::Renewed(system, renewal) => {
@@ -149,7 +149,10 @@ fn no_other(node: &str) -> AnyError {
 }
 
 /// Refuses versions of etcd that may not follow those that the nodes' members run.
-pub fn check_versions(nodes: &[&resolved::Node], survey: &Survey) -> Result<(), VersionError> {
+pub fn check_versions(
+    nodes: &[&resolved::Node],
+    survey: &Survey,
+) -> Result<(), VersionChangeError> {
     for node in nodes {
         let is_it = |seen: &&SurveyedMember| seen.name == node.name.as_str();
         let seen = survey.members.iter().find(is_it);

@@ -8,7 +8,7 @@ use super::changes::UntrustedCa;
 use super::cluster_health::seen;
 use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_other, versions};
 use crate::addresses::Addresses;
-use crate::node::{BootAttempts, FileRole, Keys, Node, NodeError, NodeState};
+use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 use imgbuild_cluster::pod::MANIFEST_PATH;
@@ -23,9 +23,9 @@ const SOON: Duration = Duration::from_secs(30);
 
 /// Nodes that are about to be changed, and how they are reached.
 #[derive(Clone, Copy)]
-pub(super) struct Planner<'a> {
+pub(super) struct DeployPlanner<'a> {
     pub(super) addresses: &'a Addresses,
-    pub(super) keys: &'a Keys,
+    pub(super) keys: &'a SshKeys,
     pub(super) survey: &'a Survey,
     /// Whether they are only looked at. Otherwise no other imgbuild may change them until the keys are
     /// dropped.
@@ -36,7 +36,7 @@ pub(super) struct Planner<'a> {
     pub(super) events: &'a Events,
 }
 
-impl<'a> Planner<'a> {
+impl<'a> DeployPlanner<'a> {
     /// Looks at a node and says what bringing it to its system takes. One is looked at after the other,
     /// because they hash what they have, and one member has to serve.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
@@ -60,7 +60,7 @@ impl<'a> Planner<'a> {
     /// Refuses systems that would end a node's part in the cluster, or begin one: the others have to know.
     fn check_membership(
         &self,
-        node: &Node<'_>,
+        node: &RemoteNode<'_>,
         state: &NodeState,
         system: &NodeSystem,
     ) -> Result<(), AnyError> {
@@ -151,8 +151,8 @@ impl<'a> Planner<'a> {
         })
     }
 
-    fn look_at(&self, name: &'a str) -> Result<(Node<'a>, NodeState), AnyError> {
-        let node = Node::find(name, self.addresses, self.keys)?;
+    fn look_at(&self, name: &'a str) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
+        let node = RemoteNode::find(name, self.addresses, self.keys)?;
         let mut members = self.survey.members.iter();
         let answers = members.any(|member| member.name == name && member.answer.is_ok());
         let patience = match answers {
@@ -173,7 +173,7 @@ impl<'a> Planner<'a> {
     /// Refuses an earlier generation whose etcd cannot read the data as they are now.
     fn check_version(
         &self,
-        node: &Node<'_>,
+        node: &RemoteNode<'_>,
         state: &NodeState,
         before: u32,
     ) -> Result<(), AnyError> {
@@ -208,7 +208,7 @@ fn version(note: &str) -> Option<EtcdVersion> {
 }
 
 fn planned<'a>(
-    node: Node<'a>,
+    node: RemoteNode<'a>,
     state: NodeState,
     source: DeploySource<'a>,
     system: &NodeSystem,
@@ -241,7 +241,7 @@ fn other_config_txt(node: &str) -> AnyError {
 }
 
 fn changes(
-    node: &Node<'_>,
+    node: &RemoteNode<'_>,
     state: &NodeState,
     target: &NewGeneration,
     system: &NodeSystem,

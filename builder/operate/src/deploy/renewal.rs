@@ -5,7 +5,7 @@
 //! own layer, and a small one with certificates alone lies above it. The next deploy replaces both.
 
 use super::node_files::{differing, is_certificate, is_live};
-use crate::node::{Generation, Node, NodeState};
+use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Tree, TreePath, with_causes};
 use imgbuild_cluster::{CLOCK_FLOOR, UPDATE_PROGRAM};
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -45,7 +45,7 @@ fn only_whole(why: String) -> AnyError {
 
 impl Renewal {
     pub(super) fn new(
-        node: &Node<'_>,
+        node: &RemoteNode<'_>,
         state: &NodeState,
         system: &NodeSystem,
     ) -> Result<Self, AnyError> {
@@ -106,7 +106,7 @@ impl Renewal {
 }
 
 /// A layer with a node's certificates, and the directories in which they are.
-fn certificates(own: &Tree) -> Result<Body, squashfs::WriteError> {
+fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
     let files = own.iter().map(|(path, _)| path);
     let files: Vec<&TreePath> = files
         .filter(|path| is_certificate(path.as_str(), own))
@@ -119,7 +119,7 @@ fn certificates(own: &Tree) -> Result<Body, squashfs::WriteError> {
     let mut tree = own.clone();
     tree.retain(|path, _| kept.contains(path));
     let floor = tree.at(CLOCK_FLOOR).map(|floor| floor.meta.mtime);
-    let options = squashfs::Options::new(floor.unwrap_or(Epoch::ZERO));
+    let options = squashfs::SquashOptions::new(floor.unwrap_or(Epoch::ZERO));
     let mut bytes = Cursor::new(Vec::new());
     squashfs::write(&tree, &options, &mut bytes)?;
     Ok(Body::new(bytes.into_inner()))

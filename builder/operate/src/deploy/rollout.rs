@@ -5,7 +5,7 @@ use super::cluster_health::{seen, trouble};
 use super::new_generation::NewGeneration;
 use super::{ClientOrder, DeployOptions, DeploySource, Effect, NodePlan, clocks};
 use crate::addresses::{Addresses, MemberAddress};
-use crate::api::{Client, Endpoint, MemberId, Status};
+use crate::api::{Endpoint, EndpointStatus, EtcdClient, MemberId};
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
 use crate::node::{BootAttempts, BootState, Loader, NodeState};
@@ -38,16 +38,16 @@ pub(super) struct DeployedNode {
 
 /// A running cluster whose nodes are brought to something.
 struct Rollout<'a> {
-    client: &'a Client,
+    client: &'a EtcdClient,
     addresses: &'a [MemberAddress],
     options: DeployOptions,
     events: &'a Events,
     unfinished: Unfinished,
-    record: Cell<Option<Record<'a>>>,
+    record: Cell<Option<RolloutRecorder<'a>>>,
 }
 
 /// Writes down what the nodes get, before the first of them changes.
-pub(super) type Record<'a> = &'a dyn Fn() -> io::Result<()>;
+pub(super) type RolloutRecorder<'a> = &'a dyn Fn() -> io::Result<()>;
 
 /// A generation that a node has stored.
 struct StoredGeneration {
@@ -61,10 +61,10 @@ struct StoredGeneration {
 /// where something fails before. Nodes that were done by then stay so, and deploying again goes on from there.
 pub(super) fn roll(
     mut nodes: Vec<NodePlan<'_>>,
-    client: &Client,
+    client: &EtcdClient,
     addresses: &Addresses,
     options: DeployOptions,
-    record: Record<'_>,
+    record: RolloutRecorder<'_>,
     events: &Events,
 ) -> Result<Vec<DeployedNode>, AnyError> {
     let roll = Rollout {
@@ -397,7 +397,7 @@ impl Rollout<'_> {
         addresses.find(|address| address.node.as_deref() == Some(node))
     }
 
-    fn status(&self, node: &str) -> Option<Status> {
+    fn status(&self, node: &str) -> Option<EndpointStatus> {
         let (status, _) = self.client.status(&self.address(node)?.endpoint).ok()?;
         Some(status)
     }
@@ -416,7 +416,7 @@ impl Rollout<'_> {
         number: u32,
         before: Option<&BootState>,
         failed_before: &BTreeSet<String>,
-        status: Option<Status>,
+        status: Option<EndpointStatus>,
     ) -> Result<(), AnyError> {
         let name = planned.name();
         let deadline = Instant::now() + self.options.patience + STARTS;
@@ -465,10 +465,10 @@ impl Rollout<'_> {
     }
 
     /// Whether a member's data have the form of a newer minor version than they had.
-    fn has_risen(&self, node: &str, before: Option<&Status>) -> bool {
+    fn has_risen(&self, node: &str, before: Option<&EndpointStatus>) -> bool {
         let now = self.status(node);
         let now = now.filter(|now| now.storage_version.is_some());
-        let minor = |status: &Status| status.stored_as().map(|version| version.minor);
+        let minor = |status: &EndpointStatus| status.stored_as().map(|version| version.minor);
         match (before.and_then(minor), now.as_ref().and_then(minor)) {
             (Some(before), Some(now)) => now > before,
             _ => false,

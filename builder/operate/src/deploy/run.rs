@@ -1,8 +1,8 @@
 //! A deploy from its request to its report.
 
 use super::boot_chain::SignerChange;
-use super::plan::Planner;
-use super::rollout::{DeployedNode, Record, roll};
+use super::plan::DeployPlanner;
+use super::rollout::{DeployedNode, RolloutRecorder, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
@@ -28,7 +28,7 @@ pub fn run(request: &Request, options: DeployOptions, report: Report<'_>) -> Res
 pub(crate) fn run_with_record(
     request: &Request,
     options: DeployOptions,
-    record: Record<'_>,
+    record: RolloutRecorder<'_>,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
     let mut outcome = change_nodes(request, options, record, report)?;
@@ -40,13 +40,13 @@ pub(crate) fn run_with_record(
 }
 
 /// What became of the nodes.
-pub(crate) struct Outcome {
+pub(crate) struct DeployOutcome {
     result: DeployReport,
     /// Nodes that could not be reached.
     away: Vec<String>,
 }
 
-impl Outcome {
+impl DeployOutcome {
     /// Writes the admin bundle of what the nodes run now.
     pub(crate) fn renew_admin(&mut self, request: &Request) -> Result<(), AnyError> {
         let secret = request
@@ -90,9 +90,9 @@ fn unreachable(nodes: &[String]) -> AnyError {
 pub(crate) fn change_nodes(
     request: &Request,
     options: DeployOptions,
-    record: Record<'_>,
+    record: RolloutRecorder<'_>,
     report: Report<'_>,
-) -> Result<Outcome, AnyError> {
+) -> Result<DeployOutcome, AnyError> {
     let ClusterAccess {
         secret,
         keys,
@@ -111,7 +111,7 @@ pub(crate) fn change_nodes(
         }
     };
     let nodes = request.nodes();
-    let planner = Planner {
+    let planner = DeployPlanner {
         addresses: &addresses,
         keys: &keys,
         survey: &survey,
@@ -189,7 +189,7 @@ pub(crate) fn change_nodes(
             }
         }
     }
-    Ok(Outcome {
+    Ok(DeployOutcome {
         result: DeployReport {
             dry_run: options.dry_run,
             nodes,

@@ -1,8 +1,8 @@
 //! Which version of etcd may follow which on a cluster with data
 //! (<https://etcd.io/docs/v3.6/upgrades/>, <https://etcd.io/docs/v3.6/downgrades/>).
 
-use crate::api::Status;
-use imgbuild_base::{Class, Classified, Failure};
+use crate::api::EndpointStatus;
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_recipe::values::EtcdVersion;
 
 /// The first patches whose members the next minor version takes over whole: before 3.6, see etcd's issue
@@ -21,7 +21,7 @@ const READY: [EtcdVersion; 2] = [
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum VersionError {
+pub enum VersionChangeError {
     #[error("etcd {from} cannot be changed to {to} in one step")]
     TooFar {
         from: EtcdVersion,
@@ -39,8 +39,8 @@ pub enum VersionError {
     Back { from: EtcdVersion, to: EtcdVersion },
 }
 
-impl Classified for VersionError {
-    fn class(&self) -> Class {
+impl Classified for VersionChangeError {
+    fn class(&self) -> ErrorClass {
         Failure::Recipe.hint(match self {
             Self::TooFar { next, .. } => {
                 format!("deploy etcd 3.{next} first: upgrade one minor version at a time")
@@ -57,7 +57,7 @@ impl Classified for VersionError {
 }
 
 /// Whether a member that is as `status` says may run `to` next.
-pub(super) fn check(status: &Status, to: EtcdVersion) -> Result<(), VersionError> {
+pub(super) fn check(status: &EndpointStatus, to: EtcdVersion) -> Result<(), VersionChangeError> {
     // A version that is not a release is the user's deliberate choice.
     let Ok(from) = status.version.parse::<EtcdVersion>() else {
         return Ok(());
@@ -65,15 +65,15 @@ pub(super) fn check(status: &Status, to: EtcdVersion) -> Result<(), VersionError
     let stored = status.stored_as().unwrap_or(from);
     let ready = READY.into_iter().find(|ready| ready.minor == from.minor);
     if let Some(first) = ready.filter(|first| to.minor == from.minor + 1 && from < *first) {
-        return Err(VersionError::TooOld { from, to, first });
+        return Err(VersionChangeError::TooOld { from, to, first });
     }
     match (from.minor, to.minor) {
-        (old, new) if new.abs_diff(old) > 1 => Err(VersionError::TooFar {
+        (old, new) if new.abs_diff(old) > 1 => Err(VersionChangeError::TooFar {
             from,
             to,
             next: if new > old { old + 1 } else { old - 1 },
         }),
-        (old, new) if new < old && stored.minor > new => Err(VersionError::Back { from, to }),
+        (old, new) if new < old && stored.minor > new => Err(VersionChangeError::Back { from, to }),
         _ => Ok(()),
     }
 }
@@ -82,8 +82,8 @@ pub(super) fn check(status: &Status, to: EtcdVersion) -> Result<(), VersionError
 mod tests {
     use super::*;
 
-    fn step(from: &str, stored: Option<&str>, to: &str) -> Result<(), VersionError> {
-        let mut status = Status::default();
+    fn step(from: &str, stored: Option<&str>, to: &str) -> Result<(), VersionChangeError> {
+        let mut status = EndpointStatus::default();
         status.version = from.to_owned();
         status.storage_version = stored.map(str::to_owned);
         check(&status, to.parse().unwrap())
@@ -101,19 +101,19 @@ mod tests {
         }
         assert!(matches!(
             step("3.5.30", None, "3.7.0"),
-            Err(VersionError::TooFar { next: 6, .. })
+            Err(VersionChangeError::TooFar { next: 6, .. })
         ));
         assert!(matches!(
             step("3.7.0", Some("3.5.0"), "3.5.30"),
-            Err(VersionError::TooFar { next: 6, .. })
+            Err(VersionChangeError::TooFar { next: 6, .. })
         ));
         assert!(matches!(
             step("3.5.25", None, "3.6.0"),
-            Err(VersionError::TooOld { .. })
+            Err(VersionChangeError::TooOld { .. })
         ));
         assert!(matches!(
             step("3.6.10", None, "3.7.0"),
-            Err(VersionError::TooOld { first, .. }) if first.to_string() == "3.6.11"
+            Err(VersionChangeError::TooOld { first, .. }) if first.to_string() == "3.6.11"
         ));
         assert_eq!(step("3.6.11", None, "3.7.0"), Ok(()));
     }
@@ -123,7 +123,7 @@ mod tests {
     fn a_cluster_goes_back_when_its_data_have() {
         assert!(matches!(
             step("3.6.16", Some("3.6.0"), "3.5.26"),
-            Err(VersionError::Back { .. })
+            Err(VersionChangeError::Back { .. })
         ));
         assert_eq!(step("3.6.16", Some("3.5.0"), "3.5.26"), Ok(()));
     }

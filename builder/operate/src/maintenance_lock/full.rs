@@ -7,7 +7,7 @@
 
 use super::held::{BEAT, KEY, LIVES, LOOK, MaintenanceLock, MaintenanceLockError, first};
 use crate::addresses::MemberAddress;
-use crate::api::{Access, ApiError, Client};
+use crate::api::{ApiError, EtcdClient, KeyAccess};
 use imgbuild_base::Events;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -15,7 +15,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 /// Waits until no one holds such a lock. That of a process that was killed is removed; returns whether there
 /// was one.
 pub(super) fn wait(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     events: &Events,
 ) -> Result<bool, MaintenanceLockError> {
@@ -39,7 +39,7 @@ pub(super) fn wait(
 }
 
 /// The holder's name.
-fn holder(permissions: &[(String, Access)]) -> String {
+fn holder(permissions: &[(String, KeyAccess)]) -> String {
     let name = permissions
         .first()
         .and_then(|(key, _)| key.rsplit_once(' '));
@@ -49,7 +49,7 @@ fn holder(permissions: &[(String, Access)]) -> String {
 /// Acquires the lock for `who` if it is free. `was_left`: another process may have seen as well that the
 /// last one was left behind, and remove this one for it.
 pub(super) fn take(
-    client: &Client,
+    client: &EtcdClient,
     addresses: &[MemberAddress],
     who: &str,
     was_left: bool,
@@ -77,7 +77,7 @@ pub(super) fn take(
 }
 
 fn is_own(
-    permissions: Result<Option<Vec<(String, Access)>>, ApiError>,
+    permissions: Result<Option<Vec<(String, KeyAccess)>>, ApiError>,
     own: &str,
 ) -> Result<bool, ApiError> {
     let permissions = permissions?.unwrap_or_default();
@@ -85,18 +85,20 @@ fn is_own(
 }
 
 fn hold(
-    client: Client,
+    client: EtcdClient,
     addresses: Vec<MemberAddress>,
     own: String,
 ) -> Result<MaintenanceLock, ApiError> {
-    first(&addresses, |at| client.permit(at, KEY, &own, Access::Read))?;
+    first(&addresses, |at| {
+        client.permit(at, KEY, &own, KeyAccess::Read)
+    })?;
     let (end, ended) = channel();
     let beat = std::thread::spawn(move || {
-        let mut access = Access::Read;
+        let mut access = KeyAccess::Read;
         while ended.recv_timeout(BEAT) == Err(RecvTimeoutError::Timeout) {
             access = match access {
-                Access::Read => Access::Write,
-                Access::Write => Access::Read,
+                KeyAccess::Read => KeyAccess::Write,
+                KeyAccess::Write => KeyAccess::Read,
             };
             // Nodes remove roles that their recipe does not name when its users change.
             let _ = first(&addresses, |at| client.create_role(at, KEY));

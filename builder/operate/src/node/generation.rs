@@ -97,8 +97,8 @@ pub enum BootAttempts {
     Some(u32),
 }
 
-/// FileRole, digest and path of a file.
-pub(crate) type Stored = (FileRole, Digest, String);
+/// Role, digest and path of a file.
+pub(crate) type ListedFile = (FileRole, Digest, String);
 
 /// A generation on a node's boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,7 +127,7 @@ pub(crate) fn own_layers(highest: &str) -> usize {
 
 impl Generation {
     /// What it has in common with other nodes, and the node's own layers, lowest first.
-    pub(crate) fn split(&self) -> (&[Stored], &[Stored]) {
+    pub(crate) fn split(&self) -> (&[ListedFile], &[ListedFile]) {
         let own = self.parts.last().map_or(0, |(.., path)| own_layers(path));
         self.parts.split_at(self.parts.len().saturating_sub(own))
     }

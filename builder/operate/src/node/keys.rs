@@ -2,7 +2,7 @@
 //! nodes' host keys, which do too. Nothing of the user's own ssh is asked or changed.
 
 use super::held::Held;
-use super::signer::{Signer, remove_abandoned};
+use super::signer::{SigningSocket, remove_abandoned};
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Failure, with_causes};
 use imgbuild_cluster::access::{deploy_key, host_key};
@@ -20,14 +20,14 @@ const PREFIX: &str = "imgbuild-";
 /// sockets. It is gone when this is dropped, or the program is interrupted; what a killed run leaves is
 /// removed by the next.
 #[derive(Debug)]
-pub struct Keys {
+pub struct SshKeys {
     /// The nodes that are kept from others.
     pub(super) held: Held,
-    signer: Signer,
+    signer: SigningSocket,
     dir: Partial,
 }
 
-impl Keys {
+impl SshKeys {
     /// Those of a cluster.
     pub fn new(secret: &ClusterSecret, recipe: &Recipe) -> Result<Self, AnyError> {
         remove_abandoned(&std::env::temp_dir(), PREFIX);
@@ -49,7 +49,7 @@ impl Keys {
         private(&dir.path().join("known_hosts"), known)?;
         Ok(Self {
             held: Held::default(),
-            signer: Signer::start(agent, dir.path())?,
+            signer: SigningSocket::start(agent, dir.path())?,
             dir,
         })
     }

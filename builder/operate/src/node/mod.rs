@@ -10,7 +10,7 @@ mod state;
 
 pub use generation::{BootAttempts, FileRole, Generation, Loader};
 pub(crate) use generation::{CERTIFICATES, own_layers};
-pub use keys::Keys;
+pub use keys::SshKeys;
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub(crate) use state::BACK;
@@ -20,7 +20,9 @@ use crate::addresses::Addresses;
 use crate::patience::{Waited, wait_for};
 use held::Holding;
 use imgbuild_base::event::Task;
-use imgbuild_base::{Class, Classified, Digest, Epoch, Events, Failure, TreePath, with_causes};
+use imgbuild_base::{
+    Classified, Digest, Epoch, ErrorClass, Events, Failure, TreePath, with_causes,
+};
 use imgbuild_cluster::trust;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read, Write};
@@ -67,13 +69,13 @@ pub enum NodeError {
 }
 
 impl Classified for NodeError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         let failure = match self {
             Self::NoSsh(_) => Failure::Other,
             Self::Input(_) => Failure::Storage,
             _ => Failure::Cluster,
         };
-        Class {
+        ErrorClass {
             failure,
             hint: self.hint(),
         }
@@ -139,10 +141,10 @@ impl NodeError {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Node<'a> {
+pub struct RemoteNode<'a> {
     pub name: &'a str,
     pub address: SocketAddr,
-    pub keys: &'a Keys,
+    pub keys: &'a SshKeys,
 }
 
 /// A member's data that are made of a snapshot.
@@ -167,12 +169,15 @@ fn join(dirs: &[&TreePath]) -> String {
 
 /// How the nodes are, by name; or why one does not answer. All are asked at once.
 #[must_use]
-pub fn healths(addresses: &Addresses, keys: &Keys) -> BTreeMap<String, Result<NodeState, String>> {
+pub fn healths(
+    addresses: &Addresses,
+    keys: &SshKeys,
+) -> BTreeMap<String, Result<NodeState, String>> {
     std::thread::scope(|scope| {
         let asked: Vec<_> = addresses
             .nodes()
             .map(|name| {
-                let ask = move || Node::find(name, addresses, keys)?.health();
+                let ask = move || RemoteNode::find(name, addresses, keys)?.health();
                 (name, scope.spawn(ask))
             })
             .collect();
@@ -187,9 +192,13 @@ pub fn healths(addresses: &Addresses, keys: &Keys) -> BTreeMap<String, Result<No
     })
 }
 
-impl<'a> Node<'a> {
+impl<'a> RemoteNode<'a> {
     /// The node of that name, where the cluster's addresses have it.
-    pub fn find(name: &'a str, addresses: &Addresses, keys: &'a Keys) -> Result<Self, NodeError> {
+    pub fn find(
+        name: &'a str,
+        addresses: &Addresses,
+        keys: &'a SshKeys,
+    ) -> Result<Self, NodeError> {
         Ok(Self {
             name,
             address: addresses

@@ -21,12 +21,12 @@ const SILENCE: Duration = Duration::from_secs(120);
 
 /// The socket; dropped, nothing is signed any more.
 #[derive(Debug)]
-pub(super) struct Signer {
+pub(super) struct SigningSocket {
     socket: PathBuf,
     has_ended: Arc<AtomicBool>,
 }
 
-impl Signer {
+impl SigningSocket {
     /// Serves signatures by the key of `agent` at a socket in `dir`, which is open to this user only.
     pub(super) fn start(agent: SshAgent, dir: &Path) -> io::Result<Self> {
         let socket = dir.join(SOCKET);
@@ -52,7 +52,7 @@ impl Signer {
     }
 }
 
-impl Drop for Signer {
+impl Drop for SigningSocket {
     fn drop(&mut self) {
         self.has_ended.store(true, Ordering::SeqCst);
         // Wakes the thread up.
@@ -109,7 +109,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let secret = ClusterSecret::from_bytes([3; 32]);
         let key = HostKey::derive(&secret, &KeyLabel::new(["deploy"]), "x").unwrap();
-        let signer = Signer::start(SshAgent::new(&key).unwrap(), dir.path()).unwrap();
+        let signer = SigningSocket::start(SshAgent::new(&key).unwrap(), dir.path()).unwrap();
         let file = |name: &str, text: &str| {
             let path = dir.path().join(name);
             fs::write(&path, text).unwrap();

@@ -1,11 +1,11 @@
 //! CAs that the user provides.
 
 use super::Authority;
-use super::limits::{LimitError, Limits};
+use super::limits::{LimitError, SigningLimits};
 use crate::certificate::read;
 use crate::key::KeyPair;
 use crate::validity::day;
-use crate::{Certificate, CertificateError, KeyError};
+use crate::{Certificate, CertificateError, PrivateKeyError};
 use imgbuild_base::Epoch;
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, DnValue, Issuer, KeyIdMethod, SerialNumber,
@@ -21,7 +21,7 @@ pub enum ExternalCaError {
     #[error("the authority's certificate: {0}")]
     Certificate(#[from] CertificateError),
     #[error("the authority's key: {0}")]
-    Key(#[from] KeyError),
+    Key(#[from] PrivateKeyError),
     #[error("the authority's certificate {0:?} is not for this private key")]
     Mismatch(String),
     #[error("{0:?} is not a CA certificate: it has no basic constraints with CA:TRUE")]
@@ -91,7 +91,7 @@ impl Authority {
         let mut certificates = Certificate::parse_all(certificate_pem)?;
         let key = KeyPair::parse(key_pem)?;
         check_chain(&certificates, now)?;
-        let limits = Limits::of(&certificates)??;
+        let limits = SigningLimits::of(&certificates)??;
         let certificate = certificates.remove(0);
         let subject = certificate.subject().to_owned();
         let parsed = read(certificate.der())?;

@@ -1,7 +1,7 @@
 //! What the certificates of an authority, and of those above it, let it sign: name constraints
 //! and extended key usage, judged as Go's `crypto/x509` does, since etcd is a Go program.
 
-use super::{AltName, Usage};
+use super::{AltName, CertificateUsage};
 use crate::{Certificate, CertificateError, certificate};
 use std::net::IpAddr;
 use x509_parser::extensions::{ExtendedKeyUsage, GeneralName, GeneralSubtree, ParsedExtension};
@@ -66,7 +66,7 @@ const MAY_BE_CRITICAL: [&str; 10] = [
 
 /// What one certificate of the chain allows.
 #[derive(Clone, Debug)]
-struct Rules {
+struct CertificateConstraints {
     authority: String,
     permitted: Vec<Subtree>,
     excluded: Vec<Subtree>,
@@ -134,9 +134,9 @@ fn below(name: &str, domain: &str) -> bool {
 
 /// What an authority may sign.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Limits(Vec<Rules>);
+pub(super) struct SigningLimits(Vec<CertificateConstraints>);
 
-impl Limits {
+impl SigningLimits {
     /// Those of an authority's certificate and of the ones above it.
     ///
     /// # Errors
@@ -147,7 +147,7 @@ impl Limits {
         let mut all = Vec::new();
         for one in certificates {
             let authority = one.subject().to_owned();
-            let mut rules = Rules {
+            let mut rules = CertificateConstraints {
                 authority: authority.clone(),
                 permitted: Vec::new(),
                 excluded: Vec::new(),
@@ -196,11 +196,15 @@ impl Limits {
     ///
     /// # Errors
     /// [`LimitError`] for the first reason why not.
-    pub(super) fn check(&self, names: &[AltName], usage: Usage) -> Result<(), LimitError> {
+    pub(super) fn check(
+        &self,
+        names: &[AltName],
+        usage: CertificateUsage,
+    ) -> Result<(), LimitError> {
         let (server, client) = match usage {
-            Usage::Server => (true, false),
-            Usage::Client => (false, true),
-            Usage::ServerAndClient => (true, true),
+            CertificateUsage::Server => (true, false),
+            CertificateUsage::Client => (false, true),
+            CertificateUsage::ServerAndClient => (true, true),
         };
         for rules in &self.0 {
             let lacks = |usage| LimitError::Usage {
@@ -221,7 +225,7 @@ impl Limits {
     }
 }
 
-impl Rules {
+impl CertificateConstraints {
     fn check(&self, name: &AltName) -> Result<(), LimitError> {
         let shown = match name {
             AltName::Dns(name) => name.clone(),

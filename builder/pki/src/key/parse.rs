@@ -1,6 +1,6 @@
 //! Reads private keys that the user brings.
 
-use super::{KeyError, KeyPair};
+use super::{KeyPair, PrivateKeyError};
 use p256::SecretKey;
 use p256::pkcs8::{DecodePrivateKey as _, PrivateKeyInfo};
 use rsa::RsaPrivateKey;
@@ -10,14 +10,14 @@ use rsa::traits::PublicKeyParts as _;
 impl KeyPair {
     /// Reads a PEM file with a private key: PKCS #8 (RFC 5958), SEC 1 (RFC 5915, with or
     /// without the curve's parameters block before it) or PKCS #1 (RFC 8017).
-    pub(crate) fn parse(text: &str) -> Result<Self, KeyError> {
-        let blocks =
-            pem::parse_many(text).map_err(|error| KeyError::Unreadable(error.to_string()))?;
+    pub(crate) fn parse(text: &str) -> Result<Self, PrivateKeyError> {
+        let blocks = pem::parse_many(text)
+            .map_err(|error| PrivateKeyError::Unreadable(error.to_string()))?;
         let mut keys = blocks
             .iter()
             .filter(|block| block.tag().ends_with("PRIVATE KEY"));
         let (Some(block), 0) = (keys.next(), keys.clone().count()) else {
-            return Err(KeyError::Blocks(
+            return Err(PrivateKeyError::Blocks(
                 blocks
                     .iter()
                     .filter(|block| block.tag().ends_with("PRIVATE KEY"))
@@ -26,8 +26,8 @@ impl KeyPair {
         };
         let der = block.contents();
         match block.tag() {
-            _ if block.headers().get("Proc-Type").is_some() => Err(KeyError::Encrypted),
-            "ENCRYPTED PRIVATE KEY" => Err(KeyError::Encrypted),
+            _ if block.headers().get("Proc-Type").is_some() => Err(PrivateKeyError::Encrypted),
+            "ENCRYPTED PRIVATE KEY" => Err(PrivateKeyError::Encrypted),
             "EC PRIVATE KEY" => SecretKey::from_sec1_der(der)
                 .map(Self::p256)
                 .map_err(|_| other_curve()),
@@ -35,12 +35,12 @@ impl KeyPair {
                 .map_err(unreadable)
                 .and_then(read_rsa),
             "PRIVATE KEY" => pkcs8(der),
-            other => Err(KeyError::Kind(format!("a {other:?} block"))),
+            other => Err(PrivateKeyError::Kind(format!("a {other:?} block"))),
         }
     }
 }
 
-fn pkcs8(der: &[u8]) -> Result<KeyPair, KeyError> {
+fn pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
     let info = PrivateKeyInfo::try_from(der).map_err(unreadable)?;
     match info.algorithm.oid.to_string().as_str() {
         "1.2.840.10045.2.1" => SecretKey::from_pkcs8_der(der)
@@ -57,21 +57,23 @@ fn pkcs8(der: &[u8]) -> Result<KeyPair, KeyError> {
                 .map_err(|_| unreadable("an Ed25519 key has 32 bytes")),
             _ => Err(unreadable("an Ed25519 key has 32 bytes")),
         },
-        other => Err(KeyError::Kind(format!("of algorithm {other}"))),
+        other => Err(PrivateKeyError::Kind(format!("of algorithm {other}"))),
     }
 }
 
-fn read_rsa(key: RsaPrivateKey) -> Result<KeyPair, KeyError> {
+fn read_rsa(key: RsaPrivateKey) -> Result<KeyPair, PrivateKeyError> {
     match key.n().bits() {
         2048..=8192 => KeyPair::rsa(key),
-        bits => Err(KeyError::Kind(format!("an RSA key with {bits} bits"))),
+        bits => Err(PrivateKeyError::Kind(format!(
+            "an RSA key with {bits} bits"
+        ))),
     }
 }
 
-fn other_curve() -> KeyError {
-    KeyError::Kind("an EC key on another curve".into())
+fn other_curve() -> PrivateKeyError {
+    PrivateKeyError::Kind("an EC key on another curve".into())
 }
 
-fn unreadable(error: impl std::fmt::Display) -> KeyError {
-    KeyError::Unreadable(error.to_string())
+fn unreadable(error: impl std::fmt::Display) -> PrivateKeyError {
+    PrivateKeyError::Unreadable(error.to_string())
 }

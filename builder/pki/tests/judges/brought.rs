@@ -67,27 +67,39 @@ fn an_authority_signs_only_what_it_may() {
     for (extension, usage, refused) in [
         (
             "nameConstraints=critical,permitted;DNS:example.org",
-            Usage::Server,
+            CertificateUsage::Server,
             true,
         ),
         (
             "nameConstraints=critical,excluded;IP:10.0.0.0/255.0.0.0",
-            Usage::Server,
+            CertificateUsage::Server,
             true,
         ),
         (
             "nameConstraints=critical,excluded;DNS:elsewhere.org",
-            Usage::Server,
+            CertificateUsage::Server,
             false,
         ),
         (
             "nameConstraints=critical,permitted;email:example.org",
-            Usage::Server,
+            CertificateUsage::Server,
             false,
         ),
-        ("extendedKeyUsage=clientAuth", Usage::ServerAndClient, true),
-        ("extendedKeyUsage=clientAuth", Usage::Client, false),
-        ("extendedKeyUsage=anyExtendedKeyUsage", Usage::Server, false),
+        (
+            "extendedKeyUsage=clientAuth",
+            CertificateUsage::ServerAndClient,
+            true,
+        ),
+        (
+            "extendedKeyUsage=clientAuth",
+            CertificateUsage::Client,
+            false,
+        ),
+        (
+            "extendedKeyUsage=anyExtendedKeyUsage",
+            CertificateUsage::Server,
+            false,
+        ),
     ] {
         let desk = Desk::new();
         foreign_authority(&desk, P256, "/CN=Own", &format!("{CA} -addext {extension}"));
@@ -139,7 +151,7 @@ fn start(ca: &Authority) -> Epoch {
 fn leaf_of(ca: &Authority) -> LeafSpec {
     let from = start(ca);
     let wanted = Validity::starting(from, 365).unwrap();
-    let mut spec = leaf(Usage::ServerAndClient);
+    let mut spec = leaf(CertificateUsage::ServerAndClient);
     spec.validity = wanted.not_before_that_of(ca.certificate().validity());
     assert_eq!(spec.validity.not_before(), from);
     spec
@@ -264,7 +276,7 @@ fn a_brought_authority_must_fit() {
         ("-algorithm X25519", "of algorithm 1.3.101.110"),
     ] {
         ok(&desk, &format!("openssl genpkey -out own.key {key}"));
-        let expected = ExternalCaError::Key(KeyError::Kind(name.into()));
+        let expected = ExternalCaError::Key(PrivateKeyError::Kind(name.into()));
         assert_eq!(refusal(&desk), expected);
     }
 
@@ -272,5 +284,8 @@ fn a_brought_authority_must_fit() {
     foreign_authority(&desk, P256, "/CN=a", CA);
     ok(&desk, encrypt);
     fs::rename(desk.path().join("locked.key"), desk.path().join("own.key")).unwrap();
-    assert_eq!(refusal(&desk), ExternalCaError::Key(KeyError::Encrypted));
+    assert_eq!(
+        refusal(&desk),
+        ExternalCaError::Key(PrivateKeyError::Encrypted)
+    );
 }

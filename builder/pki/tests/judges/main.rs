@@ -79,7 +79,7 @@ fn authority_of(kind: KeyKind) -> Authority {
     Authority::derive(&secret(), &spec).unwrap()
 }
 
-fn leaf(usage: Usage) -> LeafSpec {
+fn leaf(usage: CertificateUsage) -> LeafSpec {
     LeafSpec {
         label: KeyLabel::new(["etcd", "server", "controller-0"]),
         common_name: "controller-0".into(),
@@ -98,7 +98,7 @@ fn leaf(usage: Usage) -> LeafSpec {
     }
 }
 
-fn lay_out(ca: &Authority, usage: Usage) -> Desk {
+fn lay_out(ca: &Authority, usage: CertificateUsage) -> Desk {
     let desk = Desk::new();
     let issued = ca.issue(&secret(), &leaf(usage)).unwrap();
     desk.put("ca.crt", ca.certificate().pem());
@@ -116,7 +116,7 @@ fn verify(desk: &Desk, extra: &str) -> (bool, String) {
 
 #[test]
 fn openssl_verifies_strictly() {
-    let desk = lay_out(&authority(), Usage::ServerAndClient);
+    let desk = lay_out(&authority(), CertificateUsage::ServerAndClient);
     for extra in [
         "",
         "-purpose sslserver",
@@ -137,9 +137,9 @@ fn openssl_verifies_strictly() {
 #[test]
 fn openssl_keeps_usages_apart() {
     for (usage, server, client) in [
-        (Usage::Server, true, false),
-        (Usage::Client, false, true),
-        (Usage::ServerAndClient, true, true),
+        (CertificateUsage::Server, true, false),
+        (CertificateUsage::Client, false, true),
+        (CertificateUsage::ServerAndClient, true, true),
     ] {
         let desk = lay_out(&authority(), usage);
         assert_eq!(verify(&desk, "-purpose sslserver").0, server, "{usage:?}");
@@ -149,7 +149,7 @@ fn openssl_keeps_usages_apart() {
 
 #[test]
 fn validity_is_judged() {
-    let desk = lay_out(&authority(), Usage::Server);
+    let desk = lay_out(&authority(), CertificateUsage::Server);
     let at = |time: u64| {
         let line = format!("openssl verify -x509_strict -attime {time} -CAfile ca.crt leaf.crt");
         run(&desk, &line)
@@ -163,7 +163,7 @@ fn validity_is_judged() {
 
 #[test]
 fn openssl_shows_the_fields() {
-    let desk = lay_out(&authority(), Usage::ServerAndClient);
+    let desk = lay_out(&authority(), CertificateUsage::ServerAndClient);
     let text = ok(&desk, "openssl x509 -noout -text -in leaf.crt");
     let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for expected in [
@@ -229,7 +229,7 @@ fn every_kind_of_key() {
         let ca = authority_of(kind);
         let spec = LeafSpec {
             kind,
-            ..leaf(Usage::ServerAndClient)
+            ..leaf(CertificateUsage::ServerAndClient)
         };
         let issued = ca.issue(&secret(), &spec).unwrap();
         assert_eq!(issued.pem(), issued.certificate.pem());
@@ -261,7 +261,9 @@ fn every_kind_of_key() {
         assert_eq!(again.key.expose(), issued.key.expose());
         assert_eq!(again.pem(), issued.pem());
         // Kinds may be mixed.
-        let mixed = ca.issue(&secret(), &leaf(Usage::Server)).unwrap();
+        let mixed = ca
+            .issue(&secret(), &leaf(CertificateUsage::Server))
+            .unwrap();
         desk.put("leaf.crt", &mixed.pem());
         assert!(verify(&desk, "-purpose sslserver").0);
     }
@@ -269,7 +271,7 @@ fn every_kind_of_key() {
 
 #[test]
 fn openssl_takes_the_key() {
-    let desk = lay_out(&authority(), Usage::Client);
+    let desk = lay_out(&authority(), CertificateUsage::Client);
     let said = ok(&desk, "openssl pkey -check -noout -in leaf.key");
     assert!(said.contains("Key is valid"), "{said}");
     assert_eq!(
@@ -282,7 +284,9 @@ fn openssl_takes_the_key() {
 fn equal_inputs_give_equal_bytes() {
     let make = || {
         let ca = authority();
-        let issued = ca.issue(&secret(), &leaf(Usage::Server)).unwrap();
+        let issued = ca
+            .issue(&secret(), &leaf(CertificateUsage::Server))
+            .unwrap();
         (
             ca.certificate().pem().to_owned(),
             issued.certificate.pem().to_owned(),
@@ -297,7 +301,7 @@ fn a_different_certificate_has_a_different_serial() {
     let desk = Desk::new();
     let ca = authority();
     let mut serials = std::collections::BTreeSet::new();
-    let base = leaf(Usage::Server);
+    let base = leaf(CertificateUsage::Server);
     let mut variants = vec![base.clone()];
     variants.push(LeafSpec {
         generation: 2,
@@ -308,7 +312,7 @@ fn a_different_certificate_has_a_different_serial() {
         ..base.clone()
     });
     variants.push(LeafSpec {
-        usage: Usage::Client,
+        usage: CertificateUsage::Client,
         ..base.clone()
     });
     variants.push(LeafSpec {
@@ -330,7 +334,7 @@ fn a_different_certificate_has_a_different_serial() {
 
 #[test]
 fn a_renewed_authority_still_vouches_for_old_certificates() {
-    let desk = lay_out(&authority(), Usage::Server);
+    let desk = lay_out(&authority(), CertificateUsage::Server);
     let later = Epoch::from_u32(NOW + 200 * 86_400);
     let renewed = Authority::derive(
         &secret(),
@@ -353,7 +357,7 @@ fn a_renewed_authority_still_vouches_for_old_certificates() {
 
 #[test]
 fn another_generation_is_another_authority() {
-    let desk = lay_out(&authority(), Usage::Server);
+    let desk = lay_out(&authority(), CertificateUsage::Server);
     let next = Authority::derive(
         &secret(),
         &AuthoritySpec {
@@ -373,7 +377,7 @@ fn another_generation_is_another_authority() {
 fn refuses_unfit_specifications() {
     let ca = authority();
     let issue = |change: &dyn Fn(&mut LeafSpec)| {
-        let mut spec = leaf(Usage::Server);
+        let mut spec = leaf(CertificateUsage::Server);
         change(&mut spec);
         ca.issue(&secret(), &spec).err().unwrap()
     };

@@ -3,7 +3,7 @@
 
 use super::{authority_of, leaf, secret};
 use imgbuild_base::Digest;
-use imgbuild_pki::{Certificate, KeyKind, Usage};
+use imgbuild_pki::{Certificate, CertificateUsage, KeyKind};
 
 /// A CA's, a server's and a client's certificate, and the server's key.
 fn digests(kind: KeyKind) -> [String; 4] {
@@ -14,7 +14,10 @@ fn digests(kind: KeyKind) -> [String; 4] {
         spec.organisation = Some("system:masters".to_owned());
         ca.issue(&secret(), &spec).unwrap()
     };
-    let (server, client) = (issue(Usage::Server), issue(Usage::Client));
+    let (server, client) = (
+        issue(CertificateUsage::Server),
+        issue(CertificateUsage::Client),
+    );
     let digest = |certificate: &Certificate| Digest::of(certificate.der()).short();
     [
         digest(ca.certificate()),

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// A release as far as it is known before anything is written about it.
 #[derive(Clone, Copy)]
-pub(super) struct About<'a> {
+pub(super) struct ReleaseDraft<'a> {
     pub(super) name: &'a str,
     pub(super) recipe: &'a Recipe,
     pub(super) epoch: Epoch,
@@ -42,7 +42,7 @@ impl Instructions {
     }
 }
 
-impl About<'_> {
+impl ReleaseDraft<'_> {
     /// What the images start on.
     pub(super) fn machine(&self) -> &'static str {
         match self.recipe.image.board {

@@ -1,20 +1,20 @@
 //! What a release says of itself, written from the inside to the outside: what is described
 //! first, what describes it next, the checksums of all and their signature last.
 
-use super::about::About;
+use super::about::ReleaseDraft;
 use super::error::ReleaseError;
 use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, path};
 use super::request::ReleaseRequest;
 use super::staging::Staging;
 use super::{materials, notes, page};
 use imgbuild_attest::manifest::{self, Builder, ImageRecord};
-use imgbuild_attest::provenance::{Origin, Statement};
-use imgbuild_attest::sbom::{Bom, Content};
+use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
+use imgbuild_attest::sbom::{Bom, ImageContent};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Sums, json};
 use imgbuild_base::Tree;
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::realise;
-use imgbuild_pki::Fingerprint;
+use imgbuild_pki::SecretFingerprint;
 
 /// All that documents are written from, and where to.
 pub(super) struct Documents<'a> {
@@ -22,7 +22,7 @@ pub(super) struct Documents<'a> {
     pub(super) assembly: &'a Assembly<'a>,
     pub(super) staging: &'a Staging,
     /// By what the secret is recognised that nodes' own images were made with.
-    pub(super) secret: Option<Fingerprint>,
+    pub(super) secret: Option<SecretFingerprint>,
 }
 
 impl Documents<'_> {
@@ -37,7 +37,7 @@ impl Documents<'_> {
         let project = &self.request.build.project;
         let image = &project.recipe.image;
         let epoch = self.assembly.plan().epoch;
-        let about = About {
+        let about = ReleaseDraft {
             name: project.name(),
             recipe: &project.recipe,
             epoch,
@@ -100,7 +100,7 @@ impl Documents<'_> {
         let disks = self.assembly.shared_disks().iter();
         let boots = disks.map(|disk| Ok(disk.content()?.boot.clone()));
         let boots: Vec<Tree> = boots.collect::<Result<_, ReleaseError>>()?;
-        Ok(Bom::new(&Content {
+        Ok(Bom::new(&ImageContent {
             name: build.project.name(),
             arch,
             epoch: plan.epoch,
@@ -115,7 +115,7 @@ impl Documents<'_> {
     ) -> Result<FileRecord, ReleaseError> {
         let outputs = files.iter().map(|file| (file.path.clone(), file.sha256));
         let outputs: Vec<_> = outputs.collect();
-        let statement = Statement::new(&Origin {
+        let statement = Statement::new(&ReleaseOrigin {
             name: &manifest.name,
             builder: &manifest.builder,
             epoch: manifest.epoch,

@@ -2,12 +2,12 @@
 
 use imgbuild_attest::ReleasePathError;
 use imgbuild_attest::sbom::BomError;
-use imgbuild_base::{AnyError, Class, Classified, Failure};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure};
 use imgbuild_engine::plan::PlanError;
 use imgbuild_engine::project::ProjectError;
 use imgbuild_engine::project::secret::SecretFileError;
 use imgbuild_engine::realise::StepError;
-use imgbuild_media::opened::OpenError;
+use imgbuild_media::opened::OpenDiskError;
 use std::io;
 use std::path::PathBuf;
 
@@ -40,7 +40,7 @@ pub enum ReleaseError {
     #[error(transparent)]
     Path(#[from] ReleasePathError),
     #[error("looking into {stem}")]
-    Describe { stem: String, source: OpenError },
+    Describe { stem: String, source: OpenDiskError },
     #[error(
         "the release would be signed with {given}, but the recipe's nodes accept only updates signed with {wanted}"
     )]
@@ -74,7 +74,7 @@ impl ReleaseError {
 }
 
 impl Classified for ReleaseError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         if let Some(cause) = self.cause() {
             return cause.class();
         }

@@ -1,7 +1,7 @@
 //! A release's images: written, and described.
 
 use super::error::ReleaseError;
-use super::staging::{Access, Staging};
+use super::staging::{FilePermissions, Staging};
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_attest::{FileRecord, ReleasePath};
 use imgbuild_base::event::Unit;
@@ -18,7 +18,7 @@ pub(super) struct PlannedImage<'a> {
     /// Its file's name, without what tells how it is packed.
     pub(super) stem: String,
     pub(super) nodes: Vec<String>,
-    pub(super) access: Access,
+    pub(super) access: FilePermissions,
     pub(super) disk: &'a DiskImage,
 }
 
@@ -48,7 +48,7 @@ pub(super) fn write(
             packing,
             block_map,
             nodes: image.nodes.clone(),
-            secret: image.access == Access::Private,
+            secret: image.access == FilePermissions::Private,
             disk: description::describe(image.disk, image.disk.digest()).map_err(|source| {
                 ReleaseError::Describe {
                     stem: image.stem.clone(),

@@ -8,7 +8,7 @@ use imgbuild_base::{Arch, Digest, Kind, Tree};
 use imgbuild_debian::copyright;
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
-use imgbuild_engine::lock::{Etcd, Lock};
+use imgbuild_engine::lock::{EtcdLock, Lock};
 use imgbuild_golang::GoLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,13 +20,13 @@ pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
     let mut materials: Vec<Material> = packages.collect();
     for etcd in lock.etcds() {
         let own = match etcd {
-            Etcd::Release(release) => {
+            EtcdLock::Release(release) => {
                 let archive = release.archives.get(&arch);
                 let tag = release.version.tag();
                 let archive = archive.map(|digest| Material::archive(&tag, arch, *digest));
                 archive.into_iter().collect()
             }
-            Etcd::Build(build) => of_go(&build.go),
+            EtcdLock::Build(build) => of_go(&build.go),
         };
         // Two etcds may be compiled from some of the same modules.
         for material in own {

@@ -37,7 +37,7 @@ use imgbuild_engine::project::request::Request as BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use names::path;
-use staging::{Access, Staging};
+use staging::{FilePermissions, Staging};
 use std::path::PathBuf;
 
 #[derive(Debug)]
@@ -54,8 +54,8 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     let build = &request.build;
     updates::check(request)?;
     let access = match request.secrets {
-        true => Access::Private,
-        false => Access::Public,
+        true => FilePermissions::Private,
+        false => FilePermissions::Public,
     };
     let secret = match request.secrets {
         true => Some(build.secret().read(build.secret_record(), &build.events)?),
@@ -105,7 +105,7 @@ fn write_images(
         .map(|(at, (shared, blank))| PlannedImage {
             stem: stem(request, at, shared),
             nodes: shared.nodes.iter().map(ToString::to_string).collect(),
-            access: Access::Public,
+            access: FilePermissions::Public,
             disk: &blank.image,
         })
         .collect();
@@ -117,7 +117,7 @@ fn write_images(
         planned.push(PlannedImage {
             stem: format!("{}.SECRET", own_stem(request, disk.node)),
             nodes: vec![disk.node.name.to_string()],
-            access: Access::Private,
+            access: FilePermissions::Private,
             disk: &disk.disk()?.image,
         });
     }

@@ -1,11 +1,11 @@
 //! `RELEASE.md`: what a person reads first where there is no browser.
 
-use super::about::{About, Instructions};
+use super::about::{Instructions, ReleaseDraft};
 use imgbuild_attest::FileRecord;
 use imgbuild_base::{ByteSize, date};
 use std::fmt::Write as _;
 
-pub(super) fn text(about: &About<'_>) -> String {
+pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
     let image = &about.recipe.image;
     let mut text = format!(
         "# {}\n\nDisk images of {}, made by imgbuild {} from the recipe and \

@@ -3,7 +3,7 @@
 //! One file that loads nothing. Without scripts everything is there to be read and copied; they only
 //! add the search among the packages, which an address can end with (`index.html#ssl`).
 
-use super::about::About;
+use super::about::ReleaseDraft;
 use imgbuild_attest::manifest::{BootRecord, ImageRecord};
 use imgbuild_attest::sbom::{Bom, ListedPackage};
 use imgbuild_base::{ByteSize, date};
@@ -12,7 +12,7 @@ use serde::Serialize;
 
 const TEMPLATE: &str = include_str!("index.html");
 
-pub(super) fn html(about: &About<'_>, bill: &Bom) -> Result<String, minijinja::Error> {
+pub(super) fn html(about: &ReleaseDraft<'_>, bill: &Bom) -> Result<String, minijinja::Error> {
     let contents: Vec<ListedPackage<'_>> = bill.listed().collect();
     let mut environment = Environment::new();
     environment.add_filter("size", |bytes: u64| ByteSize::bytes(bytes).to_string());
@@ -44,11 +44,11 @@ struct ImageSizes<'a> {
     image: &'a str,
     /// Bytes of all parts.
     total: u64,
-    parts: Vec<Part>,
+    parts: Vec<PageLayer>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct Part {
+struct PageLayer {
     what: &'static str,
     size: u64,
 }
@@ -70,17 +70,17 @@ impl<'a> ImageSizes<'a> {
         }
     }
 
-    fn parts(boot: &BootRecord) -> Vec<Part> {
+    fn parts(boot: &BootRecord) -> Vec<PageLayer> {
         let what = |path: &str| {
             let layer = LAYERS.iter().find(|(begin, _)| path.starts_with(begin));
             layer.map_or("kernel and firmware", |(_, what)| what)
         };
-        let mut parts: Vec<Part> = Vec::new();
+        let mut parts: Vec<PageLayer> = Vec::new();
         for (path, file) in &boot.files {
             let what = what(path);
             match parts.iter_mut().find(|part| part.what == what) {
                 Some(part) => part.size += file.size,
-                None => parts.push(Part {
+                None => parts.push(PageLayer {
                     what,
                     size: file.size,
                 }),

@@ -13,14 +13,14 @@ use std::path::{Path, PathBuf};
 
 /// A file's permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum FilePermissions {
     /// World-readable: it is going to be published.
     Public,
     /// Its owner: it holds private keys.
     Private,
 }
 
-impl Access {
+impl FilePermissions {
     const fn of_file(self) -> u32 {
         match self {
             Self::Public => 0o644,
@@ -41,7 +41,7 @@ impl Access {
 pub(crate) struct Staging {
     target: PathBuf,
     directory: Partial,
-    access: Access,
+    access: FilePermissions,
     /// Held until the end, so that two releases do not share the directory.
     _lock: File,
 }
@@ -53,7 +53,7 @@ impl Staging {
     /// Begins a release that is to be at `target`, where nothing is yet, or an older release.
     pub(crate) fn open(
         target: &Path,
-        access: Access,
+        access: FilePermissions,
         events: &Events,
     ) -> Result<Self, ReleaseError> {
         refuse_foreign(target)?;
@@ -63,7 +63,7 @@ impl Staging {
         })
     }
 
-    fn open_io(target: &Path, access: Access, events: &Events) -> io::Result<Self> {
+    fn open_io(target: &Path, access: FilePermissions, events: &Events) -> io::Result<Self> {
         let name = target
             .file_name()
             .ok_or_else(|| io::Error::other("a directory without a name"))?;
@@ -103,7 +103,11 @@ impl Staging {
     }
 
     /// Makes a file; its directory is made too.
-    pub(crate) fn create(&self, path: &ReleasePath, access: Access) -> io::Result<fs_err::File> {
+    pub(crate) fn create(
+        &self,
+        path: &ReleasePath,
+        access: FilePermissions,
+    ) -> io::Result<fs_err::File> {
         use fs_err::os::unix::fs::OpenOptionsExt as _;
         let file = self.directory.path().join(path.as_str());
         if let Some(parent) = file.parent() {
@@ -127,7 +131,7 @@ impl Staging {
         path: ReleasePath,
         content: &[u8],
     ) -> Result<FileRecord, ReleaseError> {
-        let mut file = self.create(&path, Access::Public)?;
+        let mut file = self.create(&path, FilePermissions::Public)?;
         file.write_all(content)?;
         file.sync_data()?;
         Ok(FileRecord {
@@ -181,7 +185,7 @@ mod tests {
     }
 
     fn release(target: &Path, content: &[u8]) -> Staging {
-        let staging = Staging::open(target, Access::Public, &Events::none()).unwrap();
+        let staging = Staging::open(target, FilePermissions::Public, &Events::none()).unwrap();
         for name in MARKS {
             staging.put(path(name), content).unwrap();
         }
@@ -218,7 +222,7 @@ mod tests {
         let target = dir.path().join("x");
         fs_err::create_dir(&target).unwrap();
         fs_err::write(target.join("mine"), "").unwrap();
-        let error = Staging::open(&target, Access::Public, &Events::none()).unwrap_err();
+        let error = Staging::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
         assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
         assert!(target.join("mine").exists());
     }
@@ -226,9 +230,15 @@ mod tests {
     #[test]
     fn modes_do_not_follow_the_umask() {
         let dir = tempfile::tempdir().unwrap();
-        let staging =
-            Staging::open(&dir.path().join("x"), Access::Private, &Events::none()).unwrap();
-        staging.create(&path("a/b"), Access::Private).unwrap();
+        let staging = Staging::open(
+            &dir.path().join("x"),
+            FilePermissions::Private,
+            &Events::none(),
+        )
+        .unwrap();
+        staging
+            .create(&path("a/b"), FilePermissions::Private)
+            .unwrap();
         staging.put(path("a/c"), b"").unwrap();
         let mode = |name: &str| {
             let found = fs_err::metadata(staging.directory.path().join(name)).unwrap();

@@ -3,7 +3,7 @@
 use crate::release::{ReleaseError, SUMS};
 use imgbuild_attest::sign::SignatureError;
 use imgbuild_attest::{ReleasePath, SumsError};
-use imgbuild_base::{AnyError, ByteSize, Class, Classified, Failure, quoted, with_causes};
+use imgbuild_base::{AnyError, ByteSize, Classified, ErrorClass, Failure, quoted, with_causes};
 use imgbuild_engine::project::ProjectError;
 use imgbuild_fetch::{FetchError, LocationError};
 use std::io;
@@ -74,7 +74,7 @@ pub enum VerifyError {
 }
 
 impl Classified for VerifyError {
-    fn class(&self) -> Class {
+    fn class(&self) -> ErrorClass {
         let failure = match self {
             Self::Downloads(error) | Self::FetchSums(error) => error.class().failure,
             Self::Problems { .. }
@@ -92,7 +92,7 @@ impl Classified for VerifyError {
             Self::Request(error) => error.class().failure,
             Self::Release(error) => error.class().failure,
         };
-        Class {
+        ErrorClass {
             failure,
             hint: self.hint(),
         }

@@ -7,7 +7,7 @@ use crate::release::{MANIFEST, SIGNATURE, SUMS};
 use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Digest, Events, Hasher};
-use imgbuild_fetch::{FetchError, Fetcher, Item, Length, Sink, Target};
+use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, PartialFile, Sink};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Seek, Write};
@@ -179,8 +179,8 @@ fn remote(
         }
         Err(other) => Err(VerifyError::Downloads(other)),
     };
-    let item = |path: &ReleasePath, digest, length| -> Result<Item, VerifyError> {
-        Ok(Item {
+    let item = |path: &ReleasePath, digest, length| -> Result<FetchItem, VerifyError> {
+        Ok(FetchItem {
             what: path.to_string(),
             candidates: vec![place.location().join(path.as_str())?],
             digest,
@@ -241,7 +241,7 @@ struct IncomingFile {
 impl Sink for ByDigest {
     type Target = IncomingFile;
 
-    fn begin(&self, item: &Item) -> io::Result<IncomingFile> {
+    fn begin(&self, item: &FetchItem) -> io::Result<IncomingFile> {
         Ok(IncomingFile {
             file: tempfile::NamedTempFile::new_in(&self.0)?,
             hasher: Hasher::new(),
@@ -264,7 +264,7 @@ impl Write for IncomingFile {
     }
 }
 
-impl Target for IncomingFile {
+impl PartialFile for IncomingFile {
     type Done = ();
 
     fn len(&self) -> u64 {

@@ -10,7 +10,7 @@ use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, Hasher, with_ca
 use imgbuild_formats::bmap;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::source::Source;
-use imgbuild_formats::squashfs::{self, Limits};
+use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_media::description;
 use imgbuild_media::medium::{self, Medium};
 use std::io;
@@ -45,7 +45,7 @@ pub(super) fn check(
     task.done();
     for layer in &manifest.layers {
         if let Some(bytes) = files.read(&layer.path)
-            && let Err(error) = squashfs::check(&&bytes[..], &Limits::GENEROUS)
+            && let Err(error) = squashfs::check(&&bytes[..], &ReadLimits::GENEROUS)
         {
             problems.add(format!("{}: {error}", layer.path));
         }

@@ -7,9 +7,9 @@ mod pairs;
 pub(crate) use pairs::Pair;
 
 use super::key::{At, Form};
-use super::{Found, Reported, mistake};
+use super::{Located, Reported, mistake};
 use crate::error::{nearest, one_of};
-use crate::language::{Choice, HasShape, Shape, Text, Word};
+use crate::language::{ChoiceWord, HasShape, RecipeWord, Shape, TextForm};
 use std::fmt::Display;
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -17,13 +17,13 @@ use std::str::FromStr;
 use toml::Spanned;
 use toml::de::DeValue;
 
-impl HasShape for Text {
+impl HasShape for TextForm {
     fn shape(&'static self) -> Shape {
         Shape::Text(self)
     }
 }
 
-impl<T> Form<T> for Text
+impl<T> Form<T> for TextForm
 where
     T: FromStr,
     T::Err: Display,
@@ -36,7 +36,7 @@ where
     }
 }
 
-impl Text {
+impl TextForm {
     /// Parses a string of this form, wherever it is.
     fn parse<T>(
         &'static self,
@@ -118,22 +118,22 @@ impl<W> OneOf<W> {
     pub(crate) const NEW: Self = Self(PhantomData);
 }
 
-fn choices<W: Word>() -> Vec<Choice> {
+fn choices<W: RecipeWord>() -> Vec<ChoiceWord> {
     let all = W::ALL.iter();
-    all.map(|&word| Choice {
+    all.map(|&word| ChoiceWord {
         name: word.word(),
         doc: word.about(),
     })
     .collect()
 }
 
-impl<W: Word> HasShape for OneOf<W> {
+impl<W: RecipeWord> HasShape for OneOf<W> {
     fn shape(&'static self) -> Shape {
         Shape::Choice(choices::<W>())
     }
 }
 
-impl<W: Word> Form<W> for OneOf<W> {
+impl<W: RecipeWord> Form<W> for OneOf<W> {
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<W, Reported> {
         let Some(text) = value.get_ref().as_str() else {
             return Err(at.wrong_type("a string", value));
@@ -168,18 +168,18 @@ impl<T> HasShape for ListOf<T> {
     }
 }
 
-impl<T> Form<Vec<Found<T>>> for ListOf<T> {
+impl<T> Form<Vec<Located<T>>> for ListOf<T> {
     fn read(
         &'static self,
         at: &At<'_>,
         value: &Spanned<DeValue<'_>>,
-    ) -> Result<Vec<Found<T>>, Reported> {
+    ) -> Result<Vec<Located<T>>, Reported> {
         let Some(array) = value.get_ref().as_array() else {
             return Err(at.wrong_type("an array", value));
         };
-        let read_all: Vec<Result<Found<T>, Reported>> = array
+        let read_all: Vec<Result<Located<T>, Reported>> = array
             .iter()
-            .map(|item| Ok(Found::written(self.0.read(at, item)?, item.span())))
+            .map(|item| Ok(Located::written(self.0.read(at, item)?, item.span())))
             .collect();
         read_all.into_iter().collect()
     }

@@ -5,13 +5,13 @@ use std::ops::Range;
 
 /// A value and where it was written; for a default, the place of its section.
 #[derive(Clone, Debug)]
-pub(crate) struct Found<T> {
+pub(crate) struct Located<T> {
     pub(crate) value: T,
     pub(crate) span: Range<usize>,
     pub(crate) written: bool,
 }
 
-impl<T> Found<T> {
+impl<T> Located<T> {
     /// A value that is in the file.
     pub(crate) const fn written(value: T, span: Range<usize>) -> Self {
         Self {
@@ -31,8 +31,8 @@ impl<T> Found<T> {
     }
 
     /// Another value, found at the same place.
-    pub(crate) fn with<U>(&self, value: U) -> Found<U> {
-        Found {
+    pub(crate) fn with<U>(&self, value: U) -> Located<U> {
+        Located {
             value,
             span: self.span.clone(),
             written: self.written,
@@ -41,10 +41,13 @@ impl<T> Found<T> {
 }
 
 /// A key's value, or `None` when it was left out.
-pub(crate) type Given<T> = Result<Option<Found<T>>, Reported>;
+pub(crate) type OptionalValue<T> = Result<Option<Located<T>>, Reported>;
 
 /// What is written, else what is inherited.
-pub(crate) fn own_or<T: Clone>(own: Given<T>, inherited: &Given<T>) -> Given<T> {
+pub(crate) fn own_or<T: Clone>(
+    own: OptionalValue<T>,
+    inherited: &OptionalValue<T>,
+) -> OptionalValue<T> {
     match own {
         Ok(None) => inherited.clone(),
         own => own,

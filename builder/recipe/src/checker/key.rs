@@ -3,7 +3,7 @@
 use super::{Checker, Reported, mistake};
 use crate::language::{
     DefaultPerWord, DefaultSpec, EtcdOptions, HasShape, KeySpec, Nodes, OFF,
-    OptionalDefaultPerWord, Section, Shape, Word,
+    OptionalDefaultPerWord, RecipeWord, Section, Shape,
 };
 use toml::Spanned;
 use toml::de::DeValue;
@@ -91,11 +91,11 @@ pub(crate) struct Key<T: 'static, A: 'static = Optional> {
 }
 
 /// A declaration of a key.
-pub(crate) trait Declared {
+pub(crate) trait KeyDeclaration {
     fn spec(&'static self) -> &'static KeySpec;
 }
 
-impl<T, A> Declared for Key<T, A> {
+impl<T, A> KeyDeclaration for Key<T, A> {
     fn spec(&'static self) -> &'static KeySpec {
         &self.spec
     }
@@ -182,7 +182,7 @@ impl<T> Key<T, Optional> {
     }
 }
 
-impl<T, W: Word> Key<T, DefaultPerWord<W>> {
+impl<T, W: RecipeWord> Key<T, DefaultPerWord<W>> {
     /// A key whose default depends on another key.
     pub(crate) const fn by(
         name: &'static str,
@@ -194,7 +194,7 @@ impl<T, W: Word> Key<T, DefaultPerWord<W>> {
     }
 }
 
-impl<T, W: Word> Key<T, OptionalDefaultPerWord<W>> {
+impl<T, W: RecipeWord> Key<T, OptionalDefaultPerWord<W>> {
     /// A key that has a default with some words of another key.
     pub(crate) const fn by_if(
         name: &'static str,
@@ -223,19 +223,19 @@ pub(crate) struct OptionsKey {
     pub(crate) spec: KeySpec,
 }
 
-impl Declared for TableKey {
+impl KeyDeclaration for TableKey {
     fn spec(&'static self) -> &'static KeySpec {
         &self.spec
     }
 }
 
-impl Declared for TablesKey {
+impl KeyDeclaration for TablesKey {
     fn spec(&'static self) -> &'static KeySpec {
         &self.spec
     }
 }
 
-impl Declared for OptionsKey {
+impl KeyDeclaration for OptionsKey {
     fn spec(&'static self) -> &'static KeySpec {
         &self.spec
     }

@@ -1,18 +1,18 @@
 //! One table of the file, read against its section of the language.
 
-use super::found::{Found, Given};
-use super::key::{At, Declared, Key, OptionsKey, Required, TableKey, TablesKey};
+use super::found::{Located, OptionalValue};
+use super::key::{At, Key, KeyDeclaration, OptionsKey, Required, TableKey, TablesKey};
 use super::{Checker, Reported, mistake};
 use crate::error::{nearest, one_of};
 use crate::language::{
-    DefaultPerWord, DefaultSpec, KeySpec, Nodes, OptionalDefaultPerWord, Section, Shape, Word,
+    DefaultPerWord, DefaultSpec, KeySpec, Nodes, OptionalDefaultPerWord, RecipeWord, Section, Shape,
 };
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// Names with what is behind them.
-pub(crate) type Entries<'a> = Vec<(Spanned<String>, &'a Spanned<DeValue<'a>>)>;
+pub(crate) type TableEntries<'a> = Vec<(Spanned<String>, &'a Spanned<DeValue<'a>>)>;
 
 /// A table of the file, read against its section.
 pub(crate) struct Table<'a> {
@@ -173,7 +173,7 @@ impl<'a> Table<'a> {
     }
 
     /// The key as errors name it: `network.dns`.
-    pub(crate) fn path(&self, key: &'static dyn Declared) -> String {
+    pub(crate) fn path(&self, key: &'static dyn KeyDeclaration) -> String {
         self.path_of(key.spec())
     }
 
@@ -191,7 +191,7 @@ impl<'a> Table<'a> {
     }
 
     /// Where a key's value stands, if it is written.
-    pub(crate) fn written_at(&self, key: &'static dyn Declared) -> Option<Range<usize>> {
+    pub(crate) fn written_at(&self, key: &'static dyn KeyDeclaration) -> Option<Range<usize>> {
         self.written(key.spec()).map(Spanned::span)
     }
 
@@ -245,15 +245,15 @@ impl<'a> Table<'a> {
     }
 
     /// A key's value, if it is written.
-    pub(crate) fn given<T, A>(&self, key: &'static Key<T, A>) -> Given<T> {
+    pub(crate) fn given<T, A>(&self, key: &'static Key<T, A>) -> OptionalValue<T> {
         match self.written(&key.spec) {
             None => Ok(None),
-            Some(value) => Ok(Some(Found::written(self.read(key, value)?, value.span()))),
+            Some(value) => Ok(Some(Located::written(self.read(key, value)?, value.span()))),
         }
     }
 
     /// The value of a key that must be there or has a default.
-    pub(crate) fn get<T>(&self, key: &'static Key<T, Required>) -> Result<Found<T>, Reported> {
+    pub(crate) fn get<T>(&self, key: &'static Key<T, Required>) -> Result<Located<T>, Reported> {
         if let Some(found) = self.given(key)? {
             return Ok(found);
         }
@@ -265,7 +265,7 @@ impl<'a> Table<'a> {
 
     /// What a section of the cluster's says of a key, its default included; of a node's section,
     /// which inherits from the cluster's, only what is written.
-    pub(crate) fn stated<T>(&self, key: &'static Key<T, Required>) -> Given<T> {
+    pub(crate) fn stated<T>(&self, key: &'static Key<T, Required>) -> OptionalValue<T> {
         match self.section.overrides {
             Some(_) => self.given(key),
             None => self.get(key).map(Some),
@@ -275,26 +275,26 @@ impl<'a> Table<'a> {
     /// The values of a key that is an array.
     pub(crate) fn list<T>(
         &self,
-        key: &'static Key<Vec<Found<T>>, Required>,
-    ) -> Result<Vec<Found<T>>, Reported> {
+        key: &'static Key<Vec<Located<T>>, Required>,
+    ) -> Result<Vec<Located<T>>, Reported> {
         Ok(self.get(key)?.value)
     }
 
     /// What a key that is left out has with this word of the key that decides it.
-    pub(crate) fn default_by<T, W: Word>(
+    pub(crate) fn default_by<T, W: RecipeWord>(
         &self,
         key: &'static Key<T, DefaultPerWord<W>>,
         word: W,
-    ) -> Result<Found<T>, Reported> {
+    ) -> Result<Located<T>, Reported> {
         self.default(key, (key.default.0)(word))
     }
 
     /// The same of a key that has a default with some words only.
-    pub(crate) fn default_if<T, W: Word>(
+    pub(crate) fn default_if<T, W: RecipeWord>(
         &self,
         key: &'static Key<T, OptionalDefaultPerWord<W>>,
         word: W,
-    ) -> Given<T> {
+    ) -> OptionalValue<T> {
         let default = (key.default.0)(word);
         default.map(|text| self.default(key, text)).transpose()
     }
@@ -303,16 +303,16 @@ impl<'a> Table<'a> {
         &self,
         key: &'static Key<T, A>,
         text: &'static str,
-    ) -> Result<Found<T>, Reported> {
+    ) -> Result<Located<T>, Reported> {
         let path = self.path_of(&key.spec);
         match DeValue::parse(self.checker.default_of(&path, text)) {
-            Ok(value) => Ok(Found::by_default(self.read(key, &value)?, self.span())),
+            Ok(value) => Ok(Located::by_default(self.read(key, &value)?, self.span())),
             Err(_) => Err(self.missing(&key.spec)),
         }
     }
 
     /// Whether another word stands for the key, which was complained about.
-    pub(crate) fn is_misspelt(&self, key: &'static dyn Declared) -> bool {
+    pub(crate) fn is_misspelt(&self, key: &'static dyn KeyDeclaration) -> bool {
         self.meant.contains(&key.spec().name)
     }
 
@@ -408,7 +408,7 @@ impl<'a> Table<'a> {
 
     /// The names in a section of etcd's options with what they are set to, in its order;
     /// nothing when it was left out.
-    pub(crate) fn options(&self, key: &'static OptionsKey) -> Result<Entries<'a>, Reported> {
+    pub(crate) fn options(&self, key: &'static OptionsKey) -> Result<TableEntries<'a>, Reported> {
         let Some(value) = self.written(&key.spec) else {
             return Ok(Vec::new());
         };

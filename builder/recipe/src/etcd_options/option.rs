@@ -48,16 +48,16 @@ impl fmt::Display for Series {
 pub struct EtcdOption {
     /// The flag's name, without dashes.
     pub name: &'static str,
-    pub kind: Kind,
+    pub kind: OptionKind,
     pub series: &'static [Series],
     /// How the configuration file spells it.
-    pub place: FileKey,
+    pub place: ConfigFileKey,
     pub keeper: OptionOwner,
 }
 
 /// What an option's value looks like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum OptionKind {
     Flag,
     /// A length of time as Go writes it: `300ms`, `1h30m`.
     Duration,
@@ -77,7 +77,7 @@ pub enum Kind {
 
 /// Where the configuration file has an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileKey {
+pub enum ConfigFileKey {
     /// At the top, under the flag's name.
     Top,
     /// At the top, under another name.

@@ -1,7 +1,7 @@
 //! The table of options, one a line: name, kind, series; where they differ from the usual,
 //! its place in the configuration file and who sets it.
 
-use super::option::{EtcdOption, FileKey, Kind, OptionOwner, Series};
+use super::option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
 
 const ALL_SERIES: &[Series] = &Series::ALL;
 const TO_5: &[Series] = &[Series::V3_5];
@@ -9,19 +9,19 @@ const TO_6: &[Series] = &[Series::V3_5, Series::V3_6];
 const ONLY_6: &[Series] = &[Series::V3_6];
 const FROM_6: &[Series] = &[Series::V3_6, Series::V3_7];
 
-const FLAG: Kind = Kind::Flag;
-const DURATION: Kind = Kind::Duration;
+const FLAG: OptionKind = OptionKind::Flag;
+const DURATION: OptionKind = OptionKind::Duration;
 /// Go's int, which has 32 bits on 32-bit machines.
-const INT: Kind = Kind::Number(0x7fff_ffff);
-const UINT: Kind = Kind::Number(0xffff_ffff);
+const INT: OptionKind = OptionKind::Number(0x7fff_ffff);
+const UINT: OptionKind = OptionKind::Number(0xffff_ffff);
 /// 64 bits, as far as TOML's integers reach.
-const INT64: Kind = Kind::Number(0x7fff_ffff_ffff_ffff);
-const TEXT: Kind = Kind::Text;
-const PATH: Kind = Kind::Path;
-const LIST: Kind = Kind::List;
-const JOINED: Kind = Kind::Joined;
-const GATES: Kind = Kind::Gates;
-const V2: Kind = Kind::Choice(&[
+const INT64: OptionKind = OptionKind::Number(0x7fff_ffff_ffff_ffff);
+const TEXT: OptionKind = OptionKind::Text;
+const PATH: OptionKind = OptionKind::Path;
+const LIST: OptionKind = OptionKind::List;
+const JOINED: OptionKind = OptionKind::Joined;
+const GATES: OptionKind = OptionKind::Gates;
+const V2: OptionKind = OptionKind::Choice(&[
     "not-yet",
     "write-only",
     "write-only-skip-check",
@@ -29,26 +29,26 @@ const V2: Kind = Kind::Choice(&[
     "gone",
 ]);
 
-const NOWHERE: FileKey = FileKey::Nowhere;
-const CATCH_UP: FileKey = FileKey::Named("experimental-snapshot-catch-up-entries");
+const NOWHERE: ConfigFileKey = ConfigFileKey::Nowhere;
+const CATCH_UP: ConfigFileKey = ConfigFileKey::Named("experimental-snapshot-catch-up-entries");
 const CERTIFICATES: OptionOwner = OptionOwner::Builder("certificates are set in [pki]");
 const ONCE: OptionOwner = OptionOwner::Builder(
     "it would create a new cluster on every boot; to recover data, use it by hand",
 );
 const MEMBERS: OptionOwner = OptionOwner::Builder("the members are the recipe's nodes");
 
-const fn client(name: &'static str) -> FileKey {
-    FileKey::In("client-transport-security", name)
+const fn client(name: &'static str) -> ConfigFileKey {
+    ConfigFileKey::In("client-transport-security", name)
 }
 
-const fn peer(name: &'static str) -> FileKey {
-    FileKey::In("peer-transport-security", name)
+const fn peer(name: &'static str) -> ConfigFileKey {
+    ConfigFileKey::In("peer-transport-security", name)
 }
 
-const fn place(given: Option<FileKey>) -> FileKey {
+const fn place(given: Option<ConfigFileKey>) -> ConfigFileKey {
     match given {
         Some(place) => place,
-        None => FileKey::Top,
+        None => ConfigFileKey::Top,
     }
 }
 
@@ -90,7 +90,7 @@ options! {
     "auto-tls" FLAG, ALL_SERIES => CERTIFICATES;
     "backend-batch-interval" DURATION, ALL_SERIES;
     "backend-batch-limit" INT, ALL_SERIES;
-    "backend-bbolt-freelist-type" Kind::Choice(&["array", "map"]), ALL_SERIES;
+    "backend-bbolt-freelist-type" OptionKind::Choice(&["array", "map"]), ALL_SERIES;
     "bcrypt-cost" UINT, ALL_SERIES;
     "bootstrap-defrag-threshold-megabytes" UINT, FROM_6;
     "cert-file" TEXT, ALL_SERIES, client("cert-file") => CERTIFICATES;
@@ -177,11 +177,11 @@ options! {
     "listen-client-urls" JOINED, ALL_SERIES => OptionOwner::Key("etcd.client_listeners");
     "listen-metrics-urls" JOINED, ALL_SERIES => OptionOwner::Key("etcd.metrics");
     "listen-peer-urls" JOINED, ALL_SERIES => OptionOwner::Key("etcd.peer_listeners");
-    "log-format" Kind::Choice(&["json", "console"]), FROM_6;
+    "log-format" OptionKind::Choice(&["json", "console"]), FROM_6;
     "log-level" TEXT, ALL_SERIES => OptionOwner::Key("etcd.log_level");
     "log-outputs" LIST, ALL_SERIES;
     "log-rotation-config-json" TEXT, ALL_SERIES;
-    "logger" Kind::Choice(&["zap"]), ALL_SERIES;
+    "logger" OptionKind::Choice(&["zap"]), ALL_SERIES;
     "max-concurrent-streams" UINT, ALL_SERIES;
     "max-learners" INT, FROM_6;
     "max-request-bytes" UINT, ALL_SERIES;
@@ -189,7 +189,7 @@ options! {
     "max-txn-ops" UINT, ALL_SERIES;
     "max-wals" UINT, ALL_SERIES;
     "memory-mlock" FLAG, FROM_6;
-    "metrics" Kind::Choice(&["basic", "extensive"]), ALL_SERIES;
+    "metrics" OptionKind::Choice(&["basic", "extensive"]), ALL_SERIES;
     "name" TEXT, ALL_SERIES => OptionOwner::Key("node.name");
     "peer-auto-tls" FLAG, ALL_SERIES => CERTIFICATES;
     "peer-cert-allowed-cn" LIST, ALL_SERIES, peer("allowed-cn");
@@ -215,11 +215,11 @@ options! {
     "self-signed-cert-validity" UINT, ALL_SERIES => CERTIFICATES;
     "snapshot-catchup-entries" INT64, FROM_6;
     "snapshot-count" INT64, ALL_SERIES => OptionOwner::Key("etcd.snapshot_count");
-    "socket-reuse-address" FLAG, ALL_SERIES, FileKey::In("socket-options", "reuse-address");
-    "socket-reuse-port" FLAG, ALL_SERIES, FileKey::In("socket-options", "reuse-port");
+    "socket-reuse-address" FLAG, ALL_SERIES, ConfigFileKey::In("socket-options", "reuse-address");
+    "socket-reuse-port" FLAG, ALL_SERIES, ConfigFileKey::In("socket-options", "reuse-port");
     "strict-reconfig-check" FLAG, ALL_SERIES;
-    "tls-max-version" Kind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
-    "tls-min-version" Kind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
+    "tls-max-version" OptionKind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
+    "tls-min-version" OptionKind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
     "trusted-ca-file" TEXT, ALL_SERIES, client("trusted-ca-file") => CERTIFICATES;
     "unsafe-no-fsync" FLAG, ALL_SERIES;
     "v2-deprecation" V2, ALL_SERIES;

@@ -1,4 +1,4 @@
-use super::option::Kind;
+use super::option::OptionKind;
 use serde::Serialize;
 
 /// The value of one of etcd's options.
@@ -35,7 +35,7 @@ fn expected(what: impl Into<String>, help: impl Into<String>) -> ValueMistake {
     }
 }
 
-impl Kind {
+impl OptionKind {
     /// What its values look like, with an article.
     #[must_use]
     pub fn describe(self) -> String {
@@ -257,26 +257,32 @@ mod tests {
 
     #[test]
     fn each_kind_takes_its_own() {
-        assert_eq!(Kind::Flag.flag(true), Ok(OptionValue::Flag(true)));
-        assert!(Kind::Flag.number(Some(1)).is_err());
-        let help = |kind: Kind, text: &str| kind.text(text).unwrap_err().help;
-        assert_eq!(help(Kind::Flag, "true"), "write it without quotes: true");
-        assert_eq!(help(Kind::Number(9), "7"), "write it without quotes: 7");
-        assert_eq!(help(Kind::List, "a"), "write it in brackets: [\"a\"]");
-        let words = Kind::Choice(&["json", "console"]);
+        assert_eq!(OptionKind::Flag.flag(true), Ok(OptionValue::Flag(true)));
+        assert!(OptionKind::Flag.number(Some(1)).is_err());
+        let help = |kind: OptionKind, text: &str| kind.text(text).unwrap_err().help;
+        assert_eq!(
+            help(OptionKind::Flag, "true"),
+            "write it without quotes: true"
+        );
+        assert_eq!(
+            help(OptionKind::Number(9), "7"),
+            "write it without quotes: 7"
+        );
+        assert_eq!(help(OptionKind::List, "a"), "write it in brackets: [\"a\"]");
+        let words = OptionKind::Choice(&["json", "console"]);
         assert_eq!(help(words, "jsn"), "did you mean \"json\"?");
         assert_eq!(
             words.text("xml").unwrap_err().expected,
             "\"json\" or \"console\""
         );
-        assert!(Kind::Number(9).number(Some(10)).is_err());
-        assert!(Kind::Number(9).number(None).is_err());
-        assert!(Kind::Path.text("etc/x").is_err());
-        assert!(Kind::Text.text("a\nb").is_err());
-        assert!(Kind::List.list(&["a,b"]).is_err());
-        assert!(Kind::List.list(&[]).is_err());
-        assert!(Kind::Gates.list(&["A=true", "B=false"]).is_ok());
-        assert!(Kind::Gates.list(&["A=yes"]).is_err());
+        assert!(OptionKind::Number(9).number(Some(10)).is_err());
+        assert!(OptionKind::Number(9).number(None).is_err());
+        assert!(OptionKind::Path.text("etc/x").is_err());
+        assert!(OptionKind::Text.text("a\nb").is_err());
+        assert!(OptionKind::List.list(&["a,b"]).is_err());
+        assert!(OptionKind::List.list(&[]).is_err());
+        assert!(OptionKind::Gates.list(&["A=true", "B=false"]).is_ok());
+        assert!(OptionKind::Gates.list(&["A=yes"]).is_err());
     }
 
     proptest! {

@@ -12,7 +12,7 @@ pub(crate) const DEPTH: usize = 8;
 
 /// A recipe's text, and behind it those of the files that it extends.
 #[derive(Default)]
-pub(crate) struct Chain([OnceCell<ChainFile>; DEPTH + 1]);
+pub(crate) struct ExtendsChain([OnceCell<ChainFile>; DEPTH + 1]);
 
 pub(crate) struct ChainFile {
     pub(crate) name: String,
@@ -37,7 +37,7 @@ impl ChainFile {
     }
 }
 
-impl Chain {
+impl ExtendsChain {
     /// Adds the next file; there is no place for more than [`DEPTH`] behind the recipe.
     pub(crate) fn add(&self, name: &str, text: &str) -> Option<&ChainFile> {
         let mut start = 0;

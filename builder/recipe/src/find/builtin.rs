@@ -1,6 +1,6 @@
 //! The recipes that are part of the program.
 
-use crate::find::source::{Origin, Source};
+use crate::find::source::{RecipeOrigin, RecipeSource};
 
 /// A recipe that is part of the program.
 #[derive(Debug)]
@@ -13,10 +13,10 @@ pub struct Builtin {
 impl Builtin {
     /// As a recipe that was found.
     #[must_use]
-    pub fn source(&self) -> Source {
-        Source {
+    pub fn source(&self) -> RecipeSource {
+        RecipeSource {
             name: self.name.to_owned(),
-            origin: Origin::Builtin { lock: self.lock },
+            origin: RecipeOrigin::Builtin { lock: self.lock },
             text: self.text.to_owned(),
         }
     }

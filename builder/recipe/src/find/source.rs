@@ -4,16 +4,16 @@ use std::path::PathBuf;
 
 /// A recipe that was found, not yet read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Source {
+pub struct RecipeSource {
     /// Its name: the file's name without `.toml`.
     pub name: String,
-    pub origin: Origin,
+    pub origin: RecipeOrigin,
     pub text: String,
 }
 
 /// Where a recipe is from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum RecipeOrigin {
     File(PathBuf),
     /// Built into the program.
     Builtin {

@@ -2,7 +2,7 @@
 
 use super::forms::{HASH, SSH_KEY};
 use super::words::ConsoleKind;
-use crate::checker::{Flag, Found, Key, ListOf, OneOf, Optional, Required};
+use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::language::Section;
 use crate::values::{PasswordHash, SshKey};
 
@@ -27,7 +27,7 @@ pub(crate) static NODE_ACCESS: Section = Section {
     own: &[],
 };
 
-pub(crate) static SSH_KEYS: Key<Vec<Found<SshKey>>, Required> = Key::default(
+pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "ssh_keys",
     &ListOf(&SSH_KEY),
     "[]",

@@ -3,7 +3,7 @@
 use super::forms::{HOST, TOKEN as TOKEN_FORM};
 use crate::checker::{Flag, Key, Optional, Required};
 use crate::language::Section;
-use crate::values::Token;
+use crate::values::ClusterToken;
 use imgbuild_base::ClusterName;
 
 /// `[cluster]`
@@ -21,7 +21,7 @@ pub(crate) static NAME: Key<ClusterName, Required> = Key::required(
 )
 .never_of_nodes("all nodes are members of the same cluster");
 
-pub(crate) static TOKEN: Key<Token, Optional> = Key::optional(
+pub(crate) static TOKEN: Key<ClusterToken, Optional> = Key::optional(
     "token",
     &TOKEN_FORM,
     "the cluster's name",

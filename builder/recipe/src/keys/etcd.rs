@@ -8,13 +8,14 @@ use super::forms::{
     VERSION as VERSION_FORM,
 };
 use crate::checker::{
-    Between, Flag, Found, Key, ListOf, Many, OneOf, Optional, OptionsKey, Pair, Required, TablesKey,
+    Between, Flag, Key, ListOf, Located, Many, OneOf, Optional, OptionsKey, Pair, Required,
+    TablesKey,
 };
 use crate::keys::texts::{AbsolutePath, Listen};
 use crate::language::{
-    DefaultPerWord, DefaultSpec, EtcdOptions, Map, OptionalDefaultPerWord, Section,
+    DefaultPerWord, DefaultSpec, EtcdOptions, MapSection, OptionalDefaultPerWord, Section,
 };
-use crate::resolved::{Board, ConfigStyle, EtcdSourceKind, LogLevel, Run};
+use crate::resolved::{Board, ConfigStyle, EtcdSourceKind, LogLevel, RunMode};
 use crate::values::{
     AutoCompaction, EtcdVersion, ListenAddress, UrlPattern, VariableName, VariableValue,
 };
@@ -110,15 +111,15 @@ pub(crate) static WAL_DIR: Key<AbsolutePath, Optional> = Key::optional(
 )
 .aka(&["wal"]);
 
-pub(crate) static RUN: Key<Run, Required> =
+pub(crate) static RUN: Key<RunMode, Required> =
     Key::default("run", &OneOf::NEW, "\"service\"", "What runs etcd.").aka(&["runtime", "how"]);
 
-pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<Run>> = Key::by(
+pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::by(
     "config",
     &OneOf::NEW,
     &DefaultPerWord(|run| match run {
-        Run::Service => "\"file\"",
-        Run::StaticPod => "\"flags\"",
+        RunMode::Service => "\"file\"",
+        RunMode::StaticPod => "\"flags\"",
     }),
     "How etcd gets its configuration.",
 );
@@ -204,9 +205,9 @@ pub(crate) static METRICS: Key<Listen, Required> = Key::default(
 .aka(&["listen_metrics_urls", "metrics_listen"]);
 
 /// Keys of addresses to listen on.
-pub(crate) type Listeners = Key<Vec<Found<ListenAddress>>, Required>;
+pub(crate) type ListenerKeys = Key<Vec<Located<ListenAddress>>, Required>;
 
-pub(crate) static CLIENT_LISTENERS: Listeners = Key::default(
+pub(crate) static CLIENT_LISTENERS: ListenerKeys = Key::default(
     "client_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
@@ -215,7 +216,7 @@ pub(crate) static CLIENT_LISTENERS: Listeners = Key::default(
 )
 .aka(&["listen_client_urls", "client_listen", "listen"]);
 
-pub(crate) static PEER_LISTENERS: Listeners = Key::default(
+pub(crate) static PEER_LISTENERS: ListenerKeys = Key::default(
     "peer_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
@@ -224,7 +225,7 @@ pub(crate) static PEER_LISTENERS: Listeners = Key::default(
 )
 .aka(&["listen_peer_urls", "peer_listen"]);
 
-pub(crate) static METRICS_LISTENERS: Listeners = Key::default(
+pub(crate) static METRICS_LISTENERS: ListenerKeys = Key::default(
     "metrics_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
@@ -232,7 +233,7 @@ pub(crate) static METRICS_LISTENERS: Listeners = Key::default(
      `metrics`.",
 );
 
-pub(crate) static ADVERTISE_CLIENT: Key<Vec<Found<UrlPattern>>, Optional> = Key::optional(
+pub(crate) static ADVERTISE_CLIENT: Key<Vec<Located<UrlPattern>>, Optional> = Key::optional(
     "advertise_client",
     &ListOf(&ADVERTISED),
     "the node's address, port 2379",
@@ -241,7 +242,7 @@ pub(crate) static ADVERTISE_CLIENT: Key<Vec<Found<UrlPattern>>, Optional> = Key:
 )
 .aka(&["advertise_client_urls"]);
 
-pub(crate) static ADVERTISE_PEER: Key<Vec<Found<UrlPattern>>, Optional> = Key::optional(
+pub(crate) static ADVERTISE_PEER: Key<Vec<Located<UrlPattern>>, Optional> = Key::optional(
     "advertise_peer",
     &ListOf(&ADVERTISED),
     "the node's address, port 2380",
@@ -263,7 +264,7 @@ pub(crate) static OPTIONS: OptionsKey = OptionsKey::new(
 pub(crate) static ENVIRONMENT: Key<Vec<Pair<VariableName, VariableValue>>, Optional> =
     Key::optional(
         "environment",
-        &Map {
+        &MapSection {
             doc: "Environment variables of etcd's process, such as those of the Go runtime: \
                   `GOMEMLIMIT = \"200MiB\"`, `GOGC = \"50\"`. For etcd's own variables (ETCD_*), use \
                   the keys of `[etcd]` and `[etcd.options]`.",

@@ -1,7 +1,7 @@
 //! `[firewall]` and `[node.firewall]`.
 
 use super::forms::{NET, PORT};
-use crate::checker::{Flag, Found, Key, ListOf, Optional, Required};
+use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::Subnet;
 use crate::language::Section;
 use crate::values::OpenPort;
@@ -37,7 +37,7 @@ pub(crate) static ENABLED: Key<bool, Required> = Key::default(
 )
 .aka(&["enable", "on", "active"]);
 
-pub(crate) static CLIENTS: Key<Vec<Found<Subnet>>, Optional> = Key::optional(
+pub(crate) static CLIENTS: Key<Vec<Located<Subnet>>, Optional> = Key::optional(
     "clients",
     &ListOf(&NET),
     "the cluster's subnet",
@@ -46,7 +46,7 @@ pub(crate) static CLIENTS: Key<Vec<Found<Subnet>>, Optional> = Key::optional(
 )
 .aka(&["allow_clients", "allow", "allowed", "networks"]);
 
-pub(crate) static PEERS: Key<Vec<Found<Subnet>>, Required> = Key::default(
+pub(crate) static PEERS: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "peers",
     &ListOf(&NET),
     "[]",
@@ -54,7 +54,7 @@ pub(crate) static PEERS: Key<Vec<Found<Subnet>>, Required> = Key::default(
 )
 .aka(&["allow_peers", "members"]);
 
-pub(crate) static SSH: Key<Vec<Found<Subnet>>, Required> = Key::default(
+pub(crate) static SSH: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "ssh",
     &ListOf(&NET),
     "[\"0.0.0.0/0\", \"::/0\"]",
@@ -62,7 +62,7 @@ pub(crate) static SSH: Key<Vec<Found<Subnet>>, Required> = Key::default(
 )
 .aka(&["allow_ssh"]);
 
-pub(crate) static OPEN: Key<Vec<Found<OpenPort>>, Required> = Key::default(
+pub(crate) static OPEN: Key<Vec<Located<OpenPort>>, Required> = Key::default(
     "open",
     &ListOf(&PORT),
     "[]",

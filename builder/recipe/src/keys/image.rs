@@ -4,11 +4,11 @@ use super::forms::{
     BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR, PACKAGE,
     SIZE as SIZE_FORM, TIME_ZONE,
 };
-use crate::checker::{Between, Flag, Found, Key, ListOf, OneOf, Optional, Pair, Required};
+use crate::checker::{Between, Flag, Key, ListOf, Located, OneOf, Optional, Pair, Required};
 use crate::keys::texts::DiskSizeText;
 use crate::keys::words::SecureBootKind;
-use crate::language::{DefaultPerWord, Map, Section};
-use crate::resolved::{Board, Component, Encryption, Firmware, Format, ModuleSet, Suite};
+use crate::language::{DefaultPerWord, MapSection, Section};
+use crate::resolved::{ArchiveComponent, Board, Encryption, Firmware, Format, ModuleSet, Suite};
 use crate::values::{
     BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageName,
     TimeZone,
@@ -125,7 +125,7 @@ pub(crate) static SUITE: Key<Suite, Required> =
         .never_of_nodes("the lock resolves all packages of one release of Debian together")
         .aka(&["release", "distribution", "codename"]);
 
-pub(crate) static COMPONENTS: Key<Vec<Found<Component>>, DefaultPerWord<Board>> = Key::by(
+pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord<Board>> = Key::by(
     "components",
     &ListOf(&OneOf::NEW),
     &DefaultPerWord(|board| match board {
@@ -137,7 +137,7 @@ pub(crate) static COMPONENTS: Key<Vec<Found<Component>>, DefaultPerWord<Board>> 
 )
 .never_of_nodes("all nodes' packages are resolved from the same archive");
 
-pub(crate) static PACKAGES: Key<Vec<Found<PackageName>>, Required> = Key::default(
+pub(crate) static PACKAGES: Key<Vec<Located<PackageName>>, Required> = Key::default(
     "packages",
     &ListOf(&PACKAGE),
     "[]",
@@ -188,7 +188,7 @@ pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
 pub(crate) static DEBCONF: Key<Vec<Pair<DebconfQuestion, DebconfAnswer>>, Optional> =
     Key::optional(
         "debconf",
-        &Map {
+        &MapSection {
             doc: "Answers to debconf's questions, as in `\"postfix/mailname\" = \"example.org\"`; \
               use \"true\" and \"false\" for yes and no. Anyone with the image can read them.",
             names: &DEBCONF_QUESTION,
@@ -209,7 +209,7 @@ pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
 )
 .aka(&["time_zone", "tz", "localtime"]);
 
-pub(crate) static CONFIG_TXT: Key<Vec<Found<ConfigLine>>, Required> = Key::default(
+pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::default(
     "config_txt",
     &ListOf(&CONFIG_LINE),
     "[]",
@@ -219,7 +219,7 @@ pub(crate) static CONFIG_TXT: Key<Vec<Found<ConfigLine>>, Required> = Key::defau
 )
 .aka(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]);
 
-pub(crate) static MIRRORS: Key<Vec<Found<MirrorUrl>>, Required> = Key::default(
+pub(crate) static MIRRORS: Key<Vec<Located<MirrorUrl>>, Required> = Key::default(
     "mirrors",
     &ListOf(&MIRROR),
     "[]",
@@ -259,7 +259,7 @@ pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(
 .never_of_nodes("it applies to the layers that nodes share")
 .aka(&["compression", "compression_level"]);
 
-pub(crate) static FORMATS: Key<Vec<Found<Format>>, Required> = Key::default(
+pub(crate) static FORMATS: Key<Vec<Located<Format>>, Required> = Key::default(
     "formats",
     &ListOf(&OneOf::NEW),
     "[\"img\"]",

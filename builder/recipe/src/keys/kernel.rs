@@ -1,7 +1,7 @@
 //! `[kernel]` and `[node.kernel]`.
 
 use super::forms::{KERNEL_ARG, MODULE, SYSCTL as SYSCTL_FORM};
-use crate::checker::{Found, Key, ListOf, Pair, Required};
+use crate::checker::{Key, ListOf, Located, Pair, Required};
 use crate::language::Section;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
 
@@ -22,7 +22,7 @@ pub(crate) static NODE_KERNEL: Section = Section {
     own: &[],
 };
 
-pub(crate) static ARGS: Key<Vec<Found<KernelArg>>, Required> = Key::default(
+pub(crate) static ARGS: Key<Vec<Located<KernelArg>>, Required> = Key::default(
     "args",
     &ListOf(&KERNEL_ARG),
     "[]",
@@ -38,7 +38,7 @@ pub(crate) static ARGS: Key<Vec<Found<KernelArg>>, Required> = Key::default(
     "parameters",
 ]);
 
-pub(crate) static MODULES: Key<Vec<Found<ModuleName>>, Required> = Key::default(
+pub(crate) static MODULES: Key<Vec<Located<ModuleName>>, Required> = Key::default(
     "modules",
     &ListOf(&MODULE),
     "[]",
@@ -47,7 +47,7 @@ pub(crate) static MODULES: Key<Vec<Found<ModuleName>>, Required> = Key::default(
 )
 .aka(&["module", "load"]);
 
-pub(crate) static BLACKLIST: Key<Vec<Found<ModuleName>>, Required> = Key::default(
+pub(crate) static BLACKLIST: Key<Vec<Located<ModuleName>>, Required> = Key::default(
     "blacklist",
     &ListOf(&MODULE),
     "[]",

@@ -12,7 +12,7 @@ use super::forms::{
 };
 use super::words::AddressMode;
 use crate::checker::{
-    Flag, Found, Key, ListOf, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
+    Flag, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
 };
 use crate::keys::texts::{Ip, Subnet};
 use crate::language::{DefaultSpec, Section};
@@ -122,7 +122,7 @@ pub(crate) static ACCEPT_RA: Key<bool, Optional> = Key::optional(
     "router_advertisements",
 ]);
 
-pub(crate) static DNS: Key<Vec<Found<Ip>>, Required> = Key::default(
+pub(crate) static DNS: Key<Vec<Located<Ip>>, Required> = Key::default(
     "dns",
     &ListOf(&IP),
     "[]",
@@ -130,7 +130,7 @@ pub(crate) static DNS: Key<Vec<Found<Ip>>, Required> = Key::default(
 )
 .aka(&["nameservers", "resolvers"]);
 
-pub(crate) static SEARCH: Key<Vec<Found<DomainName>>, Required> = Key::default(
+pub(crate) static SEARCH: Key<Vec<Located<DomainName>>, Required> = Key::default(
     "search",
     &ListOf(&DOMAIN_FORM),
     "[]",
@@ -138,7 +138,7 @@ pub(crate) static SEARCH: Key<Vec<Found<DomainName>>, Required> = Key::default(
 )
 .aka(&["search_domains", "domains"]);
 
-pub(crate) static NTP: Key<Vec<Found<San>>, Required> = Key::default(
+pub(crate) static NTP: Key<Vec<Located<San>>, Required> = Key::default(
     "ntp",
     &ListOf(&SAN),
     "[]",
@@ -154,7 +154,7 @@ pub(crate) static DOMAIN: Key<DomainName, Optional> = Key::optional(
 )
 .aka(&["fqdn", "dns_domain"]);
 
-pub(crate) static HOSTS: Key<Vec<Found<HostsEntry>>, Required> = Key::default(
+pub(crate) static HOSTS: Key<Vec<Located<HostsEntry>>, Required> = Key::default(
     "hosts",
     &ListOf(&HOSTS_FORM),
     "[]",

@@ -12,7 +12,7 @@ use super::package::NODE_PACKAGE;
 use super::pki::NODE_PKI;
 use super::unit::NODE_UNIT;
 use crate::checker::{
-    Flag, Found, Key, ListOf, Many, One, Optional, Required, TableKey, TablesKey,
+    Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
 };
 use crate::keys::texts::Ip;
 use crate::language::{DefaultSpec, Section};
@@ -73,7 +73,7 @@ pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
 )
 .aka(&["is_member", "role", "type", "kind"]);
 
-pub(crate) static EXTRA_SANS: Key<Vec<Found<San>>, Required> = Key::default(
+pub(crate) static EXTRA_SANS: Key<Vec<Located<San>>, Required> = Key::default(
     "extra_sans",
     &ListOf(&SAN),
     "[]",
@@ -119,7 +119,7 @@ pub(crate) static PKI: TableKey = TableKey::new(
     "This node's certificates, where they differ.",
 );
 
-pub(crate) static PACKAGES: Key<Vec<Found<PackageName>>, Required> = Key::default(
+pub(crate) static PACKAGES: Key<Vec<Located<PackageName>>, Required> = Key::default(
     "packages",
     &ListOf(&PACKAGE_FORM),
     "[]",
@@ -127,7 +127,7 @@ pub(crate) static PACKAGES: Key<Vec<Found<PackageName>>, Required> = Key::defaul
      base layer.",
 );
 
-pub(crate) static CHECKS: Key<Vec<Found<CheckCommand>>, Required> = Key::default(
+pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "checks",
     &ListOf(&COMMAND),
     "[]",

@@ -7,7 +7,7 @@ pub(crate) mod server;
 use super::forms::{BESIDE, DAYS, PATH, SAN};
 use super::words::LayoutKind;
 use crate::checker::{
-    Between, Found, Key, ListOf, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
+    Between, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
 };
 use crate::keys::texts::AbsolutePath;
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
@@ -106,7 +106,7 @@ pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "Increase it to give every node new keys and certificates.",
 );
 
-pub(crate) static EXTRA_SANS: Key<Vec<Found<San>>, Required> = Key::default(
+pub(crate) static EXTRA_SANS: Key<Vec<Located<San>>, Required> = Key::default(
     "extra_sans",
     &ListOf(&SAN),
     "[]",

@@ -1,7 +1,7 @@
 //! `[[repository]]`.
 
 use super::forms::{COMPONENT, REPOSITORY as NAME_FORM, SIGNING_KEY, SITE, SUITE as SUITE_FORM};
-use crate::checker::{Found, Key, ListOf, Required};
+use crate::checker::{Key, ListOf, Located, Required};
 use crate::language::Section;
 use crate::values::{
     MirrorUrl, RepositoryComponent, RepositoryName, RepositorySuite, SigningKeyPath,
@@ -44,7 +44,7 @@ pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
 )
 .aka(&["suites", "distribution", "dist", "release", "codename"]);
 
-pub(crate) static COMPONENTS: Key<Vec<Found<RepositoryComponent>>, Required> = Key::default(
+pub(crate) static COMPONENTS: Key<Vec<Located<RepositoryComponent>>, Required> = Key::default(
     "components",
     &ListOf(&COMPONENT),
     "[\"main\"]",

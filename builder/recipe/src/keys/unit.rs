@@ -3,7 +3,7 @@
 use super::forms::{
     CONTENT as CONTENT_FORM, DROP_IN as DROP_IN_FORM, SOURCE as SOURCE_FORM, UNIT as UNIT_FORM,
 };
-use crate::checker::{Flag, Found, Key, ListOf, Optional, Required};
+use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::language::{KeySpec, Section};
 use crate::values::{DropInName, FileText, SourcePath, UnitName};
 
@@ -76,7 +76,7 @@ pub(crate) static ENABLE: Key<bool, Optional> = Key::optional(
 )
 .aka(&["enabled", "start"]);
 
-pub(crate) static WANTED_BY: Key<Vec<Found<UnitName>>, Optional> = Key::optional(
+pub(crate) static WANTED_BY: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
     "wanted_by",
     &ListOf(&UNIT_FORM),
     "as in its [Install] section",

@@ -1,9 +1,9 @@
 //! `[updates]`.
 
 use super::forms::{COMMAND, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
-use crate::checker::{Found, Key, ListOf, Required};
+use crate::checker::{Key, ListOf, Located, Required};
 use crate::language::Section;
-use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, Window};
+use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
 
 const ONE_RULE: &str = "nodes restart one at a time, so they must all use the same settings";
 
@@ -36,7 +36,7 @@ pub(crate) static KEY: Key<ReleaseKey> = Key::optional(
 .aka(&["public_key", "minisign", "signed_by"])
 .never_of_nodes(ONE_RULE);
 
-pub(crate) static WINDOW: Key<Window, Required> = Key::default(
+pub(crate) static WINDOW: Key<UpdateWindow, Required> = Key::default(
     "window",
     &WINDOW_FORM,
     "\"02:00-05:00\"",
@@ -45,7 +45,7 @@ pub(crate) static WINDOW: Key<Window, Required> = Key::default(
 .aka(&["when", "schedule", "time"])
 .never_of_nodes(ONE_RULE);
 
-pub(crate) static CHECKS: Key<Vec<Found<CheckCommand>>, Required> = Key::default(
+pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "checks",
     &ListOf(&COMMAND),
     "[]",

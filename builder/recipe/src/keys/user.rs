@@ -1,7 +1,7 @@
 //! `[[user]]`.
 
 use super::forms::{ACCOUNT, HASH, PATH, SSH_KEY};
-use crate::checker::{Between, Found, Key, ListOf, Optional, Required};
+use crate::checker::{Between, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::values::{AccountName, PasswordHash, SshKey};
@@ -39,7 +39,7 @@ pub(crate) static UID: Key<u32, Optional> = Key::optional(
 )
 .aka(&["id", "user_id"]);
 
-pub(crate) static GROUPS: Key<Vec<Found<AccountName>>, Required> = Key::default(
+pub(crate) static GROUPS: Key<Vec<Located<AccountName>>, Required> = Key::default(
     "groups",
     &ListOf(&ACCOUNT),
     "[]",
@@ -69,7 +69,7 @@ pub(crate) static HOME: Key<AbsolutePath, Optional> = Key::optional(
 )
 .aka(&["home_dir", "homedir", "home_directory", "dir"]);
 
-pub(crate) static SSH_KEYS: Key<Vec<Found<SshKey>>, Required> = Key::default(
+pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "ssh_keys",
     &ListOf(&SSH_KEY),
     "[]",

@@ -1,10 +1,10 @@
 //! The words of keys that are a choice, with what they mean.
 
 use super::etcd::WITHOUT;
-use crate::language::{OFF, Word};
+use crate::language::{OFF, RecipeWord};
 use crate::resolved::{
-    Board, BondMode, Component, ConfigStyle, Encryption, EtcdSourceKind, Firmware, Format, KeyKind,
-    KeyMode, LogLevel, ModuleSet, Period, Run, Suite, WifiSecurity,
+    ArchiveComponent, Board, BondMode, ConfigStyle, Encryption, EtcdSourceKind, Firmware, Format,
+    KeyKind, KeyMode, LogLevel, ModuleSet, Period, RunMode, Suite, WifiSecurity,
 };
 use imgbuild_base::Arch;
 
@@ -17,7 +17,7 @@ macro_rules! words_only {
             $($variant,)+
         }
 
-        impl Word for $name {
+        impl RecipeWord for $name {
             const ALL: &'static [Self] = &[$(Self::$variant),+];
 
             fn word(self) -> &'static str {
@@ -38,7 +38,7 @@ macro_rules! words_only {
 /// What the words of a type mean.
 macro_rules! words {
     ($name:ty, $word:ident { $($variant:ident: $about:literal,)+ }) => {
-        impl Word for $name {
+        impl RecipeWord for $name {
             const ALL: &'static [Self] = &<$name>::ALL;
 
             fn word(self) -> &'static str {
@@ -125,7 +125,7 @@ words_only! {
     }
 }
 
-impl Word for Format {
+impl RecipeWord for Format {
     const ALL: &'static [Self] = &Self::ALL;
 
     fn word(self) -> &'static str {
@@ -137,7 +137,7 @@ impl Word for Format {
     }
 }
 
-impl Word for Board {
+impl RecipeWord for Board {
     const ALL: &'static [Self] = &Self::ALL;
 
     fn word(self) -> &'static str {
@@ -184,7 +184,7 @@ words!(
 );
 
 words!(
-    Component,
+    ArchiveComponent,
     as_str {
         Main: "Debian itself",
         Contrib: "free software that depends on non-free software",
@@ -193,7 +193,7 @@ words!(
     }
 );
 
-impl Word for EtcdSourceKind {
+impl RecipeWord for EtcdSourceKind {
     const ALL: &'static [Self] = &Self::ALL;
 
     fn word(self) -> &'static str {
@@ -214,7 +214,7 @@ impl Word for EtcdSourceKind {
 }
 
 words!(
-    Run,
+    RunMode,
     as_str {
         Service: "a systemd unit",
         StaticPod: "a container, from the Kubernetes pod manifest \

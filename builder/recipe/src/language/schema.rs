@@ -1,8 +1,8 @@
 //! The JSON Schema and the reference, both written from [`crate::language`].
 
-use crate::etcd_options::{self, Kind, OptionOwner};
+use crate::etcd_options::{self, OptionKind, OptionOwner};
 use crate::keys::{EXTENDS, RECIPE};
-use crate::language::{DefaultSpec, EtcdOptions, Map, Nodes, Section, SectionKey, Shape};
+use crate::language::{DefaultSpec, EtcdOptions, MapSection, Nodes, Section, SectionKey, Shape};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
@@ -129,20 +129,22 @@ fn options_schema(options: &EtcdOptions) -> Value {
     let properties: serde_json::Map<String, Value> = etcd_options::free(None)
         .map(|option| {
             let mut value = match option.kind {
-                Kind::Flag => json!({ "type": "boolean" }),
-                Kind::Number(most) => json!({ "type": "integer", "minimum": 0, "maximum": most }),
-                Kind::Choice(words) => json!({ "enum": words }),
-                Kind::Duration => json!({
+                OptionKind::Flag => json!({ "type": "boolean" }),
+                OptionKind::Number(most) => {
+                    json!({ "type": "integer", "minimum": 0, "maximum": most })
+                }
+                OptionKind::Choice(words) => json!({ "enum": words }),
+                OptionKind::Duration => json!({
                     "type": "string",
                     "pattern": "^(0|([0-9.]+(ns|us|ms|s|m|h))+)$",
                 }),
-                Kind::Text => json!({ "type": "string" }),
-                Kind::Path => json!({ "type": "string", "pattern": "^/" }),
-                Kind::List | Kind::Joined => json!({
+                OptionKind::Text => json!({ "type": "string" }),
+                OptionKind::Path => json!({ "type": "string", "pattern": "^/" }),
+                OptionKind::List | OptionKind::Joined => json!({
                     "type": "array",
                     "items": { "type": "string", "pattern": "^[^,]+$" },
                 }),
-                Kind::Gates => json!({
+                OptionKind::Gates => json!({
                     "type": "array",
                     "items": { "type": "string", "pattern": "^[A-Za-z0-9]+=(true|false)$" },
                 }),
@@ -252,7 +254,7 @@ fn inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &st
     let _ = writeln!(text, "\n## `[{}.{name}]`\n\n{doc}", section.name);
 }
 
-fn map_reference(text: &mut String, section: &Section, key: &SectionKey, map: &Map) {
+fn map_reference(text: &mut String, section: &Section, key: &SectionKey, map: &MapSection) {
     inner_header(text, section, key, map.doc);
     let _ = writeln!(
         text,

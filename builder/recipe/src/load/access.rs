@@ -1,9 +1,9 @@
 //! `[access]` and `[node.access]`.
 
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::access as keys;
 use crate::keys::words::ConsoleKind;
-use crate::resolved::{Access, Console, Ssh};
+use crate::resolved::{Access, ConsoleAccess, Ssh};
 use crate::values::{PasswordHash, SshKey};
 
 pub(super) fn read(table: &Table<'_>) -> Result<Access, Reported> {
@@ -39,23 +39,25 @@ pub(super) fn read_node(
 
 fn console(
     table: &Table<'_>,
-    word: Option<Found<ConsoleKind>>,
-    hash: Option<Found<PasswordHash>>,
-    cluster: &Console,
-) -> Result<Console, Reported> {
+    word: Option<Located<ConsoleKind>>,
+    hash: Option<Located<PasswordHash>>,
+    cluster: &ConsoleAccess,
+) -> Result<ConsoleAccess, Reported> {
     let wanted = match (&word, cluster) {
         (Some(word), _) => word.value,
-        (None, Console::Log) => ConsoleKind::Log,
-        (None, Console::Shell) => ConsoleKind::Shell,
-        (None, Console::Login { .. }) => ConsoleKind::Login,
+        (None, ConsoleAccess::Log) => ConsoleKind::Log,
+        (None, ConsoleAccess::Shell) => ConsoleKind::Shell,
+        (None, ConsoleAccess::Login { .. }) => ConsoleKind::Login,
     };
     match (wanted, hash, cluster) {
-        (ConsoleKind::Login, Some(hash), _) => Ok(Console::Login {
+        (ConsoleKind::Login, Some(hash), _) => Ok(ConsoleAccess::Login {
             root_password: hash.value,
         }),
-        (ConsoleKind::Login, None, Console::Login { root_password }) => Ok(Console::Login {
-            root_password: root_password.clone(),
-        }),
+        (ConsoleKind::Login, None, ConsoleAccess::Login { root_password }) => {
+            Ok(ConsoleAccess::Login {
+                root_password: root_password.clone(),
+            })
+        }
         (ConsoleKind::Login, None, _) => {
             let span = word.map_or(table.span(), |word| word.span);
             let message = format!(
@@ -81,7 +83,7 @@ fn console(
                 ),
             ))
         }
-        (ConsoleKind::Log, None, _) => Ok(Console::Log),
-        (ConsoleKind::Shell, None, _) => Ok(Console::Shell),
+        (ConsoleKind::Log, None, _) => Ok(ConsoleAccess::Log),
+        (ConsoleKind::Shell, None, _) => Ok(ConsoleAccess::Shell),
     }
 }

@@ -1,7 +1,7 @@
 //! `[[user]]`: accounts on all nodes.
 
 use super::paths::not_hidden;
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::user as keys;
 use crate::resolved::Account;
 use crate::values::AccountName;
@@ -24,13 +24,13 @@ const HOMES: &str = "var/home";
 
 /// What earlier sections have, and where.
 #[derive(Default)]
-struct Seen {
-    names: Vec<Found<AccountName>>,
-    uids: Vec<Found<u32>>,
+struct EarlierAccounts {
+    names: Vec<Located<AccountName>>,
+    uids: Vec<Located<u32>>,
 }
 
 pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Account>, Reported> {
-    let mut seen = Seen::default();
+    let mut seen = EarlierAccounts::default();
     let mut accounts = Vec::new();
     for (table, usual) in tables.iter().zip(FIRST..) {
         accounts.push(read_one(table, usual, &mut seen));
@@ -38,23 +38,27 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Account>, Reported> {
     accounts.into_iter().collect()
 }
 
-fn read_one(table: &Table<'_>, usual: u32, seen: &mut Seen) -> Result<Account, Reported> {
+fn read_one(
+    table: &Table<'_>,
+    usual: u32,
+    seen: &mut EarlierAccounts,
+) -> Result<Account, Reported> {
     let name = table.get(&keys::NAME);
     let name = name.and_then(|name| check_name(table, name, seen));
     let uid = table.given(&keys::UID);
     let uid = uid.and_then(|uid| {
-        let uid = uid.unwrap_or_else(|| Found::by_default(usual, table.span()));
+        let uid = uid.unwrap_or_else(|| Located::by_default(usual, table.span()));
         check_uid(table, uid, seen)
     });
     let groups = table.list(&keys::GROUPS);
     let shell = table.given(&keys::SHELL);
     let shell = shell.and_then(|shell| {
-        let path = |found: Found<_>| persistent(table, &keys::SHELL, &found);
+        let path = |found: Located<_>| persistent(table, &keys::SHELL, &found);
         shell.map(path).transpose()
     });
     let home = table.given(&keys::HOME);
     let home = home.and_then(|home| {
-        let path = |found: Found<_>| check_home(table, &found);
+        let path = |found: Located<_>| check_home(table, &found);
         home.map(path).transpose()
     });
     let ssh_keys = table.list(&keys::SSH_KEYS);
@@ -78,16 +82,16 @@ fn read_one(table: &Table<'_>, usual: u32, seen: &mut Seen) -> Result<Account, R
 
 fn persistent(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    found: &Found<crate::keys::texts::AbsolutePath>,
+    key: &'static dyn KeyDeclaration,
+    found: &Located<crate::keys::texts::AbsolutePath>,
 ) -> Result<TreePath, Reported> {
     not_hidden(table, key, found.value.tree_path(), &found.span)
 }
 
 fn check_name(
     table: &Table<'_>,
-    name: Found<AccountName>,
-    seen: &mut Seen,
+    name: Located<AccountName>,
+    seen: &mut EarlierAccounts,
 ) -> Result<AccountName, Reported> {
     let path = table.path(&keys::NAME);
     let owned = OWNED.iter().find(|(own, _)| name.value.as_str() == *own);
@@ -109,7 +113,11 @@ fn check_name(
     Ok(name.value)
 }
 
-fn check_uid(table: &Table<'_>, uid: Found<u32>, seen: &mut Seen) -> Result<u32, Reported> {
+fn check_uid(
+    table: &Table<'_>,
+    uid: Located<u32>,
+    seen: &mut EarlierAccounts,
+) -> Result<u32, Reported> {
     let first = seen.uids.iter().find(|first| first.value == uid.value);
     if let Some(first) = first {
         let path = table.path(&keys::UID);
@@ -127,7 +135,7 @@ fn check_uid(table: &Table<'_>, uid: Found<u32>, seen: &mut Seen) -> Result<u32,
 /// Only /var outlives a reboot, and not all of it.
 fn check_home(
     table: &Table<'_>,
-    found: &Found<crate::keys::texts::AbsolutePath>,
+    found: &Located<crate::keys::texts::AbsolutePath>,
 ) -> Result<TreePath, Reported> {
     const LOST: [&str; 3] = ["var/run", "var/lock", "var/tmp"];
     let path = found.value.tree_path();

@@ -2,10 +2,10 @@
 //! and what nodes say of the same.
 
 use super::repositories::check_known;
-use crate::checker::{Declared, Found, Pair, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Pair, Reported, Table, mistake};
 use crate::keys::image as image_keys;
 use crate::keys::package as keys;
-use crate::resolved::{Base, Board, Repository, TIME_ZONES};
+use crate::resolved::{BaseSpec, Board, Repository, TIME_ZONES};
 use crate::values::{
     DebconfAnswer, DebconfQuestion, KernelPackage, PackageName, RepositoryName, SourcePath,
     TimeZone, ValueError,
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The sections `[[package]]` of the cluster or of a node.
 #[derive(Clone, Copy)]
-pub(super) struct About<'a> {
+pub(super) struct PackageSections<'a> {
     pub(super) sections: &'a [Table<'a>],
     /// The repositories that they may name.
     pub(super) repositories: &'a [Repository],
@@ -23,12 +23,12 @@ pub(super) struct About<'a> {
 /// The cluster's: `image` is `[image]`.
 pub(super) fn read(
     image: &Table<'_>,
-    about: About<'_>,
+    about: PackageSections<'_>,
     board: Board,
     packages: &[PackageName],
-) -> Result<Base, Reported> {
+) -> Result<BaseSpec, Reported> {
     let kernel = image.default_by(&image_keys::KERNEL, board)?;
-    let without = Base {
+    let without = BaseSpec {
         packages: packages.to_vec(),
         essential: true,
         docs: false,
@@ -46,18 +46,23 @@ pub(super) fn read(
 /// A node's: the cluster's, with what the node's sections say.
 pub(super) fn read_node(
     image: &Table<'_>,
-    about: About<'_>,
+    about: PackageSections<'_>,
     board: Board,
     packages: Vec<PackageName>,
-    cluster: &Base,
-) -> Result<Base, Reported> {
+    cluster: &BaseSpec,
+) -> Result<BaseSpec, Reported> {
     let mut base = over(cluster, image, about, board)?;
     let all: BTreeSet<PackageName> = base.packages.into_iter().chain(packages).collect();
     base.packages = all.into_iter().collect();
     Ok(base)
 }
 
-fn over(below: &Base, image: &Table<'_>, about: About<'_>, board: Board) -> Result<Base, Reported> {
+fn over(
+    below: &BaseSpec,
+    image: &Table<'_>,
+    about: PackageSections<'_>,
+    board: Board,
+) -> Result<BaseSpec, Reported> {
     let essential = image.stated(&image_keys::ESSENTIAL);
     let docs = image.stated(&image_keys::DOCS);
     let kernel = image.given(&image_keys::KERNEL);
@@ -112,7 +117,7 @@ fn over(below: &Base, image: &Table<'_>, about: About<'_>, board: Board) -> Resu
 }
 
 /// Has tzdata's scripts set the zone, as they do on every Debian.
-fn set_timezone(base: &mut Base, zone: TimeZone) -> Result<(), ValueError> {
+fn set_timezone(base: &mut BaseSpec, zone: TimeZone) -> Result<(), ValueError> {
     // Without a word, there is neither the package nor another time.
     if zone.is_utc() && base.timezone.is_none() {
         return Ok(());
@@ -137,7 +142,7 @@ fn set_timezone(base: &mut Base, zone: TimeZone) -> Result<(), ValueError> {
 /// The zone is set in one way only.
 fn check_answers(
     image: &Table<'_>,
-    zone: &Found<TimeZone>,
+    zone: &Located<TimeZone>,
     answers: &[Pair<DebconfQuestion, DebconfAnswer>],
 ) -> Result<(), Reported> {
     let of_zone = |question: &DebconfQuestion| {
@@ -166,8 +171,8 @@ fn check_answers(
 /// An image has one kernel, which is not a further package.
 pub(super) fn check_packages(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    packages: Vec<Found<PackageName>>,
+    key: &'static dyn KeyDeclaration,
+    packages: Vec<Located<PackageName>>,
 ) -> Result<Vec<PackageName>, Reported> {
     let kernel = packages
         .iter()
@@ -192,7 +197,7 @@ pub(super) fn check_packages(
 fn check_kernel(
     image: &Table<'_>,
     board: Board,
-    kernel: Option<Found<KernelPackage>>,
+    kernel: Option<Located<KernelPackage>>,
 ) -> Result<Option<KernelPackage>, Reported> {
     match kernel {
         Some(found) if (&found.value, board) == (&KernelPackage::Cloud, Board::RaspberryPi) => {
@@ -212,14 +217,14 @@ fn check_kernel(
 
 /// What a section says about a package.
 struct PackageSettings {
-    name: Found<PackageName>,
+    name: Located<PackageName>,
     source: Option<SourcePath>,
     repository: Option<RepositoryName>,
     skips: bool,
     backports: bool,
 }
 
-fn read_about(about: About<'_>) -> Result<Vec<PackageSettings>, Reported> {
+fn read_about(about: PackageSections<'_>) -> Result<Vec<PackageSettings>, Reported> {
     let mut seen: Vec<PackageSettings> = Vec::new();
     let mut all = Ok(());
     for table in about.sections {
@@ -233,7 +238,7 @@ fn read_about(about: About<'_>) -> Result<Vec<PackageSettings>, Reported> {
 
 /// A package is from one place.
 fn check_places(table: &Table<'_>) -> Result<(), Reported> {
-    let all: [(&'static dyn Declared, &str); 3] = [
+    let all: [(&'static dyn KeyDeclaration, &str); 3] = [
         (&keys::SOURCE, "from this file"),
         (&keys::REPOSITORY, "from this repository"),
         (&keys::SUITE, "from another place"),

@@ -1,17 +1,17 @@
 //! Sections that one key switches on.
 
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 
 /// A section that is off.
 pub(super) struct DisabledSection {
     /// The key that switches it on.
-    pub(super) by: &'static dyn Declared,
+    pub(super) by: &'static dyn KeyDeclaration,
     /// Why the others have no effect, as the end of a sentence.
     pub(super) why: &'static str,
     /// With what alone they have one.
     pub(super) only: &'static str,
     /// Keys that have an effect all the same.
-    pub(super) except: &'static [&'static dyn Declared],
+    pub(super) except: &'static [&'static dyn KeyDeclaration],
     /// A value that switches it on, as TOML.
     pub(super) on: &'static str,
 }

@@ -1,32 +1,34 @@
 //! `[etcd]` and `[node.etcd]`: where etcd comes from and where its files are.
 
 use super::paths::{below_var, persistent_path};
-use crate::checker::{Declared, Found, Given, Reported, Table, mistake, own_or};
+use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
 use crate::etcd_options::Series;
 use crate::keys::etcd as keys;
 use crate::keys::texts::AbsolutePath;
-use crate::resolved::{ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Run};
+use crate::resolved::{ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, RunMode};
 use crate::values::EtcdVersion;
 use imgbuild_base::{Arch, TreePath};
 
 /// The keys as written; those of a node over the cluster's, those of the cluster over defaults.
 #[derive(Clone)]
 pub(super) struct EtcdKeys {
-    source: Given<EtcdSourceKind>,
-    version: Given<EtcdVersion>,
-    bin_dir: Given<TreePath>,
-    data_dir: Given<TreePath>,
-    wal_dir: Given<TreePath>,
-    run: Given<Run>,
-    config: Given<ConfigStyle>,
-    config_path: Given<TreePath>,
-    plain: Given<bool>,
+    source: OptionalValue<EtcdSourceKind>,
+    version: OptionalValue<EtcdVersion>,
+    bin_dir: OptionalValue<TreePath>,
+    data_dir: OptionalValue<TreePath>,
+    wal_dir: OptionalValue<TreePath>,
+    run: OptionalValue<RunMode>,
+    config: OptionalValue<ConfigStyle>,
+    config_path: OptionalValue<TreePath>,
+    plain: OptionalValue<bool>,
 }
 
 impl EtcdKeys {
     /// Those of `[etcd]` or of a node.
     pub(super) fn of(table: &Table<'_>) -> Self {
-        let path = |key: &'static dyn Declared, given: Given<AbsolutePath>, check: Check| {
+        let path = |key: &'static dyn KeyDeclaration,
+                    given: OptionalValue<AbsolutePath>,
+                    check: PathCheck| {
             let given = given?;
             given.map(|found| check(table, key, &found)).transpose()
         };
@@ -149,30 +151,38 @@ impl EtcdKeys {
 }
 
 /// Looks at a path of the key.
-type Check = fn(
+type PathCheck = fn(
     &Table<'_>,
-    &'static dyn Declared,
-    &Found<AbsolutePath>,
-) -> Result<Found<TreePath>, Reported>;
+    &'static dyn KeyDeclaration,
+    &Located<AbsolutePath>,
+) -> Result<Located<TreePath>, Reported>;
 
 /// What is written, else what is inherited, unless that is ruled out.
-fn or_unless<T: Clone>(ruled_out: bool, own: Given<T>, inherited: &Given<T>) -> Given<T> {
+fn or_unless<T: Clone>(
+    ruled_out: bool,
+    own: OptionalValue<T>,
+    inherited: &OptionalValue<T>,
+) -> OptionalValue<T> {
     match ruled_out {
         true => own,
         false => own_or(own, inherited),
     }
 }
 
-fn value<T: Copy>(given: &Given<T>) -> Option<T> {
+fn value<T: Copy>(given: &OptionalValue<T>) -> Option<T> {
     given.as_ref().ok()?.as_ref().map(|found| found.value)
 }
 
-fn is_debian(source: &Given<EtcdSourceKind>) -> bool {
+fn is_debian(source: &OptionalValue<EtcdSourceKind>) -> bool {
     value(source) == Some(EtcdSourceKind::Debian)
 }
 
 /// The way of configuring that these two come to.
-fn style(table: &Table<'_>, config: &Given<ConfigStyle>, run: &Given<Run>) -> Option<ConfigStyle> {
+fn style(
+    table: &Table<'_>,
+    config: &OptionalValue<ConfigStyle>,
+    run: &OptionalValue<RunMode>,
+) -> Option<ConfigStyle> {
     let usual = || Some(table.default_by(&keys::CONFIG, value(run)?).ok()?.value);
     value(config).or_else(usual)
 }
@@ -180,7 +190,7 @@ fn style(table: &Table<'_>, config: &Given<ConfigStyle>, run: &Given<Run>) -> Op
 /// Upstream does not release for every architecture.
 fn released(
     table: &Table<'_>,
-    source: Found<EtcdSourceKind>,
+    source: Located<EtcdSourceKind>,
     arch: Option<Arch>,
 ) -> Result<EtcdSourceKind, Reported> {
     if source.value != EtcdSourceKind::Release || arch != Some(Arch::Armhf) {
@@ -202,7 +212,7 @@ fn released(
 
 fn program_dir(
     table: &Table<'_>,
-    dir: Found<TreePath>,
+    dir: Located<TreePath>,
     debian: bool,
 ) -> Result<TreePath, Reported> {
     if !debian || dir.value.as_str() == "usr/bin" {
@@ -267,8 +277,12 @@ fn log_dir(
 }
 
 /// Debian's programs need Debian's libraries, which a container's image has not got.
-fn standalone(table: &Table<'_>, run: &Found<Run>, debian: bool) -> Result<Run, Reported> {
-    if run.value == Run::Service || !debian {
+fn standalone(
+    table: &Table<'_>,
+    run: &Located<RunMode>,
+    debian: bool,
+) -> Result<RunMode, Reported> {
+    if run.value == RunMode::Service || !debian {
         return Ok(run.value);
     }
     Err(table.checker().report(
@@ -287,10 +301,10 @@ fn standalone(table: &Table<'_>, run: &Found<Run>, debian: bool) -> Result<Run, 
 /// What a manifest has no place for cannot be asked of a static pod.
 fn config_style(
     table: &Table<'_>,
-    config: Option<Found<ConfigStyle>>,
-    run: Run,
+    config: Option<Located<ConfigStyle>>,
+    run: RunMode,
 ) -> Result<ConfigStyle, Reported> {
-    let pod = run == Run::StaticPod;
+    let pod = run == RunMode::StaticPod;
     match config {
         Some(found) if pod && found.value != ConfigStyle::Flags => {
             let message = format!(
@@ -309,7 +323,7 @@ fn config_style(
     }
 }
 
-fn supported(table: &Table<'_>, version: &Found<EtcdVersion>) -> Result<EtcdVersion, Reported> {
+fn supported(table: &Table<'_>, version: &Located<EtcdVersion>) -> Result<EtcdVersion, Reported> {
     let EtcdVersion { major, minor, .. } = version.value;
     if Series::of(version.value).is_some() {
         return Ok(version.value);
@@ -329,7 +343,7 @@ fn supported(table: &Table<'_>, version: &Found<EtcdVersion>) -> Result<EtcdVers
 fn settle_config_path(
     table: &Table<'_>,
     style: ConfigStyle,
-    path: Option<Found<TreePath>>,
+    path: Option<Located<TreePath>>,
 ) -> Result<Option<TreePath>, Reported> {
     let usual = table.default_if(&keys::CONFIG_PATH, style)?;
     match (path, usual) {
@@ -351,9 +365,9 @@ fn settle_config_path(
 
 fn from_layer(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    path: &Found<AbsolutePath>,
-) -> Result<Found<TreePath>, Reported> {
+    key: &'static dyn KeyDeclaration,
+    path: &Located<AbsolutePath>,
+) -> Result<Located<TreePath>, Reported> {
     let value = persistent_path(table, key, path)?;
     let Some((owned, _)) = super::files::builders(&value) else {
         return Ok(path.with(value));

@@ -1,11 +1,11 @@
 //! `[[file]]` and `[[node.file]]`.
 
 use super::paths::not_hidden;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::content;
 use crate::keys::file as keys;
 use crate::keys::texts::FilePath;
-use crate::resolved::{Content, File};
+use crate::resolved::{ContentSource, UserFile};
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
 
@@ -50,8 +50,8 @@ pub(super) fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> 
 }
 
 /// The files of sections, no two with the same path.
-pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<File>, Reported> {
-    let mut seen: Vec<Found<TreePath>> = Vec::new();
+pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UserFile>, Reported> {
+    let mut seen: Vec<Located<TreePath>> = Vec::new();
     let mut files = Vec::new();
     for table in tables {
         let path = table
@@ -65,8 +65,8 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<File>, Reported> {
 
 fn read_one(
     table: &Table<'_>,
-    path: Result<&Found<TreePath>, &Reported>,
-) -> Result<File, Reported> {
+    path: Result<&Located<TreePath>, &Reported>,
+) -> Result<UserFile, Reported> {
     let content = read_content(table).and_then(|content| {
         content.ok_or_else(|| {
             table.checker().report(
@@ -92,7 +92,7 @@ fn read_one(
         mode.value = FileMode::OF_SUDOERS;
     }
     check_content(table, path, mode.value, &content)?;
-    Ok(File {
+    Ok(UserFile {
         path: path.value.clone(),
         content: content.value,
         mode: mode.value,
@@ -105,11 +105,11 @@ fn read_one(
 /// The text of the recipe itself; that of a file is checked when building.
 fn check_content(
     table: &Table<'_>,
-    path: &Found<TreePath>,
+    path: &Located<TreePath>,
     mode: FileMode,
-    found: &Found<Content>,
+    found: &Located<ContentSource>,
 ) -> Result<(), Reported> {
-    let Content::Text(text) = &found.value else {
+    let ContentSource::Text(text) = &found.value else {
         return Ok(());
     };
     content::check(&path.value, mode, text.as_bytes()).map_err(|why| {
@@ -125,7 +125,7 @@ fn check_content(
 }
 
 /// `content` or `source`, not both.
-pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Found<Content>>, Reported> {
+pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Located<ContentSource>>, Reported> {
     let text = table.given(&keys::CONTENT);
     let source = table.given(&keys::SOURCE);
     match (text?, source?) {
@@ -142,13 +142,13 @@ pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Found<Content>>, 
                     .help("leave one of them out"),
             ))
         }
-        (Some(text), None) => Ok(Some(Found {
-            value: Content::Text(text.value.into_string()),
+        (Some(text), None) => Ok(Some(Located {
+            value: ContentSource::Text(text.value.into_string()),
             span: text.span,
             written: true,
         })),
-        (None, Some(source)) => Ok(Some(Found {
-            value: Content::Source(source.value),
+        (None, Some(source)) => Ok(Some(Located {
+            value: ContentSource::Source(source.value),
             span: source.span,
             written: true,
         })),
@@ -158,9 +158,9 @@ pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Found<Content>>, 
 
 fn check_path(
     table: &Table<'_>,
-    found: Found<FilePath>,
-    seen: &[Found<TreePath>],
-) -> Result<Found<TreePath>, Reported> {
+    found: Located<FilePath>,
+    seen: &[Located<TreePath>],
+) -> Result<Located<TreePath>, Reported> {
     let span = found.span.clone();
     let path = found.value.0;
     let report = |message: String, label: String, help: String| {
@@ -194,7 +194,7 @@ fn check_path(
             .help("leave one of them out"),
         ));
     }
-    Ok(Found {
+    Ok(Located {
         value: path,
         span,
         written: true,

@@ -1,7 +1,7 @@
 //! `[firewall]` and `[node.firewall]`.
 
 use super::disabled_section::DisabledSection;
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::firewall as keys;
 use crate::keys::texts::Subnet;
 use crate::resolved::Firewall;
@@ -76,8 +76,8 @@ const OFF: DisabledSection = DisabledSection {
 
 fn networks(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    found: Option<Found<Vec<Found<Subnet>>>>,
+    key: &'static dyn KeyDeclaration,
+    found: Option<Located<Vec<Located<Subnet>>>>,
 ) -> Result<Option<Vec<IpNet>>, Reported> {
     found
         .map(|found| check_networks(table, key, found.value))
@@ -86,8 +86,8 @@ fn networks(
 
 fn check_networks(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    found: Vec<Found<Subnet>>,
+    key: &'static dyn KeyDeclaration,
+    found: Vec<Located<Subnet>>,
 ) -> Result<Vec<IpNet>, Reported> {
     let checked: Vec<Result<IpNet, Reported>> = found
         .into_iter()
@@ -115,7 +115,7 @@ fn check_networks(
     checked.into_iter().collect()
 }
 
-fn ports(found: Vec<Found<OpenPort>>) -> Vec<OpenPort> {
+fn ports(found: Vec<Located<OpenPort>>) -> Vec<OpenPort> {
     let mut ports: Vec<OpenPort> = found.into_iter().map(|found| found.value).collect();
     ports.sort_unstable();
     ports.dedup();

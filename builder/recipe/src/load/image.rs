@@ -4,13 +4,13 @@ mod own;
 mod secure_boot;
 
 use super::base::check_packages;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::error::one_of;
 use crate::keys::image as keys;
-use crate::resolved::{Board, Component, DiskSize, Format, Image, NodeImage, Recipe};
+use crate::resolved::{ArchiveComponent, Board, DiskSize, Format, ImageSpec, NodeImage, Recipe};
 use crate::values::PackageName;
 use imgbuild_base::{Arch, ByteSize};
-use own::Machine;
+use own::BoardAndArch;
 use std::collections::BTreeSet;
 
 /// The usual size of a virtual machine's disk with all kernel modules.
@@ -18,9 +18,9 @@ const WITH_ALL_MODULES: ByteSize = ByteSize::mib(512);
 
 /// `[image]`: what is the same for all nodes, and what they inherit.
 pub(super) struct ClusterImage {
-    pub(super) image: Image,
-    own: own::Written,
-    machine: Machine,
+    pub(super) image: ImageSpec,
+    own: own::ImageKeys,
+    machine: BoardAndArch,
 }
 
 pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
@@ -34,7 +34,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         .and_then(|packages| check_packages(table, &keys::PACKAGES, packages));
     let mirrors = table.list(&keys::MIRRORS);
     let kernel_modules = table.get(&keys::KERNEL_MODULES);
-    let own = own::Written::of(table);
+    let own = own::ImageKeys::of(table);
     let zstd_level = table.get(&keys::ZSTD_LEVEL);
     let formats = table.get(&keys::FORMATS);
 
@@ -52,7 +52,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     });
     let formats = formats.and_then(|found| check_formats(table, &board, arch?, found));
     let machine = arch.and_then(|arch| {
-        Ok(Machine {
+        Ok(BoardAndArch {
             board,
             arch,
             secure_boot: secure_boot?,
@@ -73,7 +73,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let packages: BTreeSet<PackageName> = packages?.into_iter().collect();
     let machine = machine?;
     shared?;
-    let image = Image {
+    let image = ImageSpec {
         board: machine.board.value,
         arch: machine.arch,
         secure_boot: machine.secure_boot.clone(),
@@ -114,12 +114,16 @@ pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterImage, Reported>,
 ) -> Result<NodeImage, Reported> {
-    let own = own::Written::of(table);
+    let own = own::ImageKeys::of(table);
     let cluster = cluster?;
     own.over(&cluster.own).settle(table, &cluster.machine)
 }
 
-fn exists(table: &Table<'_>, board: &Found<Board>, arch: &Found<Arch>) -> Result<Arch, Reported> {
+fn exists(
+    table: &Table<'_>,
+    board: &Located<Board>,
+    arch: &Located<Arch>,
+) -> Result<Arch, Reported> {
     let archs = board.value.archs();
     if archs.contains(&arch.value) {
         return Ok(arch.value);
@@ -146,9 +150,9 @@ fn exists(table: &Table<'_>, board: &Found<Board>, arch: &Found<Arch>) -> Result
 /// Each format once, in order; without any there would be nothing to build.
 fn check_formats(
     table: &Table<'_>,
-    board: &Found<Board>,
+    board: &Located<Board>,
     arch: Arch,
-    given: Found<Vec<Found<Format>>>,
+    given: Located<Vec<Located<Format>>>,
 ) -> Result<Vec<Format>, Reported> {
     let is_for = |format: &Format| format.is_for(board.value, arch);
     if let Some(other) = given.value.iter().find(|found| !is_for(&found.value)) {
@@ -188,7 +192,10 @@ fn check_formats(
 }
 
 /// Those without which the board's images cannot be made.
-fn usual_components(table: &Table<'_>, board: Board) -> Result<BTreeSet<Component>, Reported> {
+fn usual_components(
+    table: &Table<'_>,
+    board: Board,
+) -> Result<BTreeSet<ArchiveComponent>, Reported> {
     let usual = table.default_by(&keys::COMPONENTS, board)?.value;
     Ok(usual.into_iter().map(|found| found.value).collect())
 }
@@ -196,9 +203,9 @@ fn usual_components(table: &Table<'_>, board: Board) -> Result<BTreeSet<Componen
 fn check_components(
     table: &Table<'_>,
     board: Board,
-    given: &Found<Vec<Found<Component>>>,
-) -> Result<BTreeSet<Component>, Reported> {
-    let set: BTreeSet<Component> = given.value.iter().map(|found| found.value).collect();
+    given: &Located<Vec<Located<ArchiveComponent>>>,
+) -> Result<BTreeSet<ArchiveComponent>, Reported> {
+    let set: BTreeSet<ArchiveComponent> = given.value.iter().map(|found| found.value).collect();
     for needed in usual_components(table, board)? {
         if !set.contains(&needed) {
             let message =

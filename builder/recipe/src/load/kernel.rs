@@ -1,9 +1,9 @@
 //! `[kernel]` and `[node.kernel]`.
 
-use crate::checker::{Found, Pair, Reported, Table, mistake};
+use crate::checker::{Located, Pair, Reported, Table, mistake};
 use crate::error::nearest;
 use crate::keys::kernel as keys;
-use crate::resolved::Kernel;
+use crate::resolved::KernelSettings;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
 use std::collections::BTreeMap;
 
@@ -54,14 +54,14 @@ fn bare(word: &str) -> &str {
 const ROOM: usize = 768;
 
 /// What a section gives, as written.
-struct Given {
-    args: Option<Vec<Found<KernelArg>>>,
-    modules: Option<Vec<Found<ModuleName>>>,
-    blacklist: Option<Vec<Found<ModuleName>>>,
-    sysctl: Vec<(Found<SysctlName>, Found<SysctlValue>)>,
+struct KernelKeys {
+    args: Option<Vec<Located<KernelArg>>>,
+    modules: Option<Vec<Located<ModuleName>>>,
+    blacklist: Option<Vec<Located<ModuleName>>>,
+    sysctl: Vec<(Located<SysctlName>, Located<SysctlValue>)>,
 }
 
-fn given(table: &Table<'_>) -> Result<Given, Reported> {
+fn given(table: &Table<'_>) -> Result<KernelKeys, Reported> {
     let args = table
         .given(&keys::ARGS)
         .and_then(|found| check_args(table, found));
@@ -69,7 +69,7 @@ fn given(table: &Table<'_>) -> Result<Given, Reported> {
     let blacklist = table.given(&keys::BLACKLIST);
     let sysctl = table.get(&keys::SYSCTL);
     let sysctl = sysctl.and_then(|found| check_sysctl(table, found.value));
-    Ok(Given {
+    Ok(KernelKeys {
         args: args?,
         modules: modules?.map(|found| found.value),
         blacklist: blacklist?.map(|found| found.value),
@@ -77,15 +77,15 @@ fn given(table: &Table<'_>) -> Result<Given, Reported> {
     })
 }
 
-pub(super) fn read(table: &Table<'_>) -> Result<Kernel, Reported> {
-    read_node(table, Ok(&Kernel::default()))
+pub(super) fn read(table: &Table<'_>) -> Result<KernelSettings, Reported> {
+    read_node(table, Ok(&KernelSettings::default()))
 }
 
 /// A node's: the cluster's where it says nothing.
 pub(super) fn read_node(
     table: &Table<'_>,
-    cluster: Result<&Kernel, Reported>,
-) -> Result<Kernel, Reported> {
+    cluster: Result<&KernelSettings, Reported>,
+) -> Result<KernelSettings, Reported> {
     let given = given(table);
     let cluster = cluster?;
     let given = given?;
@@ -96,7 +96,7 @@ pub(super) fn read_node(
             .iter()
             .map(|(name, value)| (name.value.clone(), value.value.clone())),
     );
-    let kernel = Kernel {
+    let kernel = KernelSettings {
         args: values(given.args.as_deref()).unwrap_or_else(|| cluster.args.clone()),
         modules: values(given.modules.as_deref()).unwrap_or_else(|| cluster.modules.clone()),
         blacklist: values(given.blacklist.as_deref()).unwrap_or_else(|| cluster.blacklist.clone()),
@@ -106,7 +106,7 @@ pub(super) fn read_node(
     Ok(kernel)
 }
 
-fn values<T: Clone + PartialEq>(found: Option<&[Found<T>]>) -> Option<Vec<T>> {
+fn values<T: Clone + PartialEq>(found: Option<&[Located<T>]>) -> Option<Vec<T>> {
     let mut values = Vec::new();
     for found in found? {
         if !values.contains(&found.value) {
@@ -118,8 +118,8 @@ fn values<T: Clone + PartialEq>(found: Option<&[Found<T>]>) -> Option<Vec<T>> {
 
 fn check_args(
     table: &Table<'_>,
-    found: Option<Found<Vec<Found<KernelArg>>>>,
-) -> Result<Option<Vec<Found<KernelArg>>>, Reported> {
+    found: Option<Located<Vec<Located<KernelArg>>>>,
+) -> Result<Option<Vec<Located<KernelArg>>>, Reported> {
     let Some(all) = found else {
         return Ok(None);
     };
@@ -204,7 +204,11 @@ fn check_sysctl(
 }
 
 /// No module is both loaded and never loaded; what this section says of it is underlined.
-fn check_blacklist(table: &Table<'_>, given: &Given, kernel: &Kernel) -> Result<(), Reported> {
+fn check_blacklist(
+    table: &Table<'_>,
+    given: &KernelKeys,
+    kernel: &KernelSettings,
+) -> Result<(), Reported> {
     let written = given.blacklist.iter().chain(&given.modules).flatten();
     for found in written {
         if kernel.modules.contains(&found.value) && kernel.blacklist.contains(&found.value) {

@@ -1,6 +1,6 @@
 //! Where etcd listens, and the URLs it advertises.
 
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::etcd as keys;
 use crate::resolved::{Advertised, Listeners};
 use crate::values::{AdvertisedUrl, ListenAddress, UrlPattern};
@@ -21,7 +21,7 @@ pub(super) fn read(
     let peer = table.given(&keys::PEER_LISTENERS);
     let metrics = table.given(&keys::METRICS_LISTENERS);
     let (client, peer, metrics) = (client?, peer?, metrics?);
-    let mut seen: Vec<Found<ListenAddress>> = Vec::new();
+    let mut seen: Vec<Located<ListenAddress>> = Vec::new();
     for (given, key, not) in [
         (&client, &keys::CLIENT_LISTENERS, PEER),
         (&peer, &keys::PEER_LISTENERS, CLIENT),
@@ -41,7 +41,7 @@ pub(super) fn read(
         .iter()
         .filter_map(|(own, shared)| shared.filter(|_| !own));
     check_plain(table, plain, kept.flatten())?;
-    let chosen = |given: Option<Found<Vec<Found<ListenAddress>>>>,
+    let chosen = |given: Option<Located<Vec<Located<ListenAddress>>>>,
                   of: fn(&Listeners) -> &Vec<ListenAddress>| match given {
         Some(given) => given.value.into_iter().map(|found| found.value).collect(),
         None => inherited.map(|all| of(all).clone()).unwrap_or_default(),
@@ -76,11 +76,11 @@ fn check_plain<'a>(
 /// Complains about an address that is taken.
 fn check(
     table: &Table<'_>,
-    key: &'static keys::Listeners,
-    found: &Found<ListenAddress>,
+    key: &'static keys::ListenerKeys,
+    found: &Located<ListenAddress>,
     not: u16,
     plain: bool,
-    seen: &[Found<ListenAddress>],
+    seen: &[Located<ListenAddress>],
 ) -> Result<(), Reported> {
     let at = found.value;
     let port = at.socket().port();
@@ -122,8 +122,8 @@ pub(super) struct Identity<'a> {
 
 /// URLs to be filled in for each node; `None` is the node's address.
 pub(super) struct Patterns {
-    client: Option<Found<Vec<Found<UrlPattern>>>>,
-    peer: Option<Found<Vec<Found<UrlPattern>>>>,
+    client: Option<Located<Vec<Located<UrlPattern>>>>,
+    peer: Option<Located<Vec<Located<UrlPattern>>>>,
 }
 
 /// The URLs a table says.
@@ -156,7 +156,7 @@ impl Patterns {
             hostname,
             address,
         } = node;
-        let fill = |given: &Option<Found<Vec<Found<UrlPattern>>>>| {
+        let fill = |given: &Option<Located<Vec<Located<UrlPattern>>>>| {
             let given = given.iter().flat_map(|given| &given.value);
             given
                 .map(|pattern| pattern.value.of(name, hostname, address))

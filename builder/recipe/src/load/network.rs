@@ -11,7 +11,7 @@ pub(super) use extra::SeenAddresses;
 pub(super) use mtu::too_small_for_ipv6;
 pub(super) use reach::unusable;
 
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::network as keys;
 use crate::keys::network::link;
 use crate::keys::texts::{Ip, Subnet};
@@ -41,17 +41,17 @@ pub(super) struct NetworkContext<'a> {
 pub(super) struct NodeNetwork {
     pub(super) network: Network,
     pub(super) gateway: Option<Range<usize>>,
-    pub(super) mac: Option<Found<MacAddress>>,
+    pub(super) mac: Option<Located<MacAddress>>,
 }
 
 /// The wired interface that a recipe means when it names none.
 const WIRED: &str = "eth0";
 
-fn values<T>(found: Vec<Found<T>>) -> Vec<T> {
+fn values<T>(found: Vec<Located<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
 
-fn addresses(found: Vec<Found<Ip>>) -> Vec<IpAddr> {
+fn addresses(found: Vec<Located<Ip>>) -> Vec<IpAddr> {
     found.into_iter().map(|found| found.value.0).collect()
 }
 
@@ -236,7 +236,7 @@ fn follows_radio(cluster: &Network) -> bool {
 /// The interface that was named, or else the wireless one, or else the first wired one.
 fn own_interface(
     table: &Table<'_>,
-    named: Option<Found<InterfaceName>>,
+    named: Option<Located<InterfaceName>>,
     wifi: Option<&crate::resolved::Wifi>,
 ) -> Result<InterfaceName, Reported> {
     match (named, wifi) {
@@ -249,7 +249,7 @@ fn own_interface(
 fn addressing(
     table: &Table<'_>,
     mode: AddressMode,
-    gateway: &Option<Found<Ip>>,
+    gateway: &Option<Located<Ip>>,
 ) -> Result<Addressing, Reported> {
     match (mode, gateway) {
         (AddressMode::Static, gateway) => Ok(Addressing::Static {
@@ -270,7 +270,7 @@ fn addressing(
     }
 }
 
-fn check_subnet(table: &Table<'_>, found: &Found<Subnet>) -> Result<IpNet, Reported> {
+fn check_subnet(table: &Table<'_>, found: &Located<Subnet>) -> Result<IpNet, Reported> {
     let net = found.value.0;
     let (message, help) = if net.addr() != net.network() {
         (
@@ -306,10 +306,10 @@ fn check_subnet(table: &Table<'_>, found: &Found<Subnet>) -> Result<IpNet, Repor
 
 fn check_gateway(
     table: &Table<'_>,
-    gateway: Option<Found<Ip>>,
+    gateway: Option<Located<Ip>>,
     subnet: Option<&IpNet>,
     neighbours: Neighbours,
-) -> Result<Option<Found<Ip>>, Reported> {
+) -> Result<Option<Located<Ip>>, Reported> {
     if let (Some(found), Some(subnet)) = (&gateway, subnet)
         && !is_on_link(found.value.0, subnet, neighbours)
         && let Some((what, help)) = unusable(found.value.0, subnet)

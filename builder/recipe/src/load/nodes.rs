@@ -9,12 +9,12 @@ use super::pki::{self, ClusterPki};
 use super::system::ClusterSystem;
 use super::tuning::{self, ClusterTuning, Defaults};
 use super::without_etcd;
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::etcd_options::Series;
 use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
 use crate::keys::texts::Ip;
-use crate::resolved::{Addressing, Etcd, Member, Node, Part, Programs};
+use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{Arch, HostName, NodeName};
 use ipnet::IpNet;
@@ -32,7 +32,7 @@ pub(super) struct Inherited<'a> {
     pub(super) tuning: Result<&'a ClusterTuning, Reported>,
     pub(super) defaults: Result<&'a Defaults, Reported>,
     pub(super) pki: Result<&'a ClusterPki, Reported>,
-    pub(super) sans: &'a [Found<San>],
+    pub(super) sans: &'a [Located<San>],
     pub(super) checks: &'a [CheckCommand],
     /// Whether the cluster has members.
     pub(super) has_etcd: bool,
@@ -41,10 +41,10 @@ pub(super) struct Inherited<'a> {
 
 /// A node's identity, kept for the comparison with later nodes.
 struct KnownNode {
-    name: Option<Found<NodeName>>,
-    hostname: Option<Found<HostName>>,
-    address: Option<Found<Ip>>,
-    mac: Option<Found<MacAddress>>,
+    name: Option<Located<NodeName>>,
+    hostname: Option<Located<HostName>>,
+    address: Option<Located<Ip>>,
+    mac: Option<Located<MacAddress>>,
 }
 
 pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<Node>, Reported> {
@@ -130,9 +130,9 @@ fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
 
 /// What a node says it is.
 struct NodeNames<'a> {
-    name: Result<&'a Found<NodeName>, Reported>,
-    hostname: Result<&'a Option<Found<HostName>>, Reported>,
-    address: Result<&'a Found<Ip>, Reported>,
+    name: Result<&'a Located<NodeName>, Reported>,
+    hostname: Result<&'a Option<Located<HostName>>, Reported>,
+    address: Result<&'a Located<Ip>, Reported>,
 }
 
 impl NodeNames<'_> {
@@ -152,7 +152,7 @@ fn read_node(
     shared: &Inherited<'_>,
     claims: &NodeNames<'_>,
     seen: &[KnownNode],
-) -> (Result<Node, Reported>, Option<Found<MacAddress>>) {
+) -> (Result<Node, Reported>, Option<Located<MacAddress>>) {
     let own_sans = table.list(&keys::EXTRA_SANS);
     let own_checks = table.list(&keys::CHECKS);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
@@ -237,7 +237,7 @@ fn read_node(
             network,
             firewall: firewall?,
             part: match tuning {
-                Some((tuning, advertised)) => Part::Member(Box::new(Member {
+                Some((tuning, advertised)) => ClusterRole::Member(Box::new(MemberSettings {
                     etcd: etcd?,
                     tuning,
                     advertised,
@@ -247,9 +247,9 @@ fn read_node(
                         source, bin_dir, ..
                     } = etcd?;
                     let etcd = Programs { source, bin_dir };
-                    Part::Client { etcd }
+                    ClusterRole::Client { etcd }
                 }
-                None => Part::None {},
+                None => ClusterRole::None {},
             },
             pki: pki?,
             extra_sans,
@@ -277,7 +277,7 @@ fn full_name(
 }
 
 /// Two nodes with one network card are one node.
-fn check_mac(table: &Table<'_>, mac: &Found<MacAddress>, seen: &[KnownNode]) {
+fn check_mac(table: &Table<'_>, mac: &Located<MacAddress>, seen: &[KnownNode]) {
     let first = seen
         .iter()
         .filter_map(|node| node.mac.as_ref())
@@ -295,9 +295,9 @@ fn check_mac(table: &Table<'_>, mac: &Found<MacAddress>, seen: &[KnownNode]) {
 
 fn check_name(
     table: &Table<'_>,
-    name: Found<NodeName>,
+    name: Located<NodeName>,
     seen: &[KnownNode],
-) -> Result<Found<NodeName>, Reported> {
+) -> Result<Located<NodeName>, Reported> {
     if name.value.as_str() == "localhost" {
         return Err(table.checker().report(
             mistake(name.span, "`node.name`: localhost is reserved")
@@ -312,9 +312,9 @@ fn check_name(
 /// The same for a host name, if there is one.
 fn check_hostname(
     table: &Table<'_>,
-    given: Option<Found<HostName>>,
+    given: Option<Located<HostName>>,
     seen: &[KnownNode],
-) -> Result<Option<Found<HostName>>, Reported> {
+) -> Result<Option<Located<HostName>>, Reported> {
     let Some(found) = given else {
         return Ok(None);
     };
@@ -332,7 +332,7 @@ fn check_hostname(
 /// No other node may be called so, by its name or its host name: either leads to its address.
 fn check_called(
     table: &Table<'_>,
-    key: &'static dyn Declared,
+    key: &'static dyn KeyDeclaration,
     name: &HostName,
     span: &Range<usize>,
     seen: &[KnownNode],
@@ -356,7 +356,7 @@ fn check_called(
 
 fn check_address(
     table: &Table<'_>,
-    address: &Found<Ip>,
+    address: &Located<Ip>,
     subnet: Option<&IpNet>,
     gateway: Option<(IpAddr, Option<Range<usize>>)>,
     seen: &[KnownNode],

@@ -1,9 +1,9 @@
 //! `[etcd.options]` and `[etcd.environment]`, of the cluster and of a node.
 
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::error::nearest;
 use crate::etcd_options::{
-    self, EtcdOption, FileKey, OptionOwner, OptionValue, Series, ValueMistake,
+    self, ConfigFileKey, EtcdOption, OptionOwner, OptionValue, Series, ValueMistake,
 };
 use crate::keys::etcd as keys;
 use crate::resolved::{ConfigStyle, Etcd};
@@ -14,12 +14,12 @@ use toml::de::DeValue;
 
 /// What decides which options there are; `None` where `[etcd]` has its own mistakes.
 #[derive(Clone, Copy)]
-pub(super) struct Version {
+pub(super) struct OptionsVersion {
     series: Option<Series>,
     style: Option<ConfigStyle>,
 }
 
-impl Version {
+impl OptionsVersion {
     pub(super) fn of(etcd: Option<&Etcd>) -> Self {
         Self {
             series: etcd.and_then(Etcd::series),
@@ -31,7 +31,7 @@ impl Version {
 /// The options a table says, over those it `inherits`.
 pub(super) fn read(
     table: &Table<'_>,
-    version: Version,
+    version: OptionsVersion,
     inherits: BTreeMap<&'static str, OptionValue>,
 ) -> Result<BTreeMap<&'static str, OptionValue>, Reported> {
     let read_all: Vec<Result<_, Reported>> = table
@@ -51,7 +51,7 @@ pub(super) fn read(
 /// The option of that name, if this etcd has it and the recipe may set it.
 fn known(
     table: &Table<'_>,
-    version: Version,
+    version: OptionsVersion,
     name: &Spanned<String>,
 ) -> Result<&'static EtcdOption, Reported> {
     let word = name.get_ref();
@@ -89,9 +89,9 @@ fn known(
                     .label(format!("only in etcd {}", option.series_text()))
                     .help(help)
             }
-            (_, Some(ConfigStyle::File)) if option.place == FileKey::Nowhere => complain(format!(
-                "`{path}`: etcd does not read `{word}` from a configuration file"
-            ))
+            (_, Some(ConfigStyle::File)) if option.place == ConfigFileKey::Nowhere => complain(
+                format!("`{path}`: etcd does not read `{word}` from a configuration file"),
+            )
             .label("only a flag or a variable")
             .help("use config = \"environment\" or config = \"flags\" in [etcd]"),
             _ => return Ok(option),
@@ -103,10 +103,10 @@ fn known(
 /// Complains about options of the cluster's that a node's own etcd does not have.
 pub(super) fn check_inherited(
     table: &Table<'_>,
-    version: Version,
+    version: OptionsVersion,
     options: BTreeMap<&'static str, OptionValue>,
 ) -> Result<BTreeMap<&'static str, OptionValue>, Reported> {
-    type Misfit = (String, &'static dyn Declared, String);
+    type Misfit = (String, &'static dyn KeyDeclaration, String);
     let misfit = |name: &&'static str| -> Option<Misfit> {
         let option = etcd_options::find(name)?;
         match (version.series, version.style) {
@@ -115,7 +115,7 @@ pub(super) fn check_inherited(
                 &keys::VERSION,
                 format!("in etcd {}", option.series_text()),
             )),
-            (_, Some(ConfigStyle::File)) if option.place == FileKey::Nowhere => Some((
+            (_, Some(ConfigStyle::File)) if option.place == ConfigFileKey::Nowhere => Some((
                 format!("etcd does not read `{name}` from a configuration file"),
                 &keys::CONFIG,
                 "with config = \"environment\" or \"flags\"".to_owned(),
@@ -126,7 +126,7 @@ pub(super) fn check_inherited(
     let Some((message, key, where_known)) = options.keys().find_map(misfit) else {
         return Ok(options);
     };
-    let decided_by: [&'static dyn Declared; 3] = [key, &keys::SOURCE, &keys::RUN];
+    let decided_by: [&'static dyn KeyDeclaration; 3] = [key, &keys::SOURCE, &keys::RUN];
     let span = decided_by.into_iter().find_map(|key| table.written_at(key));
     let message = format!(
         "`{}`: {message}, which [etcd.options] sets",

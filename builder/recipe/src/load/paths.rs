@@ -1,6 +1,6 @@
 //! Paths on the node.
 
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::texts::AbsolutePath;
 use imgbuild_base::TreePath;
 use std::ops::Range;
@@ -8,8 +8,8 @@ use std::ops::Range;
 /// A path whose files come from a layer: not where another file system is mounted over it.
 pub(super) fn persistent_path(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    found: &Found<AbsolutePath>,
+    key: &'static dyn KeyDeclaration,
+    found: &Located<AbsolutePath>,
 ) -> Result<TreePath, Reported> {
     not_hidden(table, key, found.value.tree_path(), &found.span)
 }
@@ -17,7 +17,7 @@ pub(super) fn persistent_path(
 /// The same for any path that is underlined at `span`.
 pub(super) fn not_hidden(
     table: &Table<'_>,
-    key: &'static dyn Declared,
+    key: &'static dyn KeyDeclaration,
     path: &TreePath,
     span: &Range<usize>,
 ) -> Result<TreePath, Reported> {
@@ -40,9 +40,9 @@ pub(super) fn not_hidden(
 
 pub(super) fn below_var(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    dir: &Found<AbsolutePath>,
-) -> Result<Found<TreePath>, Reported> {
+    key: &'static dyn KeyDeclaration,
+    dir: &Located<AbsolutePath>,
+) -> Result<Located<TreePath>, Reported> {
     let path = dir.value.tree_path();
     if path.is_within("var") && path.as_str() != "var" {
         return match misplaced(path) {

@@ -7,7 +7,7 @@ mod servers;
 
 pub(super) use clients::settle as settle_nodes;
 
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::pki as keys;
 use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
 use days::check_days;
@@ -91,8 +91,13 @@ fn read_authority(
         });
     };
     let not_with_own = [
-        kind.map(|kind| (&keys::AUTHORITY_KEY as &'static dyn Declared, kind.span)),
-        given_days.map(|days| (&keys::CA_DAYS as &'static dyn Declared, days.span)),
+        kind.map(|kind| {
+            (
+                &keys::AUTHORITY_KEY as &'static dyn KeyDeclaration,
+                kind.span,
+            )
+        }),
+        given_days.map(|days| (&keys::CA_DAYS as &'static dyn KeyDeclaration, days.span)),
     ];
     let mut wrong = None;
     for (key, span) in not_with_own.into_iter().flatten() {

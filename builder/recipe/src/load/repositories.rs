@@ -1,6 +1,6 @@
 //! `[[repository]]`: apt repositories of others than Debian.
 
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::repository as keys;
 use crate::resolved::Repository;
 use crate::values::RepositoryName;
@@ -16,7 +16,7 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Repository>, Reported> {
 
 fn read_one(
     table: &Table<'_>,
-    names: &mut Vec<Found<RepositoryName>>,
+    names: &mut Vec<Located<RepositoryName>>,
 ) -> Result<Repository, Reported> {
     let name = table.get(&keys::NAME);
     let name = name.and_then(|name| check_name(table, name, names));
@@ -67,8 +67,8 @@ fn unsigned(table: &Table<'_>) -> Reported {
 
 fn check_name(
     table: &Table<'_>,
-    name: Found<RepositoryName>,
-    names: &mut Vec<Found<RepositoryName>>,
+    name: Located<RepositoryName>,
+    names: &mut Vec<Located<RepositoryName>>,
 ) -> Result<RepositoryName, Reported> {
     if let Some(first) = names.iter().find(|first| first.value == name.value) {
         let path = table.path(&keys::NAME);
@@ -87,8 +87,8 @@ fn check_name(
 /// The repository that a package is from must be one of the recipe's.
 pub(super) fn check_known(
     table: &Table<'_>,
-    key: &'static dyn crate::checker::Declared,
-    found: &Found<RepositoryName>,
+    key: &'static dyn crate::checker::KeyDeclaration,
+    found: &Located<RepositoryName>,
     repositories: &[Repository],
 ) -> Result<(), Reported> {
     if repositories.iter().any(|one| one.name == found.value) {

@@ -1,9 +1,9 @@
 //! `[[etcd.role]]` and `[[etcd.user]]`.
 
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::error::{nearest, one_of};
 use crate::keys::etcd::{self as keys, role, user};
-use crate::resolved::{EtcdAccess, Permission, ROOT, Role, User};
+use crate::resolved::{EtcdAccess, EtcdUser, Permission, ROOT, Role};
 use crate::values::RoleName;
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<EtcdAccess>, Reported> {
 }
 
 fn read_roles(tables: &[Table<'_>]) -> Result<Vec<Role>, Reported> {
-    let mut names = Names::new(
+    let mut names = SectionNames::new(
         &role::NAME,
         "is a built-in role with full access",
         "remove this section, and assign the role to a user: `roles = [\"root\"]`",
@@ -34,7 +34,10 @@ fn read_roles(tables: &[Table<'_>]) -> Result<Vec<Role>, Reported> {
     roles.into_iter().collect()
 }
 
-fn read_role(table: &Table<'_>, name: Result<Found<RoleName>, Reported>) -> Result<Role, Reported> {
+fn read_role(
+    table: &Table<'_>,
+    name: Result<Located<RoleName>, Reported>,
+) -> Result<Role, Reported> {
     let lists = [
         (&role::READ, Permission::Read),
         (&role::WRITE, Permission::Write),
@@ -63,8 +66,8 @@ fn read_role(table: &Table<'_>, name: Result<Found<RoleName>, Reported>) -> Resu
 }
 
 /// `roles` are those that there are, if that is known.
-fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<User>, Reported> {
-    let mut names = Names::new(
+fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<EtcdUser>, Reported> {
+    let mut names = SectionNames::new(
         &user::NAME,
         "is the administrator, with full access",
         "remove this section: its certificate is client.crt in the admin bundle",
@@ -84,13 +87,13 @@ fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<User>,
             roles.sort_unstable();
             roles.dedup();
             let name = name.value;
-            Ok(User { name, roles })
+            Ok(EtcdUser { name, roles })
         }));
     }
     users.into_iter().collect()
 }
 
-fn check_role(table: &Table<'_>, role: &Found<RoleName>, roles: &[Role]) {
+fn check_role(table: &Table<'_>, role: &Located<RoleName>, roles: &[Role]) {
     let known = || roles.iter().map(|known| known.name.as_str()).chain([ROOT]);
     let name = role.value.as_str();
     if known().any(|known| known == name) {
@@ -109,15 +112,19 @@ fn check_role(table: &Table<'_>, role: &Found<RoleName>, roles: &[Role]) {
 }
 
 /// The names of sections of a kind, of which `root` is etcd's own.
-struct Names {
-    key: &'static dyn Declared,
+struct SectionNames {
+    key: &'static dyn KeyDeclaration,
     root: &'static str,
     instead: &'static str,
-    seen: Vec<Found<String>>,
+    seen: Vec<Located<String>>,
 }
 
-impl Names {
-    const fn new(key: &'static dyn Declared, root: &'static str, instead: &'static str) -> Self {
+impl SectionNames {
+    const fn new(
+        key: &'static dyn KeyDeclaration,
+        root: &'static str,
+        instead: &'static str,
+    ) -> Self {
         Self {
             key,
             root,
@@ -127,7 +134,7 @@ impl Names {
     }
 
     /// Complains about one that cannot be given, or was given before.
-    fn add(&mut self, table: &Table<'_>, name: Found<String>) {
+    fn add(&mut self, table: &Table<'_>, name: Located<String>) {
         let complain = |why: &str| {
             let message = format!("`{}`: {} {why}", table.path(self.key), name.value);
             mistake(name.span.clone(), message)

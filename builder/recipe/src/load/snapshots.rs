@@ -2,7 +2,7 @@
 
 use super::disabled_section::DisabledSection;
 use super::paths::below_var;
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::snapshots as keys;
 use crate::resolved::{Period, Snapshots, Upload};
 
@@ -30,7 +30,7 @@ fn upload(table: &Table<'_>) -> Result<Option<Upload>, Reported> {
     let url = table.given(&keys::URL);
     let region = table.get(&keys::REGION);
     let credentials = table.given(&keys::CREDENTIALS);
-    let path = |key: &'static dyn Declared| table.path(key);
+    let path = |key: &'static dyn KeyDeclaration| table.path(key);
     match (url?, credentials?) {
         (None, None) => Ok(None),
         (Some(url), Some(credentials)) => Ok(Some(Upload {

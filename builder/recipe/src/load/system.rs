@@ -6,18 +6,20 @@ use super::{access, accounts, base, config_txt, files, kernel, repositories, uni
 use crate::checker::{Reported, Table};
 use crate::keys as all;
 use crate::keys::node as keys;
-use crate::resolved::{Access, Account, Base, Board, File, Kernel, Repository, Ssh, System, Unit};
+use crate::resolved::{
+    Access, Account, BaseSpec, Board, KernelSettings, Repository, Ssh, System, UnitChange, UserFile,
+};
 use crate::values::ConfigLine;
 
 /// What all nodes inherit; not what had mistakes.
 pub(super) struct ClusterSystem {
     repositories: Result<Vec<Repository>, Reported>,
-    base: Result<(Base, Board), Reported>,
+    base: Result<(BaseSpec, Board), Reported>,
     config_txt: Result<Vec<ConfigLine>, Reported>,
-    kernel: Result<Kernel, Reported>,
+    kernel: Result<KernelSettings, Reported>,
     accounts: Result<Vec<Account>, Reported>,
-    files: Result<Vec<File>, Reported>,
-    units: Result<Vec<Unit>, Reported>,
+    files: Result<Vec<UserFile>, Reported>,
+    units: Result<Vec<UnitChange>, Reported>,
     access: Result<Access, Reported>,
 }
 
@@ -32,7 +34,7 @@ impl ClusterSystem {
         let about = root.sections(&all::PACKAGE);
         let base = image.and_then(|(table, cluster)| {
             let board = cluster.image.board;
-            let about = base::About {
+            let about = base::PackageSections {
                 sections: &about?,
                 repositories: inherited(&repositories)?,
             };
@@ -79,7 +81,7 @@ impl ClusterSystem {
             .and_then(|packages| base::check_packages(table, &keys::PACKAGES, packages));
         let about = table.sections(&keys::PACKAGE);
         let base = inherited(&self.base).and_then(|(cluster, board)| {
-            let about = base::About {
+            let about = base::PackageSections {
                 sections: &about?,
                 repositories: self.repositories()?,
             };

@@ -2,7 +2,7 @@
 
 use super::listeners::{self, Identity, Patterns};
 use super::options;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::etcd as keys;
 use crate::keys::texts::Listen;
 use crate::resolved::{Advertised, Board, Etcd, Tuning};
@@ -14,7 +14,7 @@ pub(super) struct Defaults {
     heartbeat_ms: u32,
     quota: ByteSize,
     arch: Option<Arch>,
-    etcd: options::Version,
+    etcd: options::OptionsVersion,
     plain_local_listener: bool,
 }
 
@@ -32,7 +32,7 @@ impl Defaults {
             heartbeat_ms: heartbeat.value,
             quota: quota.value,
             arch,
-            etcd: options::Version::of(etcd),
+            etcd: options::OptionsVersion::of(etcd),
             plain_local_listener: etcd.is_some_and(|etcd| etcd.plain_local_listener),
         })
     }
@@ -40,7 +40,7 @@ impl Defaults {
     /// The same for a node that runs this etcd.
     pub(super) fn with(&self, etcd: Option<&Etcd>) -> Self {
         Self {
-            etcd: options::Version::of(etcd),
+            etcd: options::OptionsVersion::of(etcd),
             plain_local_listener: etcd.is_some_and(|etcd| etcd.plain_local_listener),
             ..*self
         }
@@ -227,7 +227,7 @@ fn read_quota(
     ))
 }
 
-fn check_metrics(table: &Table<'_>, found: Found<Listen>) -> Result<Listen, Reported> {
+fn check_metrics(table: &Table<'_>, found: Located<Listen>) -> Result<Listen, Reported> {
     match found.value.0 {
         Some(at) if matches!(at.port(), 0 | 2379 | 2380) => {
             let message = format!(

@@ -1,9 +1,9 @@
 //! `[[unit]]` and `[[node.unit]]`.
 
 use super::files::read_content;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::unit as keys;
-use crate::resolved::{Content, Start, Unit, UnitAction};
+use crate::resolved::{ContentSource, Start, UnitAction, UnitChange};
 use crate::values::{DropInName, UnitName};
 use imgbuild_systemd::{Install, UnitFile, check};
 use std::ops::Range;
@@ -21,11 +21,11 @@ const EXAMPLE: &str = "for example \"\"\"\\n[Unit]\\nDescription=What it is\\n[S
                        ExecStart=/usr/bin/true\\n[Install]\\nWantedBy=multi-user.target\\n\"\"\"";
 
 /// Whether one takes the other's place on a node.
-pub(super) fn same(one: &Unit, other: &Unit) -> bool {
+pub(super) fn same(one: &UnitChange, other: &UnitChange) -> bool {
     one.name == other.name && drop_in(one) == drop_in(other)
 }
 
-fn drop_in(unit: &Unit) -> Option<&DropInName> {
+fn drop_in(unit: &UnitChange) -> Option<&DropInName> {
     match &unit.action {
         UnitAction::DropIn { name, .. } => Some(name),
         _ => None,
@@ -33,8 +33,8 @@ fn drop_in(unit: &Unit) -> Option<&DropInName> {
 }
 
 /// The units of sections, no two the same.
-pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Unit>, Reported> {
-    let mut seen: Vec<(Unit, Range<usize>)> = Vec::new();
+pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UnitChange>, Reported> {
+    let mut seen: Vec<(UnitChange, Range<usize>)> = Vec::new();
     let read: Vec<Result<(), Reported>> = tables
         .iter()
         .map(|table| {
@@ -62,16 +62,16 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Unit>, Reported> {
 
 /// The keys of a section, as written.
 struct UnitKeys {
-    name: Found<UnitName>,
-    content: Option<Found<Content>>,
-    drop_in: Option<Found<DropInName>>,
-    enable: Option<Found<bool>>,
-    wanted_by: Option<Found<Vec<Found<UnitName>>>>,
-    mask: Found<bool>,
-    replace: Found<bool>,
+    name: Located<UnitName>,
+    content: Option<Located<ContentSource>>,
+    drop_in: Option<Located<DropInName>>,
+    enable: Option<Located<bool>>,
+    wanted_by: Option<Located<Vec<Located<UnitName>>>>,
+    mask: Located<bool>,
+    replace: Located<bool>,
 }
 
-fn read_one(table: &Table<'_>) -> Result<(Unit, Range<usize>), Reported> {
+fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
     let name = table.get(&keys::NAME);
     let content = read_content(table);
     let drop_in = table.given(&keys::DROP_IN);
@@ -91,7 +91,7 @@ fn read_one(table: &Table<'_>) -> Result<(Unit, Range<usize>), Reported> {
     let span = written.name.span.clone();
     let action = action(table, &written)?;
     let name = written.name.value;
-    Ok((Unit { name, action }, span))
+    Ok((UnitChange { name, action }, span))
 }
 
 fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported> {
@@ -189,10 +189,10 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
 fn check_text(
     table: &Table<'_>,
     name: &UnitName,
-    content: &Found<Content>,
+    content: &Located<ContentSource>,
     whole: bool,
 ) -> Result<(), Reported> {
-    let Content::Text(text) = &content.value else {
+    let ContentSource::Text(text) = &content.value else {
         return Ok(());
     };
     check(name, text, whole).map_err(|why| {
@@ -210,11 +210,11 @@ fn check_text(
 fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
     let name = &written.name.value;
     let install = match written.content.as_ref().map(|found| &found.value) {
-        Some(Content::Text(text)) => Some(Install::of(&UnitFile::parse(text))),
+        Some(ContentSource::Text(text)) => Some(Install::of(&UnitFile::parse(text))),
         _ => None,
     };
     match (&written.enable, &written.wanted_by) {
-        (Some(Found { value: false, .. }) | None, None) => Ok(Start::Never),
+        (Some(Located { value: false, .. }) | None, None) => Ok(Start::Never),
         (Some(off), Some(by)) if !off.value => Err(table.checker().report(
             mistake(
                 off.span.clone(),

@@ -3,12 +3,14 @@
 use super::disabled_section::DisabledSection;
 use crate::checker::{Reported, Table, mistake};
 use crate::keys::updates as keys;
-use crate::resolved::Updates;
+use crate::resolved::UpdateSettings;
 use crate::values::CheckCommand;
 
 /// How nodes update themselves, nothing where they do not; and what must succeed on a node before it keeps
 /// another system, however it has got it.
-pub(super) fn read(table: &Table<'_>) -> Result<(Option<Updates>, Vec<CheckCommand>), Reported> {
+pub(super) fn read(
+    table: &Table<'_>,
+) -> Result<(Option<UpdateSettings>, Vec<CheckCommand>), Reported> {
     let url = table.given(&keys::URL);
     let key = table.given(&keys::KEY);
     let window = table.get(&keys::WINDOW);
@@ -29,7 +31,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<(Option<Updates>, Vec<CheckComma
                 .help(help),
         ));
     };
-    let updates = Updates {
+    let updates = UpdateSettings {
         url: url.value,
         key: key.value,
         window: window.value,

@@ -1,20 +1,24 @@
 //! What has no effect in a recipe without etcd, and on nodes that only use the cluster.
 
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::{self, cluster, etcd, firewall, node, pki, updates};
 
 /// Why a key has no effect.
 #[derive(Clone, Copy)]
-enum Reason {
+enum NoEffectReason {
     /// `cluster.etcd` is false.
     NoEtcd,
     /// `node.member` is false.
     NoMember,
 }
 
-impl Reason {
+impl NoEffectReason {
     /// Refuses those of a section's keys that are written.
-    fn refuse(self, table: &Table<'_>, keys: &[&'static dyn Declared]) -> Result<(), Reported> {
+    fn refuse(
+        self,
+        table: &Table<'_>,
+        keys: &[&'static dyn KeyDeclaration],
+    ) -> Result<(), Reported> {
         let mut result = Ok(());
         for &key in keys {
             if let Some(span) = table.written_at(key) {
@@ -32,10 +36,10 @@ impl Reason {
 }
 
 /// What only a member's firewall has rules for.
-const FIREWALL: [&dyn Declared; 2] = [&firewall::CLIENTS, &firewall::PEERS];
+const FIREWALL: [&dyn KeyDeclaration; 2] = [&firewall::CLIENTS, &firewall::PEERS];
 
 /// The settings of `[node.etcd]` that say which client programs a node has.
-const PROGRAMS: [&dyn Declared; 3] = [&etcd::SOURCE, &etcd::VERSION, &etcd::BIN_DIR];
+const PROGRAMS: [&dyn KeyDeclaration; 3] = [&etcd::SOURCE, &etcd::VERSION, &etcd::BIN_DIR];
 
 /// Refuses what needs etcd in a recipe without it.
 pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
@@ -49,7 +53,7 @@ pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
         let found = found.help("remove it, and update the nodes with `imgbuild deploy`");
         root.checker().report(found)
     });
-    let reason = Reason::NoEtcd;
+    let reason = NoEffectReason::NoEtcd;
     let all = [
         reason.refuse(root, &[&keys::ETCD, &keys::SNAPSHOTS]),
         reason.refuse(&root.section(&keys::CLUSTER)?, &[&cluster::TOKEN]),
@@ -70,15 +74,15 @@ pub(super) fn is_member(table: &Table<'_>, has_etcd: bool) -> Result<bool, Repor
             let found = found.help("remove one of the two");
             return Err(table.checker().report(found));
         }
-        _ if !has_etcd => Reason::NoEtcd,
-        Some(found) if !found.value => Reason::NoMember,
+        _ if !has_etcd => NoEffectReason::NoEtcd,
+        Some(found) if !found.value => NoEffectReason::NoMember,
         _ => return Ok(true),
     };
     let mut result = reason.refuse(table, &[&node::EXTRA_SANS]);
     result = result.and(reason.refuse(&table.section(&node::FIREWALL)?, &FIREWALL));
     result = result.and(match reason {
-        Reason::NoEtcd => reason.refuse(table, &[&node::ETCD]),
-        Reason::NoMember => check_settings(&table.section(&node::ETCD)?),
+        NoEffectReason::NoEtcd => reason.refuse(table, &[&node::ETCD]),
+        NoEffectReason::NoMember => check_settings(&table.section(&node::ETCD)?),
     });
     result.map(|()| false)
 }

@@ -1,7 +1,7 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::recorded;
-use crate::resolved::{Base, Board, EtcdSource, Firmware, Recipe, Run, Suite};
+use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Recipe, RunMode, Suite};
 use imgbuild_base::{Digest, Hasher};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub struct LockInputs(BTreeMap<String, String>);
     shown(recipe),
     shown(lock)
 )]
-pub struct Difference {
+pub struct InputDifference {
     pub key: String,
     /// What the recipe says, if anything.
     pub recipe: Option<String>,
@@ -108,7 +108,7 @@ impl LockInputs {
             }
         }
         if recipe.any_static_pod() {
-            let run = Run::StaticPod.as_str().to_owned();
+            let run = RunMode::StaticPod.as_str().to_owned();
             inputs.insert("etcd.run".to_owned(), run);
         }
         // Only what is there, so that locks from before these keys stay valid.
@@ -142,7 +142,7 @@ impl LockInputs {
     /// What of a base layer decides which packages it has, next to their names. What images had
     /// before there were these keys is left out, so that their locks stay valid.
     #[must_use]
-    pub fn of_base(base: &Base, board: Board) -> Self {
+    pub fn of_base(base: &BaseSpec, board: Board) -> Self {
         let essential = if base.essential { "yes" } else { "no" };
         let values = [
             ("image.essential", essential.to_owned()),
@@ -191,13 +191,13 @@ impl LockInputs {
 
     /// How `self`, of a recipe, differs from what a lock was made for, by key.
     #[must_use]
-    pub fn differences(&self, locked: &Self) -> Vec<Difference> {
+    pub fn differences(&self, locked: &Self) -> Vec<InputDifference> {
         let mut keys: Vec<&String> = self.0.keys().chain(locked.0.keys()).collect();
         keys.sort();
         keys.dedup();
         keys.into_iter()
             .filter(|key| self.0.get(*key) != locked.0.get(*key))
-            .map(|key| Difference {
+            .map(|key| InputDifference {
                 key: key.clone(),
                 recipe: self.0.get(key).cloned(),
                 lock: locked.0.get(key).cloned(),

@@ -10,7 +10,7 @@ pub struct Access {
     pub ssh: Option<Ssh>,
     /// Whether the node can be changed while it runs, through the ssh server.
     pub deploy: bool,
-    pub console: Console,
+    pub console: ConsoleAccess,
 }
 
 /// An ssh server that takes keys only.
@@ -23,7 +23,7 @@ pub struct Ssh {
 /// What the console (serial and screen) offers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Console {
+pub enum ConsoleAccess {
     /// The kernel's and the system's messages; nobody can log in there.
     #[default]
     Log,
@@ -33,7 +33,7 @@ pub enum Console {
     Login { root_password: PasswordHash },
 }
 
-impl Console {
+impl ConsoleAccess {
     /// The name as recipes write it.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {

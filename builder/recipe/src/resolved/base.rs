@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a node's base layer is made of, where that is for a recipe to say. Nodes that are alike
 /// in it share one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Base {
+pub struct BaseSpec {
     /// Further Debian packages, sorted, without repetition.
     pub packages: Vec<PackageName>,
     /// Whether all of Debian's Essential packages are there.
@@ -42,7 +42,7 @@ pub struct Base {
 /// The package with the time zones.
 pub(crate) const TIME_ZONES: &str = "tzdata";
 
-impl Base {
+impl BaseSpec {
     /// The packages without the one that is there for the time zone.
     pub fn named_packages(&self) -> impl Iterator<Item = &PackageName> {
         let for_zone = |name: &PackageName| self.timezone.is_some() && name.as_str() == TIME_ZONES;

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 /// An interface that is made of others, which have no addresses of their own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Bundle {
+pub struct InterfaceBundle {
     pub name: InterfaceName,
     #[serde(flatten)]
     pub kind: BundleKind,

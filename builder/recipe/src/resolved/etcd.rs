@@ -19,7 +19,7 @@ pub struct Etcd {
     pub data_dir: TreePath,
     /// The directory of the write-ahead log, if it is not in the data directory; below /var.
     pub wal_dir: Option<TreePath>,
-    pub run: Run,
+    pub run: RunMode,
     /// How the unit gets its configuration.
     pub config: ConfigStyle,
     /// The file with the configuration; `None` for flags.
@@ -49,22 +49,22 @@ impl Etcd {
     #[must_use]
     pub fn container_image(&self) -> Option<String> {
         match (self.run, self.version()) {
-            (Run::StaticPod, Some(version)) => Some(format!("localhost/etcd:{version}")),
-            (Run::StaticPod, None) | (Run::Service, _) => None,
+            (RunMode::StaticPod, Some(version)) => Some(format!("localhost/etcd:{version}")),
+            (RunMode::StaticPod, None) | (RunMode::Service, _) => None,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Run {
+pub enum RunMode {
     Service,
     /// A container, from a pod's manifest that podman plays. Never with Debian's programs,
     /// which need more than themselves.
     StaticPod,
 }
 
-impl Run {
+impl RunMode {
     pub const ALL: [Self; 2] = [Self::Service, Self::StaticPod];
 
     /// The name as recipes write it.

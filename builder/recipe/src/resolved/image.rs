@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 /// What the images are made of, the same for every node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Image {
+pub struct ImageSpec {
     pub board: Board,
     /// Its architecture; the board exists for it.
     pub arch: Arch,
@@ -17,7 +17,7 @@ pub struct Image {
     pub secure_boot: SecureBoot,
     pub suite: Suite,
     /// The archive's components, sorted, without repetition; `main` is among them.
-    pub components: Vec<Component>,
+    pub components: Vec<ArchiveComponent>,
     /// Mirrors to try first, in order.
     pub mirrors: Vec<MirrorUrl>,
     /// Further Debian packages, sorted, without repetition.
@@ -390,7 +390,7 @@ impl fmt::Display for Suite {
 /// A component of Debian's archive (Debian Policy 2.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Component {
+pub enum ArchiveComponent {
     /// `main`.
     Main,
     /// `contrib`.
@@ -401,7 +401,7 @@ pub enum Component {
     NonFreeFirmware,
 }
 
-impl Component {
+impl ArchiveComponent {
     pub const ALL: [Self; 4] = [
         Self::Main,
         Self::Contrib,
@@ -421,7 +421,7 @@ impl Component {
     }
 }
 
-impl fmt::Display for Component {
+impl fmt::Display for ArchiveComponent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
     }

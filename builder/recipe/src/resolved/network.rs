@@ -1,6 +1,6 @@
 //! How a node is connected.
 
-use super::bundle::Bundle;
+use super::bundle::InterfaceBundle;
 use crate::values::{
     Country, DomainName, EnvName, HostPath, HostsEntry, InterfaceName, MacAddress, Mtu, San, Ssid,
     VlanId,
@@ -46,7 +46,7 @@ pub struct Network {
     pub routes: Vec<Route>,
     /// Bonds and bridges, names distinct.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub bundles: Vec<Bundle>,
+    pub bundles: Vec<InterfaceBundle>,
     /// Additional interfaces; no two entries are of one interface and VLAN.
     pub extra: Vec<Extra>,
     /// The wireless network that one of the interfaces is on.

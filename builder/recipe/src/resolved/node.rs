@@ -5,7 +5,7 @@ use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
 use super::firewall::Firewall;
 use super::image::NodeImage;
 use super::network::Network;
-use super::part::{Member, Part};
+use super::part::{ClusterRole, MemberSettings};
 use super::pki::{FilePair, NodePki, PkiLayout};
 use super::system::System;
 use crate::values::{CheckCommand, San};
@@ -28,7 +28,7 @@ pub struct Node {
     pub firewall: Option<Firewall>,
     /// What it has to do with etcd.
     #[serde(flatten)]
-    pub part: Part,
+    pub part: ClusterRole,
     pub pki: NodePki,
     /// Additional names of its certificates: the cluster's, then its own.
     pub extra_sans: Vec<San>,
@@ -56,10 +56,10 @@ impl Node {
     /// The node as a member of the cluster, if it is one.
     #[must_use]
     pub fn member(&self) -> Option<MemberNode<'_>> {
-        let Part::Member(member) = &self.part else {
+        let ClusterRole::Member(member) = &self.part else {
             return None;
         };
-        let Member {
+        let MemberSettings {
             etcd,
             tuning,
             advertised,
@@ -76,9 +76,9 @@ impl Node {
     #[must_use]
     pub fn programs(&self) -> Option<(EtcdSource, &TreePath)> {
         match &self.part {
-            Part::Member(member) => Some((member.etcd.source, &member.etcd.bin_dir)),
-            Part::Client { etcd } => Some((etcd.source, &etcd.bin_dir)),
-            Part::None {} => None,
+            ClusterRole::Member(member) => Some((member.etcd.source, &member.etcd.bin_dir)),
+            ClusterRole::Client { etcd } => Some((etcd.source, &etcd.bin_dir)),
+            ClusterRole::None {} => None,
         }
     }
 
@@ -87,13 +87,13 @@ impl Node {
     pub fn certificates(&self) -> Vec<&FilePair> {
         let files = &self.pki.files;
         match (&self.part, &self.pki.layout) {
-            (Part::None {}, _) => Vec::new(),
+            (ClusterRole::None {}, _) => Vec::new(),
             (_, PkiLayout::Shared { .. }) => vec![&files.server],
-            (Part::Member(_), PkiLayout::Kubeadm { .. }) => {
+            (ClusterRole::Member(_), PkiLayout::Kubeadm { .. }) => {
                 let own = [&files.server, &files.peer, &files.healthcheck];
                 own.into_iter().chain(&files.apiserver).collect()
             }
-            (Part::Client { .. }, PkiLayout::Kubeadm { .. }) => {
+            (ClusterRole::Client { .. }, PkiLayout::Kubeadm { .. }) => {
                 let own = std::iter::once(&files.healthcheck);
                 own.chain(&files.apiserver).collect()
             }

@@ -7,8 +7,8 @@ use serde::Serialize;
 /// A node's part in its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-pub enum Part {
-    Member(Box<Member>),
+pub enum ClusterRole {
+    Member(Box<MemberSettings>),
     /// It uses the cluster.
     Client {
         etcd: Programs,
@@ -19,7 +19,7 @@ pub enum Part {
 
 /// What only members have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Member {
+pub struct MemberSettings {
     /// etcd's version and settings.
     pub etcd: Etcd,
     pub tuning: Tuning,

@@ -1,7 +1,7 @@
 //! The certificates.
 
 use super::rights::HEALTHCHECK;
-use crate::values::{AccountName, BesidePath, FileName, San, SubjectName, UnitName};
+use crate::values::{AccountName, BesidePath, PkiFileName, San, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName, TreePath};
 use serde::Serialize;
 
@@ -140,7 +140,7 @@ impl PkiLayout {
 /// pairs are one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PkiFiles {
-    pub ca: FileName,
+    pub ca: PkiFileName,
     /// etcd's server certificate, for clients.
     pub server: FilePair,
     /// etcd's peer certificate, for other members.
@@ -153,8 +153,8 @@ pub struct PkiFiles {
 /// A certificate's file and its key's.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FilePair {
-    pub cert: FileName,
-    pub key: FileName,
+    pub cert: PkiFileName,
+    pub key: PkiFileName,
 }
 
 /// An additional client certificate.

@@ -19,7 +19,7 @@ pub struct EtcdAccess {
     /// Names distinct, none of them [`ROOT`].
     pub roles: Vec<Role>,
     /// At least one; names distinct, none of them [`ROOT`].
-    pub users: Vec<User>,
+    pub users: Vec<EtcdUser>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -52,7 +52,7 @@ impl Permission {
 
 /// The holder of a certificate with this common name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct User {
+pub struct EtcdUser {
     pub name: SubjectName,
     /// Its roles, each once: those of [`EtcdAccess`], or [`ROOT`].
     pub roles: Vec<RoleName>,

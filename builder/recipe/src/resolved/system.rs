@@ -1,7 +1,7 @@
 //! What a node's operating system has beyond the base: packages, files, units, what the kernel
 //! is told.
 
-use super::Base;
+use super::BaseSpec;
 use crate::values::{
     AccountName, ConfigLine, DropInName, FileMode, KernelArg, ModuleName, PasswordHash, SourcePath,
     SshKey, SysctlName, SysctlValue, UnitName,
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 pub struct System {
     /// What its base layer is made of.
     #[serde(flatten)]
-    pub base: Base,
+    pub base: BaseSpec,
     /// Kernel parameters, modules and sysctl settings.
-    pub kernel: Kernel,
+    pub kernel: KernelSettings,
     /// Further lines of a Raspberry Pi's config.txt, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub config_txt: Vec<ConfigLine>,
@@ -26,9 +26,9 @@ pub struct System {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<Account>,
     /// Files, at most one for each path.
-    pub files: Vec<File>,
+    pub files: Vec<UserFile>,
     /// Units and what changes them; at most one of each name, or name and drop-in.
-    pub units: Vec<Unit>,
+    pub units: Vec<UnitChange>,
 }
 
 impl System {
@@ -36,7 +36,7 @@ impl System {
     pub fn sources(&self) -> impl Iterator<Item = &SourcePath> {
         let files = self.files.iter().map(|file| &file.content);
         let units = self.units.iter().filter_map(|unit| unit.action.content());
-        files.chain(units).filter_map(Content::source)
+        files.chain(units).filter_map(ContentSource::source)
     }
 
     /// Where device tree overlays of the user's are, if they are none of Debian's.
@@ -71,7 +71,7 @@ impl Account {
 
 /// Settings of a node's kernel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Kernel {
+pub struct KernelSettings {
     /// Additional words of its command line, in order.
     pub args: Vec<KernelArg>,
     /// Modules that are loaded at boot, in order.
@@ -83,10 +83,10 @@ pub struct Kernel {
 
 /// A file of the user's.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct File {
+pub struct UserFile {
     /// Where it is on the node.
     pub path: TreePath,
-    pub content: Content,
+    pub content: ContentSource,
     pub mode: FileMode,
     pub user: AccountName,
     pub group: AccountName,
@@ -94,14 +94,14 @@ pub struct File {
     pub replace: bool,
 }
 
-impl Serialize for File {
+impl Serialize for UserFile {
     /// Inline text is shown as its digest; that of a file which not everybody on the node may
     /// read is not shown at all, because a digest confirms a guess.
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut fields = to.serialize_struct("File", 6)?;
         fields.serialize_field("path", &self.path.absolute())?;
         match &self.content {
-            Content::Text(_) if !self.mode.is_public() => {
+            ContentSource::Text(_) if !self.mode.is_public() => {
                 fields.serialize_field("content", "hidden")?;
             }
             content => fields.serialize_field("content", content)?,
@@ -116,13 +116,13 @@ impl Serialize for File {
 
 /// Where a file's content is from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Content {
+pub enum ContentSource {
     Text(String),
     /// A file next to the recipe, read when building.
     Source(SourcePath),
 }
 
-impl Content {
+impl ContentSource {
     /// The file next to the recipe.
     #[must_use]
     pub fn source(&self) -> Option<&SourcePath> {
@@ -133,7 +133,7 @@ impl Content {
     }
 }
 
-impl Serialize for Content {
+impl Serialize for ContentSource {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Text(text) => {
@@ -146,7 +146,7 @@ impl Serialize for Content {
 
 /// Something done to a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Unit {
+pub struct UnitChange {
     pub name: UnitName,
     pub action: UnitAction,
 }
@@ -156,13 +156,16 @@ pub struct Unit {
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum UnitAction {
     Write {
-        content: Content,
+        content: ContentSource,
         /// Whether it replaces a unit of a package.
         replace: bool,
         start: Start,
     },
     /// A drop-in is added to it.
-    DropIn { name: DropInName, content: Content },
+    DropIn {
+        name: DropInName,
+        content: ContentSource,
+    },
     /// It is there, of a package, and is started.
     Enable { start: Start },
     /// It is there, of a package that starts it with the system, and is not started so.
@@ -174,7 +177,7 @@ pub enum UnitAction {
 impl UnitAction {
     /// The text that it brings.
     #[must_use]
-    pub fn content(&self) -> Option<&Content> {
+    pub fn content(&self) -> Option<&ContentSource> {
         match self {
             Self::Write { content, .. } | Self::DropIn { content, .. } => Some(content),
             Self::Enable { .. } | Self::Disable | Self::Mask => None,

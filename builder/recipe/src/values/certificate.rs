@@ -42,22 +42,22 @@ impl FromStr for SubjectName {
 /// The path of a certificate or key below their directory, in plain characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
-pub struct FileName(String);
+pub struct PkiFileName(String);
 
-impl FileName {
+impl PkiFileName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl fmt::Display for FileName {
+impl fmt::Display for PkiFileName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
 }
 
-impl FromStr for FileName {
+impl FromStr for PkiFileName {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
@@ -119,8 +119,12 @@ mod tests {
             "Zürich",
             &"x".repeat(65)
         ]));
-        assert!(good::<FileName>(&["ca.pem", "etcd/server.crt", "a_b-c+d"]));
-        assert!(bad::<FileName>(&[
+        assert!(good::<PkiFileName>(&[
+            "ca.pem",
+            "etcd/server.crt",
+            "a_b-c+d"
+        ]));
+        assert!(bad::<PkiFileName>(&[
             "",
             "/ca.pem",
             "../ca.pem",

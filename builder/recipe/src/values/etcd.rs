@@ -5,7 +5,7 @@ use std::fmt;
 use std::num::{NonZeroU32, NonZeroU64};
 use std::str::FromStr;
 
-serialize_as_text!(EtcdVersion, Token, AutoCompaction);
+serialize_as_text!(EtcdVersion, ClusterToken, AutoCompaction);
 
 /// A released etcd version, as `major.minor.patch`. Ordered by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,9 +48,9 @@ impl FromStr for EtcdVersion {
 /// etcd's `initial-cluster-token`: 1 to 64 visible ASCII characters that need no quoting in a
 /// unit, an environment file or YAML.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Token(String);
+pub struct ClusterToken(String);
 
-impl Token {
+impl ClusterToken {
     /// The token as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -58,13 +58,13 @@ impl Token {
     }
 }
 
-impl fmt::Display for Token {
+impl fmt::Display for ClusterToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
 }
 
-impl FromStr for Token {
+impl FromStr for ClusterToken {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
@@ -162,8 +162,8 @@ mod tests {
 
     #[test]
     fn tokens() {
-        assert!(good::<Token>(&["etcd-cluster-0", "A.b_c"]));
-        assert!(bad::<Token>(&["", "a b", "a'b", &"x".repeat(65)]));
+        assert!(good::<ClusterToken>(&["etcd-cluster-0", "A.b_c"]));
+        assert!(bad::<ClusterToken>(&["", "a b", "a'b", &"x".repeat(65)]));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use std::fmt;
 use std::str::FromStr;
 
-serialize_as_text!(DirectoryUrl, Region, ReleaseKey, Window, CheckCommand);
+serialize_as_text!(DirectoryUrl, Region, ReleaseKey, UpdateWindow, CheckCommand);
 
 /// A directory on a web server or in object storage, without a trailing slash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -100,7 +100,7 @@ const DAY: u16 = 24 * 60;
 
 /// A time of every day, or of some days of the week, in UTC: `02:00-05:00`, `Sat,Sun 22:00-04:00`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Window {
+pub struct UpdateWindow {
     /// Days as systemd.time(7) takes them; empty for every day.
     days: String,
     /// Its beginning, in minutes since midnight.
@@ -109,7 +109,7 @@ pub struct Window {
     length: u16,
 }
 
-impl Window {
+impl UpdateWindow {
     /// Its beginnings, as systemd's timers take them (systemd.time(7), "Calendar Events").
     #[must_use]
     pub fn calendar(&self) -> String {
@@ -131,7 +131,7 @@ fn clock(minutes: u16) -> String {
     format!("{:02}:{:02}", minutes / 60, minutes % 60)
 }
 
-impl fmt::Display for Window {
+impl fmt::Display for UpdateWindow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.days.is_empty() {
             write!(f, "{} ", self.days)?;
@@ -141,7 +141,7 @@ impl fmt::Display for Window {
     }
 }
 
-impl FromStr for Window {
+impl FromStr for UpdateWindow {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
@@ -214,14 +214,14 @@ mod tests {
 
     #[test]
     fn windows_are_what_systemd_takes() {
-        let window: Window = "02:00-05:30".parse().unwrap();
+        let window: UpdateWindow = "02:00-05:30".parse().unwrap();
         assert_eq!(window.calendar(), "*-*-* 02:00:00 UTC");
         assert_eq!(window.minutes(), 210);
-        let window: Window = "Mon..Fri,Sun 22:15-04:00".parse().unwrap();
+        let window: UpdateWindow = "Mon..Fri,Sun 22:15-04:00".parse().unwrap();
         assert_eq!(window.calendar(), "Mon..Fri,Sun *-*-* 22:15:00 UTC");
         assert_eq!(window.minutes(), 345);
         assert_eq!(window.to_string(), "Mon..Fri,Sun 22:15-04:00");
-        assert!(bad::<Window>(&[
+        assert!(bad::<UpdateWindow>(&[
             "",
             "02:00",
             "2:00-5:00",

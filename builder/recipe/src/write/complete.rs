@@ -9,7 +9,7 @@ use crate::keys::RECIPE;
 use crate::language::{DefaultSpec, Section, Shape};
 use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
-use crate::write::print::{Places, print};
+use crate::write::print::{KeyLocations, print};
 use toml::Table;
 
 /// The recipe as it holds: what is written, and the defaults of the cluster's sections. A node
@@ -21,7 +21,7 @@ use toml::Table;
 pub fn complete(
     text: &str,
     file_name: &str,
-    places: &Places,
+    places: &KeyLocations,
     defaults: &LockedDefaults,
 ) -> Result<String, RecipeErrors> {
     load(text, file_name)?;
@@ -31,9 +31,9 @@ pub fn complete(
         let (section, name) = key.split_once('.').unwrap_or(("", key));
         insert(&mut document, &[section], name, value);
     }
-    let recipe = load(&print(&document, &Places::new()), file_name)?;
+    let recipe = load(&print(&document, &KeyLocations::new()), file_name)?;
     let same = |document: &Table| {
-        let again = load(&print(document, &Places::new()), file_name);
+        let again = load(&print(document, &KeyLocations::new()), file_name);
         again.is_ok_and(|again| again == recipe)
     };
     fill(&mut document, &RECIPE, &mut Vec::new(), &same);

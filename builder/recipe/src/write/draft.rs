@@ -2,7 +2,7 @@
 //!
 //! What the comments say of a key, and what holds without it, comes from their declarations.
 
-use crate::checker::Declared;
+use crate::checker::KeyDeclaration;
 use crate::keys::texts::{Ip, Subnet};
 use crate::keys::{access, cluster, etcd, image, network, node, pki};
 use crate::language::{DefaultSpec, Section, Shape};
@@ -142,7 +142,7 @@ pub fn number_nodes(
 impl Draft {
     #[must_use]
     pub fn text(&self) -> String {
-        let mut page = Page::default();
+        let mut page = DraftText::default();
         self.head(&mut page);
 
         page.section(&cluster::CLUSTER, "[cluster]");
@@ -215,7 +215,7 @@ impl Draft {
         page.text
     }
 
-    fn head(&self, page: &mut Page) {
+    fn head(&self, page: &mut DraftText) {
         let machine = match self.board {
             Board::Vm => "virtual machine",
             Board::RaspberryPi => "Raspberry Pi",
@@ -246,12 +246,12 @@ fn texts(values: &[impl ToString]) -> Value {
 
 /// The text as it grows.
 #[derive(Default)]
-struct Page {
+struct DraftText {
     text: String,
     told: Vec<&'static str>,
 }
 
-impl Page {
+impl DraftText {
     const WIDTH: usize = 96;
 
     /// A comment, in lines of bearable length.
@@ -284,17 +284,17 @@ impl Page {
     }
 
     /// A key that is said.
-    fn set(&mut self, key: &'static dyn Declared, value: impl Into<Value>) {
+    fn set(&mut self, key: &'static dyn KeyDeclaration, value: impl Into<Value>) {
         self.line(&format!("{} = {}", key.spec().name, value.into()));
     }
 
     /// A key that is left out.
-    fn comment(&mut self, key: &'static dyn Declared) {
+    fn comment(&mut self, key: &'static dyn KeyDeclaration) {
         self.comment_such_as(key, None);
     }
 
     /// A key that is left out, with an example that fits better than the declaration's.
-    fn comment_such_as(&mut self, key: &'static dyn Declared, better: Option<Value>) {
+    fn comment_such_as(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
         let key = key.spec();
         let name = key.name;
         match key.absent {

@@ -8,11 +8,11 @@ use toml::{Table, Value};
 
 /// Where keys are written, by their dotted names, and repeated sections by name and number
 /// (`node[0]`).
-pub type Places = BTreeMap<String, SourceLocation>;
+pub type KeyLocations = BTreeMap<String, SourceLocation>;
 
 /// The text. What `places` has is followed by a comment with its place.
-pub(crate) fn print(document: &Table, places: &Places) -> String {
-    let mut printer = Printer {
+pub(crate) fn print(document: &Table, places: &KeyLocations) -> String {
+    let mut printer = RecipePrinter {
         text: String::new(),
         places,
     };
@@ -33,12 +33,12 @@ pub(crate) fn dotted(path: &str, name: &str) -> String {
     }
 }
 
-struct Printer<'p> {
+struct RecipePrinter<'p> {
     text: String,
-    places: &'p Places,
+    places: &'p KeyLocations,
 }
 
-impl Printer<'_> {
+impl RecipePrinter<'_> {
     /// The sections within one that is called `header`; `path` tells repeated ones apart.
     fn sections(&mut self, section: &'static Section, header: &str, path: &str, table: &Table) {
         for key in section.keys() {

@@ -1,10 +1,10 @@
 //! What [`imgbuild_recipe::complete()`] writes is a recipe: the same one, with its defaults written out.
 
-use imgbuild_recipe::{LockedDefaults, Places, builtin, load};
+use imgbuild_recipe::{KeyLocations, LockedDefaults, builtin, load};
 use std::path::Path;
 
 fn complete(text: &str, name: &str) -> Result<String, imgbuild_recipe::RecipeErrors> {
-    imgbuild_recipe::complete(text, name, &Places::new(), &LockedDefaults::default())
+    imgbuild_recipe::complete(text, name, &KeyLocations::new(), &LockedDefaults::default())
 }
 
 /// The shipped recipes, and those of the tests, which say far more.

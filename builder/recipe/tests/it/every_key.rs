@@ -1,7 +1,7 @@
 //! Every key of the language, walked through: a wrong value is refused by the reader, with its
 //! place underlined and a hint, and by the JSON Schema, as a foreign validator understands it.
 
-use imgbuild_recipe::etcd_options::{self, Kind, OptionOwner};
+use imgbuild_recipe::etcd_options::{self, OptionKind, OptionOwner};
 use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
 use imgbuild_recipe::{RECIPE, builtin, load, schema};
 use jsonschema::Validator;
@@ -84,14 +84,16 @@ fn wrong(shape: &Shape) -> Vec<Value> {
             for option in etcd_options::ALL {
                 let values = match option.kind {
                     _ if option.keeper != OptionOwner::Recipe => vec!["kept".into()],
-                    Kind::Flag => vec!["true".into(), 1.into()],
-                    Kind::Duration => vec!["soon".into(), 5.into()],
-                    Kind::Number(_) => vec!["7".into(), (-1).into(), 1.5.into()],
-                    Kind::Text => vec![7.into(), true.into()],
-                    Kind::Path => vec!["here".into(), 7.into()],
-                    Kind::Choice(_) => vec!["nonesuch".into(), 7.into()],
-                    Kind::List | Kind::Joined => vec!["a".into(), Value::Array(vec![7.into()])],
-                    Kind::Gates => vec![Value::Array(vec!["A=maybe".into()]), true.into()],
+                    OptionKind::Flag => vec!["true".into(), 1.into()],
+                    OptionKind::Duration => vec!["soon".into(), 5.into()],
+                    OptionKind::Number(_) => vec!["7".into(), (-1).into(), 1.5.into()],
+                    OptionKind::Text => vec![7.into(), true.into()],
+                    OptionKind::Path => vec!["here".into(), 7.into()],
+                    OptionKind::Choice(_) => vec!["nonesuch".into(), 7.into()],
+                    OptionKind::List | OptionKind::Joined => {
+                        vec!["a".into(), Value::Array(vec![7.into()])]
+                    }
+                    OptionKind::Gates => vec![Value::Array(vec!["A=maybe".into()]), true.into()],
                 };
                 all.extend(values.into_iter().map(|value| one(option.name, value)));
             }

@@ -1,7 +1,7 @@
 //! Recipes that extend others: what holds, and where mistakes are underlined.
 
 use imgbuild_recipe::{
-    LoadedRecipe, Places, RecipeErrors, complete, find, load, same_cluster, schema,
+    KeyLocations, LoadedRecipe, RecipeErrors, complete, find, load, same_cluster, schema,
 };
 use miette::{GraphicalReportHandler, GraphicalTheme};
 use std::path::Path;
@@ -145,7 +145,10 @@ fn every_value_says_where_it_is_written() {
     );
     // Where there is one file, nobody has to be told.
     let alone = Files::new(&[("alone.toml", &settled.text)]);
-    assert_eq!(alone.settle("alone.toml").unwrap().places, Places::new());
+    assert_eq!(
+        alone.settle("alone.toml").unwrap().places,
+        KeyLocations::new()
+    );
 }
 
 #[test]

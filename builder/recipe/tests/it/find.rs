@@ -1,6 +1,6 @@
 //! Which file a recipe's name means.
 
-use imgbuild_recipe::{Origin, doubt, find, list};
+use imgbuild_recipe::{RecipeOrigin, doubt, find, list};
 
 #[test]
 fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
@@ -21,7 +21,7 @@ fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
     );
     assert_eq!(find("recipes/home.toml", dir.path()).unwrap().name, "home");
     let builtin = find("pi-2node", dir.path()).unwrap();
-    assert!(matches!(builtin.origin, Origin::Builtin { .. }));
+    assert!(matches!(builtin.origin, RecipeOrigin::Builtin { .. }));
 
     let names: Vec<String> = list(dir.path())
         .unwrap()

@@ -2,7 +2,7 @@
 //! what they meant then.
 
 use imgbuild_recipe::resolved::Firmware;
-use imgbuild_recipe::{LockInputs, Recipe, Source, complete, find};
+use imgbuild_recipe::{LockInputs, Recipe, RecipeSource, complete, find};
 use serde::Deserialize;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -73,7 +73,7 @@ impl Locked {
         self.dir.path().join("home.toml")
     }
 
-    fn source(&self) -> Source {
+    fn source(&self) -> RecipeSource {
         find(self.path().to_str().unwrap(), Path::new("")).unwrap()
     }
 

@@ -5,7 +5,7 @@ use crate::common::{changed, rendered};
 use imgbuild_base::ByteSize;
 use imgbuild_recipe::language::{Nodes, Section};
 use imgbuild_recipe::resolved::{
-    ConfigStyle, DiskSize, Etcd, EtcdSource, Firmware, KeyKind, Node, PkiLayout, Run, Warning,
+    ConfigStyle, DiskSize, Etcd, EtcdSource, Firmware, KeyKind, Node, PkiLayout, RunMode, Warning,
 };
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load, reference};
@@ -158,7 +158,7 @@ fn what_a_node_rules_out_is_not_taken_over() {
     assert_eq!((b.source, b.version()), (EtcdSource::Debian, None));
     assert_eq!(b.bin_dir.absolute(), "/usr/bin");
     let [_, b] = etcds(cluster, "[node.etcd]\nrun = \"static-pod\"");
-    assert_eq!((b.run, b.config), (Run::StaticPod, ConfigStyle::Flags));
+    assert_eq!((b.run, b.config), (RunMode::StaticPod, ConfigStyle::Flags));
     assert_eq!(b.config_path, None);
     let [_, b] = etcds(cluster, "[node.etcd]\nconfig = \"environment\"");
     assert_eq!(b.config_path.unwrap().absolute(), "/etc/etcd/etcd.conf");

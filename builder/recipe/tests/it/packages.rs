@@ -2,7 +2,7 @@
 //! answers, scripts and suites.
 
 use crate::common::{changed, rendered};
-use imgbuild_recipe::resolved::Base;
+use imgbuild_recipe::resolved::BaseSpec;
 use imgbuild_recipe::{LockInputs, Recipe, load};
 
 fn recipe(image: &str, rest: &str) -> Recipe {
@@ -20,7 +20,7 @@ fn names(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     names.into_iter().map(|name| name.to_string()).collect()
 }
 
-fn answers(base: &Base) -> Vec<String> {
+fn answers(base: &BaseSpec) -> Vec<String> {
     let all = base.debconf.iter();
     all.map(|(question, answer)| format!("{question}={answer}"))
         .collect()

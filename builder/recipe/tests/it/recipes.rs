@@ -5,8 +5,8 @@ use imgbuild_recipe::RECIPE;
 use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
 use imgbuild_recipe::resolved::{
-    Addressing, Component, Console, DiskSize, EtcdSource, KeyKind, MemberNode, PkiAuthority,
-    Warning,
+    Addressing, ArchiveComponent, ConsoleAccess, DiskSize, EtcdSource, KeyKind, MemberNode,
+    PkiAuthority, Warning,
 };
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, San};
 use imgbuild_recipe::{LockInputs, Recipe, builtin, load, reference};
@@ -54,7 +54,7 @@ fn defaults_depend_on_the_machine() {
         vm.nodes[0].image.size,
         DiskSize::Exactly(ByteSize::mib(384))
     );
-    assert_eq!(vm.image.components, [Component::Main]);
+    assert_eq!(vm.image.components, [ArchiveComponent::Main]);
     assert!(matches!(
         vm.nodes[0].member().unwrap().etcd.source,
         EtcdSource::Release { .. }
@@ -67,7 +67,7 @@ fn defaults_depend_on_the_machine() {
     assert_eq!(pi.nodes[0].image.size, DiskSize::Fit);
     assert_eq!(
         pi.image.components,
-        [Component::Main, Component::NonFreeFirmware]
+        [ArchiveComponent::Main, ArchiveComponent::NonFreeFirmware]
     );
     assert!(matches!(
         pi.nodes[0].member().unwrap().etcd.source,
@@ -331,7 +331,7 @@ fn warnings_say_what_is_tolerated() {
         }]
     );
     let open = smallest("board = \"vm\"\n[access]\nconsole = \"shell\"", "");
-    assert_eq!(open.nodes[0].access.console, Console::Shell);
+    assert_eq!(open.nodes[0].access.console, ConsoleAccess::Shell);
     assert_eq!(open.warnings, [Warning::OpenConsole]);
 }
 

@@ -1,7 +1,7 @@
 //! The recipes that are compiled into the program.
 
 use imgbuild_base::Arch;
-use imgbuild_recipe::resolved::{Board, ConfigStyle, Console, EtcdSource, PkiLayout};
+use imgbuild_recipe::resolved::{Board, ConfigStyle, ConsoleAccess, EtcdSource, PkiLayout};
 use imgbuild_recipe::{LockInputs, Recipe, builtin};
 
 fn shipped(name: &str) -> Recipe {
@@ -156,7 +156,7 @@ fn walkthroughs_are_what_they_say() {
         let locked = LockInputs::of(&recipe);
         let run = locked.iter().find(|(key, _)| *key == "etcd.run");
         assert_eq!(run.is_some(), image.is_some());
-        assert_eq!(recipe.nodes[0].access.console, Console::Log);
+        assert_eq!(recipe.nodes[0].access.console, ConsoleAccess::Log);
         let layout = match &recipe.nodes[0].pki.layout {
             PkiLayout::Kubeadm { dir } => format!("kubeadm {}", dir.absolute()),
             PkiLayout::Shared { dir } => format!("shared {}", dir.absolute()),

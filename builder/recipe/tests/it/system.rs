@@ -2,7 +2,7 @@
 //! mistake in them.
 
 use crate::common::{changed, rendered};
-use imgbuild_recipe::resolved::{Console, Content, Start, UnitAction};
+use imgbuild_recipe::resolved::{ConsoleAccess, ContentSource, Start, UnitAction};
 use imgbuild_recipe::values::PackageName;
 use imgbuild_recipe::{LockInputs, load, schema};
 
@@ -98,10 +98,13 @@ fn a_node_inherits_and_overrides() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let [a, b] = &recipe.nodes[..] else { panic!() };
     assert!(
-        matches!(&a.access.console, Console::Login { root_password } if root_password.expose() == HASH)
+        matches!(&a.access.console, ConsoleAccess::Login { root_password } if root_password.expose() == HASH)
     );
     assert_eq!(a.access.ssh.as_ref().unwrap().keys[0].line(), KEY);
-    assert_eq!((&b.access.console, &b.access.ssh), (&Console::Shell, &None));
+    assert_eq!(
+        (&b.access.console, &b.access.ssh),
+        (&ConsoleAccess::Shell, &None)
+    );
     assert!(recipe.any_login() && recipe.any_ssh());
 
     let words = |list: &[_]| {
@@ -179,7 +182,7 @@ fn files_and_units_are_the_clusters_with_the_nodes_own() {
             "etc/motd 0644 root:root false"
         ]
     );
-    assert!(matches!(&a.system.files[0].content, Content::Text(text) if text == "Hello.\n"));
+    assert!(matches!(&a.system.files[0].content, ContentSource::Text(text) if text == "Hello.\n"));
     let sources: Vec<String> = b.system.sources().map(ToString::to_string).collect();
     assert_eq!(sources, ["motd", "units/backup.timer"]);
 

@@ -1,7 +1,7 @@
 //! Nodes that only use the cluster, and recipes without etcd.
 
 use crate::common::{GOOD, changed};
-use imgbuild_recipe::resolved::{ClientAccess, Part};
+use imgbuild_recipe::resolved::{ClientAccess, ClusterRole};
 use imgbuild_recipe::{LockInputs, Recipe, load};
 
 /// The good recipe with a second node, which has these lines.
@@ -45,7 +45,7 @@ fn a_client_has_programs_and_no_settings() {
     assert_eq!(members, ["a"]);
     let client = &recipe.nodes[1];
     assert_eq!(client.programs(), recipe.nodes[0].programs());
-    assert!(matches!(client.part, Part::Client { .. }));
+    assert!(matches!(client.part, ClusterRole::Client { .. }));
     let files: Vec<String> = client
         .certificates()
         .iter()
@@ -74,7 +74,7 @@ fn without_etcd_there_is_nothing_of_it() {
     let recipe = read(&without_etcd(&[]));
     assert_eq!(recipe.members().count(), 0);
     assert!(recipe.etcd_sources().is_empty());
-    assert_eq!(recipe.nodes[0].part, Part::None {});
+    assert_eq!(recipe.nodes[0].part, ClusterRole::None {});
     assert!(recipe.nodes[0].certificates().is_empty());
     assert_eq!(recipe.power_of("x"), ClientAccess::All);
     assert_eq!(recipe.warned(), Vec::<String>::new());

@@ -4,7 +4,7 @@ use super::Accounts;
 
 /// In which direction free ids are looked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum SearchDirection {
     /// The lowest free one: adduser(8).
     Upwards,
     /// The highest free one: useradd(8) and groupadd(8) for system accounts, systemd-sysusers(8).
@@ -16,18 +16,18 @@ pub(crate) enum Order {
 pub(crate) struct IdRange {
     pub(crate) first: u32,
     pub(crate) last: u32,
-    pub(crate) order: Order,
+    pub(crate) order: SearchDirection,
 }
 
 impl IdRange {
     /// adduser.conf(5)'s FIRST_SYSTEM_UID to LAST_SYSTEM_UID.
-    pub(crate) const ADDUSER_SYSTEM: Self = Self::new(100, 999, Order::Upwards);
+    pub(crate) const ADDUSER_SYSTEM: Self = Self::new(100, 999, SearchDirection::Upwards);
     /// login.defs(5)'s SYS_UID_MIN to SYS_UID_MAX.
-    pub(crate) const SYSTEM: Self = Self::new(101, 999, Order::Downwards);
+    pub(crate) const SYSTEM: Self = Self::new(101, 999, SearchDirection::Downwards);
     /// UID_MIN to UID_MAX of both.
-    pub(crate) const REGULAR: Self = Self::new(1000, 59_999, Order::Upwards);
+    pub(crate) const REGULAR: Self = Self::new(1000, 59_999, SearchDirection::Upwards);
 
-    const fn new(first: u32, last: u32, order: Order) -> Self {
+    const fn new(first: u32, last: u32, order: SearchDirection) -> Self {
         Self { first, last, order }
     }
 
@@ -35,8 +35,8 @@ impl IdRange {
     fn find(self, mut free: impl FnMut(u32) -> bool) -> Option<u32> {
         let mut range = self.first..=self.last;
         match self.order {
-            Order::Upwards => range.find(|&id| free(id)),
-            Order::Downwards => range.rev().find(|&id| free(id)),
+            SearchDirection::Upwards => range.find(|&id| free(id)),
+            SearchDirection::Downwards => range.rev().find(|&id| free(id)),
         }
     }
 }

@@ -14,7 +14,7 @@ pub(crate) struct AccountsError {
 
 /// A line of passwd(5).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct User {
+pub(crate) struct PasswdEntry {
     pub(crate) name: String,
     pub(crate) uid: u32,
     pub(crate) gid: u32,
@@ -25,7 +25,7 @@ pub(crate) struct User {
 
 /// A line of group(5).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Group {
+pub(crate) struct GroupEntry {
     pub(crate) name: String,
     pub(crate) gid: u32,
     pub(crate) members: Vec<String>,
@@ -77,8 +77,8 @@ struct GroupPassword {
 /// The content of the four files, in the order of their lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Accounts {
-    users: Vec<User>,
-    groups: Vec<Group>,
+    users: Vec<PasswdEntry>,
+    groups: Vec<GroupEntry>,
     /// `None` where the file does not exist: pwconv(8) has not been run.
     passwords: Option<Vec<Password>>,
     group_passwords: Option<Vec<GroupPassword>>,
@@ -94,7 +94,7 @@ impl Accounts {
     ) -> Result<Self, AccountsError> {
         Ok(Self {
             users: lines("passwd", passwd, 7, |fields| {
-                Some(User {
+                Some(PasswdEntry {
                     name: fields[0].to_owned(),
                     uid: fields[2].parse().ok()?,
                     gid: fields[3].parse().ok()?,
@@ -104,7 +104,7 @@ impl Accounts {
                 })
             })?,
             groups: lines("group", group, 4, |fields| {
-                Some(Group {
+                Some(GroupEntry {
                     name: fields[0].to_owned(),
                     gid: fields[2].parse().ok()?,
                     members: list(fields[3]),
@@ -133,7 +133,7 @@ impl Accounts {
         let mut text = String::new();
         let hash = if self.passwords.is_some() { "x" } else { "*" };
         for user in &self.users {
-            let User {
+            let PasswdEntry {
                 name,
                 uid,
                 gid,
@@ -154,7 +154,7 @@ impl Accounts {
         } else {
             "*"
         };
-        for Group { name, gid, members } in &self.groups {
+        for GroupEntry { name, gid, members } in &self.groups {
             let _ = writeln!(text, "{name}:{hash}:{gid}:{}", members.join(","));
         }
         text
@@ -223,31 +223,31 @@ impl Accounts {
         }
     }
 
-    pub(crate) fn users(&self) -> &[User] {
+    pub(crate) fn users(&self) -> &[PasswdEntry] {
         &self.users
     }
 
-    pub(crate) fn groups(&self) -> &[Group] {
+    pub(crate) fn groups(&self) -> &[GroupEntry] {
         &self.groups
     }
 
-    pub(crate) fn user(&self, name: &str) -> Option<&User> {
+    pub(crate) fn user(&self, name: &str) -> Option<&PasswdEntry> {
         self.users.iter().find(|user| user.name == name)
     }
 
-    pub(crate) fn user_mut(&mut self, name: &str) -> Option<&mut User> {
+    pub(crate) fn user_mut(&mut self, name: &str) -> Option<&mut PasswdEntry> {
         self.users.iter_mut().find(|user| user.name == name)
     }
 
-    pub(crate) fn user_by_id(&self, uid: u32) -> Option<&User> {
+    pub(crate) fn user_by_id(&self, uid: u32) -> Option<&PasswdEntry> {
         self.users.iter().find(|user| user.uid == uid)
     }
 
-    pub(crate) fn named_group(&self, name: &str) -> Option<&Group> {
+    pub(crate) fn named_group(&self, name: &str) -> Option<&GroupEntry> {
         self.groups.iter().find(|group| group.name == name)
     }
 
-    pub(crate) fn group_by_id(&self, gid: u32) -> Option<&Group> {
+    pub(crate) fn group_by_id(&self, gid: u32) -> Option<&GroupEntry> {
         self.groups.iter().find(|group| group.gid == gid)
     }
 
@@ -257,7 +257,7 @@ impl Accounts {
     }
 
     /// Adds a user that does not exist yet, and its password where passwords are kept apart.
-    pub(crate) fn add_user(&mut self, user: User, password: Password) {
+    pub(crate) fn add_user(&mut self, user: PasswdEntry, password: Password) {
         if let Some(passwords) = &mut self.passwords {
             passwords.push(password);
         }
@@ -274,7 +274,7 @@ impl Accounts {
                 members: Vec::new(),
             });
         }
-        self.groups.push(Group {
+        self.groups.push(GroupEntry {
             name: name.to_owned(),
             gid,
             members: Vec::new(),

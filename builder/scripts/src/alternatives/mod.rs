@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 /// Whether the alternative is chosen automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum SelectionMode {
     Auto,
     /// The administrator has set it.
     Manual,
@@ -14,7 +14,7 @@ pub(crate) enum Mode {
 
 /// One alternative of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Choice {
+pub(crate) struct AlternativeChoice {
     pub(crate) priority: i32,
     /// What each slave link leads to, by its name; a link without a file is left out.
     pub(crate) slaves: BTreeMap<String, String>,
@@ -22,21 +22,21 @@ pub(crate) struct Choice {
 
 /// A group of links that change together.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Group {
-    pub(crate) mode: Mode,
+pub(crate) struct LinkGroup {
+    pub(crate) mode: SelectionMode,
     /// The generic name's path, as in `/usr/bin/editor`.
     pub(crate) link: String,
     /// The slave links' paths by their names.
     pub(crate) slaves: BTreeMap<String, String>,
     /// By the path that the generic name leads to.
-    pub(crate) choices: BTreeMap<String, Choice>,
+    pub(crate) choices: BTreeMap<String, AlternativeChoice>,
 }
 
-impl Group {
+impl LinkGroup {
     /// A group without alternatives.
     pub(crate) const fn new(link: String) -> Self {
         Self {
-            mode: Mode::Auto,
+            mode: SelectionMode::Auto,
             link,
             slaves: BTreeMap::new(),
             choices: BTreeMap::new(),
@@ -47,8 +47,8 @@ impl Group {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let mode = match lines.next()? {
-            "auto" => Mode::Auto,
-            "manual" => Mode::Manual,
+            "auto" => SelectionMode::Auto,
+            "manual" => SelectionMode::Manual,
             _ => return None,
         };
         let mut group = Self {
@@ -73,9 +73,9 @@ impl Group {
                 None | Some("") => return Some(group),
                 Some(path) => path.to_owned(),
             };
-            let mut choice = Choice {
+            let mut choice = AlternativeChoice {
                 priority: lines.next()?.parse().ok()?,
-                ..Choice::default()
+                ..AlternativeChoice::default()
             };
             for name in &names {
                 let file = lines.next()?;
@@ -90,8 +90,8 @@ impl Group {
     /// The file of the group.
     pub(crate) fn text(&self) -> String {
         let mode = match self.mode {
-            Mode::Auto => "auto",
-            Mode::Manual => "manual",
+            SelectionMode::Auto => "auto",
+            SelectionMode::Manual => "manual",
         };
         let mut text = format!("{mode}\n{}\n", self.link);
         for (name, link) in &self.slaves {
@@ -131,9 +131,9 @@ impl Group {
         priority: i32,
         slaves: impl IntoIterator<Item = (String, String, String)>,
     ) {
-        let mut choice = Choice {
+        let mut choice = AlternativeChoice {
             priority,
-            ..Choice::default()
+            ..AlternativeChoice::default()
         };
         for (link, name, file) in slaves {
             self.slaves.insert(name.clone(), link);
@@ -152,16 +152,16 @@ mod tests {
 
     #[test]
     fn what_was_read_is_written() {
-        let group = Group::parse(EDITOR).unwrap();
+        let group = LinkGroup::parse(EDITOR).unwrap();
         assert_eq!(group.text(), EDITOR);
         assert_eq!(group.best(None), Some("/usr/bin/vim.basic"));
         assert_eq!(group.choices["/bin/nano"].slaves.len(), 1);
-        assert_eq!(Group::parse("what\n"), None);
+        assert_eq!(LinkGroup::parse("what\n"), None);
     }
 
     #[test]
     fn an_alternative_is_added() {
-        let mut group = Group::new("/usr/bin/editor".to_owned());
+        let mut group = LinkGroup::new("/usr/bin/editor".to_owned());
         let man = "/usr/share/man/man1/editor.1.gz".to_owned();
         let slave = (
             man,
@@ -173,6 +173,6 @@ mod tests {
         assert_eq!(group.best(None), Some("/bin/nano"));
         group.add("/bin/aaa", 40, []);
         assert_eq!(group.best(Some("/bin/aaa")), Some("/bin/nano"));
-        assert_eq!(Group::parse(&group.text()), Some(group));
+        assert_eq!(LinkGroup::parse(&group.text()), Some(group));
     }
 }

@@ -6,8 +6,8 @@
 mod protocol;
 mod template;
 
-use template::Template;
-pub(crate) use template::TemplateError;
+use template::QuestionTemplate;
+pub(crate) use template::QuestionTemplateError;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(crate) struct Reply {
 /// debconf's database: templates, and questions made from them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Debconf {
-    templates: BTreeMap<String, Template>,
+    templates: BTreeMap<String, QuestionTemplate>,
     questions: BTreeMap<String, Question>,
     /// Every question that there ever was.
     registered: BTreeSet<String>,
@@ -50,7 +50,7 @@ impl Debconf {
     }
 
     /// Takes up a package's templates; each makes a question of its name.
-    pub(crate) fn load(&mut self, text: &str) -> Result<(), TemplateError> {
+    pub(crate) fn load(&mut self, text: &str) -> Result<(), QuestionTemplateError> {
         for template in template::parse(text)? {
             let name = template.name.clone();
             self.templates.insert(name.clone(), template);

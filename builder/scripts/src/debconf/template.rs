@@ -4,7 +4,7 @@ use imgbuild_debian::control::{self, ControlError};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum TemplateError {
+pub enum QuestionTemplateError {
     #[error("the debconf templates: {0}")]
     Syntax(#[from] ControlError),
     #[error("a debconf template has no field \"Template\"")]
@@ -13,24 +13,24 @@ pub enum TemplateError {
 
 /// What a question is made from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Template {
+pub(crate) struct QuestionTemplate {
     pub(super) name: String,
     /// Values by the names of fields in lower case; translations are left out.
     fields: BTreeMap<String, String>,
 }
 
-impl Template {
+impl QuestionTemplate {
     pub(super) fn field(&self, name: &str) -> Option<&str> {
         self.fields.get(name).map(String::as_str)
     }
 }
 
 /// Reads the templates of a package.
-pub(super) fn parse(text: &str) -> Result<Vec<Template>, TemplateError> {
+pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplateError> {
     control::stanzas(text)
         .map(|stanza| {
             let stanza = stanza?;
-            let mut template = Template::default();
+            let mut template = QuestionTemplate::default();
             for (name, value) in stanza.fields() {
                 let name = name.to_ascii_lowercase();
                 // `Description-de.UTF-8` is a translation.
@@ -53,7 +53,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Template>, TemplateError> {
                 }
             }
             match template.name.is_empty() {
-                true => Err(TemplateError::Unnamed),
+                true => Err(QuestionTemplateError::Unnamed),
                 false => Ok(template),
             }
         })

@@ -1,25 +1,25 @@
 //! What Debian's tools do with files again and again. What cannot be done (a directory stands
 //! where a file should be) is left as it is: the tools go on then, too.
 
-use crate::{Files, Follow, decode, encode};
+use crate::{FileSystem, Follow, decode, encode};
 use imgbuild_base::Kind;
 
 /// Where the files of a new home come from (adduser(8)).
 const SKELETON: &str = "/etc/skel";
 
 /// The text of the file at `path`; `None` when it cannot be read.
-pub(crate) fn text(files: &mut Files, path: &str) -> Option<String> {
+pub(crate) fn text(files: &mut FileSystem, path: &str) -> Option<String> {
     let bytes = files.read(path).ok()?;
     Some(decode(&bytes).into_owned())
 }
 
 /// Whether there is something at `path` itself, be it a link that leads nowhere.
-pub(crate) fn lexists(files: &mut Files, path: &str) -> bool {
+pub(crate) fn lexists(files: &mut FileSystem, path: &str) -> bool {
     files.stat(path, Follow::No).is_ok()
 }
 
 /// Where the link at `path` leads, as written.
-pub(crate) fn link_target(files: &mut Files, path: &str) -> Option<String> {
+pub(crate) fn link_target(files: &mut FileSystem, path: &str) -> Option<String> {
     match files.stat(path, Follow::No).ok()?.kind {
         Kind::Symlink(target) => Some(target),
         _ => None,
@@ -27,36 +27,36 @@ pub(crate) fn link_target(files: &mut Files, path: &str) -> Option<String> {
 }
 
 /// Whether `path` leads to a regular file.
-pub(crate) fn is_file(files: &mut Files, path: &str) -> bool {
+pub(crate) fn is_file(files: &mut FileSystem, path: &str) -> bool {
     let entry = files.stat(path, Follow::Yes);
     entry.is_ok_and(|entry| matches!(entry.kind, Kind::File(_)))
 }
 
 /// Writes a file; a new one gets `mode`, and the directories above it are made.
-pub(crate) fn put(files: &mut Files, path: &str, text: &str, mode: u16) {
+pub(crate) fn put(files: &mut FileSystem, path: &str, text: &str, mode: u16) {
     put_bytes(files, path, encode(text).into_owned(), mode);
 }
 
 /// The same with any content.
-pub(crate) fn put_bytes(files: &mut Files, path: &str, content: Vec<u8>, mode: u16) {
+pub(crate) fn put_bytes(files: &mut FileSystem, path: &str, content: Vec<u8>, mode: u16) {
     make_parents(files, path);
     let _ = files.write(path, content, mode);
 }
 
 /// Makes a link in place of what is not a directory.
-pub(crate) fn put_link(files: &mut Files, path: &str, target: &str) {
+pub(crate) fn put_link(files: &mut FileSystem, path: &str, target: &str) {
     make_parents(files, path);
     let _ = files.unlink(path);
     let _ = files.symlink(target, path);
 }
 
 /// Removes what is not a directory.
-pub(crate) fn remove(files: &mut Files, path: &str) {
+pub(crate) fn remove(files: &mut FileSystem, path: &str) {
     let _ = files.unlink(path);
 }
 
 /// Makes a directory and those above it, as `mkdir -p` does.
-pub(crate) fn make_directories(files: &mut Files, path: &str) {
+pub(crate) fn make_directories(files: &mut FileSystem, path: &str) {
     let mut end = 0;
     while let Some(next) = path[end..].find('/').map(|at| at + end) {
         if next > 0 {
@@ -69,7 +69,7 @@ pub(crate) fn make_directories(files: &mut Files, path: &str) {
     }
 }
 
-fn make_parents(files: &mut Files, path: &str) {
+fn make_parents(files: &mut FileSystem, path: &str) {
     if let Some((parent, _)) = path.rsplit_once('/')
         && !parent.is_empty()
         && !files.exists(parent)
@@ -80,7 +80,7 @@ fn make_parents(files: &mut Files, path: &str) {
 
 /// Changes the owner or the group, links followed. As chown(2) does, it takes the bits off that
 /// would lend the new owner's rights.
-pub(crate) fn set_owner(files: &mut Files, path: &str, uid: Option<u32>, gid: Option<u32>) {
+pub(crate) fn set_owner(files: &mut FileSystem, path: &str, uid: Option<u32>, gid: Option<u32>) {
     let _ = files.change(path, Follow::Yes, |meta| {
         meta.uid = uid.unwrap_or(meta.uid);
         meta.gid = gid.unwrap_or(meta.gid);
@@ -88,12 +88,12 @@ pub(crate) fn set_owner(files: &mut Files, path: &str, uid: Option<u32>, gid: Op
 }
 
 /// Changes the permissions, links followed.
-pub(crate) fn set_mode(files: &mut Files, path: &str, mode: u16) {
+pub(crate) fn set_mode(files: &mut FileSystem, path: &str, mode: u16) {
     let _ = files.change(path, Follow::Yes, |meta| meta.mode = mode);
 }
 
 /// Copies `/etc/skel` into a new home.
-pub(crate) fn copy_skeleton(files: &mut Files, home: &str, uid: u32, gid: u32) {
+pub(crate) fn copy_skeleton(files: &mut FileSystem, home: &str, uid: u32, gid: u32) {
     for name in files.list(SKELETON).unwrap_or_default() {
         let from = format!("{SKELETON}/{name}");
         if let Ok(mut entry) = files.stat(&from, Follow::No) {
@@ -104,7 +104,7 @@ pub(crate) fn copy_skeleton(files: &mut Files, home: &str, uid: u32, gid: u32) {
 }
 
 /// Every path below a directory, in path order.
-pub(crate) fn below(files: &mut Files, dir: &str) -> Vec<String> {
+pub(crate) fn below(files: &mut FileSystem, dir: &str) -> Vec<String> {
     let mut found = Vec::new();
     for name in files.list(dir).unwrap_or_default() {
         let path = format!("{}/{name}", dir.trim_end_matches('/'));

@@ -3,9 +3,9 @@
 
 use super::access;
 use super::account_files::{self, today};
-use super::options::{Known, Options, flag, value};
-use crate::accounts::{Accounts, Aging, IdRange, Password, User};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{CallArguments, Known, flag, value};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 const KNOWN: [Known; 29] = [
     flag("system", None),
@@ -43,8 +43,8 @@ const KNOWN: [Known; 29] = [
 const NOWHERE: &str = "/nonexistent";
 
 /// `adduser`.
-pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let options = match Options::parse(call.arguments, &KNOWN) {
+pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -56,14 +56,14 @@ pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         (Some(user), None) => add_user(call, user, &options),
         _ => {
             call.complain("only one or two names allowed")?;
-            Ok(Status::USAGE)
+            Ok(CommandStatus::USAGE)
         }
     }
 }
 
 /// `addgroup`.
-pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let options = match Options::parse(call.arguments, &KNOWN) {
+pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -72,20 +72,20 @@ pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         (Some(group), None) => add_group(call, group, &options),
         _ => {
             call.complain("only one or two names allowed")?;
-            Ok(Status::USAGE)
+            Ok(CommandStatus::USAGE)
         }
     }
 }
 
 /// `deluser`.
-pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let options = match Options::parse(call.arguments, &KNOWN) {
+pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     let Some(user) = options.operand(0) else {
         call.complain("a name is needed")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let mut accounts = account_files::read(call)?;
     let done = match options.operand(1) {
@@ -94,14 +94,14 @@ pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
     };
     account_files::write(call.world, &accounts);
     // A system account that is not there is as good as removed.
-    Ok(Status::of(
+    Ok(CommandStatus::of(
         done || options.has("system") || options.has("quiet"),
     ))
 }
 
 /// `delgroup`.
-pub(super) fn delgroup(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let options = match Options::parse(call.arguments, &KNOWN) {
+pub(super) fn delgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -110,35 +110,39 @@ pub(super) fn delgroup(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         .operand(0)
         .is_some_and(|name| accounts.remove_group(name));
     account_files::write(call.world, &accounts);
-    Ok(Status::of(
+    Ok(CommandStatus::of(
         removed || options.has("system") || options.has("quiet"),
     ))
 }
 
-fn join(call: &mut Invocation<'_>, user: &str, group: &str) -> Result<Status, InterpretError> {
+fn join(
+    call: &mut Invocation<'_>,
+    user: &str,
+    group: &str,
+) -> Result<CommandStatus, InterpretError> {
     let mut accounts = account_files::read(call)?;
     if accounts.user(user).is_none() {
         call.complain(format_args!("The user `{user}' does not exist."))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     if accounts.named_group(group).is_none() {
         call.complain(format_args!("The group `{group}' does not exist."))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     accounts.join(user, group);
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn add_group(
     call: &mut Invocation<'_>,
     name: &str,
-    options: &Options,
-) -> Result<Status, InterpretError> {
+    options: &CallArguments,
+) -> Result<CommandStatus, InterpretError> {
     let mut accounts = account_files::read(call)?;
     if accounts.named_group(name).is_some() {
         // Only a system group may exist already.
-        return Ok(Status::of(options.has("system")));
+        return Ok(CommandStatus::of(options.has("system")));
     }
     let range = match options.has("system") {
         true => IdRange::ADDUSER_SYSTEM,
@@ -147,11 +151,11 @@ fn add_group(
     let wished = options.value("gid").and_then(|text| text.parse().ok());
     let Some(gid) = wished.or_else(|| accounts.free_gid(range)) else {
         call.complain("no group id is free")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     accounts.add_group(name, gid, "!");
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// The primary group of a new user: its id, and whether a group of the user's name is made.
@@ -159,7 +163,7 @@ fn primary_group(
     call: &mut Invocation<'_>,
     accounts: &Accounts,
     name: &str,
-    options: &Options,
+    options: &CallArguments,
 ) -> Result<Option<(u32, bool)>, InterpretError> {
     let system = options.has("system");
     if let Some(group) = options.value("ingroup") {
@@ -186,15 +190,15 @@ fn primary_group(
 fn add_user(
     call: &mut Invocation<'_>,
     name: &str,
-    options: &Options,
-) -> Result<Status, InterpretError> {
+    options: &CallArguments,
+) -> Result<CommandStatus, InterpretError> {
     let mut accounts = account_files::read(call)?;
     let system = options.has("system");
     if accounts.user(name).is_some() {
-        return Ok(Status::of(system));
+        return Ok(CommandStatus::of(system));
     }
     let Some((gid, own_group)) = primary_group(call, &accounts, name, options)? else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let range = match system {
         true => IdRange::ADDUSER_SYSTEM,
@@ -207,7 +211,7 @@ fn add_user(
     };
     let Some(uid) = wished.or_else(free) else {
         call.complain("no user id is free")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let gid = match own_group {
         true => {
@@ -229,7 +233,7 @@ fn add_user(
     let gecos = options.value("comment").or_else(|| options.value("gecos"));
     let gecos = gecos.unwrap_or(if system { "" } else { ",,," });
     accounts.add_user(
-        User {
+        PasswdEntry {
             name: name.to_owned(),
             uid,
             gid,
@@ -260,5 +264,5 @@ fn add_user(
             access::copy_skeleton(&mut call.world.files, &home, uid, gid);
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

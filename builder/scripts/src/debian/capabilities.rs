@@ -1,6 +1,6 @@
 //! setcap(8): the capabilities of programs, written as cap_from_text(3) reads them.
 
-use crate::{Follow, InterpretError, Invocation, Status};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::{FileCapabilities, Kind};
 
 /// Capabilities by number (linux/capability.h), without their `cap_`.
@@ -130,12 +130,12 @@ fn capabilities(names: &str) -> Option<u64> {
 }
 
 /// `setcap [-q] CAPABILITIES FILE…`, with `-r` instead of capabilities to remove them.
-pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let arguments = call.arguments.iter().filter(|word| *word != "-q");
     let arguments: Vec<&String> = arguments.collect();
     if arguments.is_empty() || !arguments.len().is_multiple_of(2) {
         call.complain("usage: setcap [-q] (-r|<caps>) <filename> [ ... ]")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     for pair in arguments.chunks_exact(2) {
         let (wanted, path) = (pair[0], pair[1]);
@@ -146,7 +146,7 @@ pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<Status, InterpretError
                 Some(capabilities) => Some(capabilities),
                 None => {
                     call.complain(format_args!("{text}: Invalid argument"))?;
-                    return Ok(Status::FAILURE);
+                    return Ok(CommandStatus::FAILURE);
                 }
             },
         };
@@ -155,12 +155,12 @@ pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<Status, InterpretError
             Ok(entry) => matches!(entry.kind, Kind::File(_)),
             Err(error) => {
                 call.complain(format_args!("{path}: {error}"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         };
         if !is_file {
             call.complain(format_args!("{path}: Invalid argument: not a regular file"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
         let files = &mut call.world.files;
         let changed = files.change(&absolute, Follow::No, |meta| {
@@ -168,8 +168,8 @@ pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         });
         if let Err(error) = changed {
             call.complain(format_args!("{path}: {error}"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

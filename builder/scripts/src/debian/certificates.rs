@@ -2,7 +2,7 @@
 //! by the hash of its subject (openssl-rehash(1)).
 
 use super::{access, first_start};
-use crate::{Files, InterpretError, Invocation, Status};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 use sha1::{Digest, Sha1};
 use std::collections::BTreeMap;
 use x509_parser::certificate::X509Certificate;
@@ -15,9 +15,9 @@ use x509_parser::x509::X509Name;
 const ENDINGS: [&str; 4] = ["pem", "crt", "cer", "crl"];
 
 /// `openssl`.
-pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let Some((command, rest)) = call.arguments.split_first() else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     if command == "rand" {
         let mut words = rest.iter().skip_while(|word| *word != "-out");
@@ -34,19 +34,19 @@ pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
     for dir in dirs {
         rehash(&mut call.world.files, &dir);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `c_rehash`, which takes directories only.
-pub(super) fn c_rehash(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn c_rehash(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     for dir in call.arguments {
         let dir = call.process.absolute(dir);
         rehash(&mut call.world.files, &dir);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
-fn rehash(files: &mut Files, dir: &str) {
+fn rehash(files: &mut FileSystem, dir: &str) {
     let names = files.list(dir).unwrap_or_default();
     for name in names.iter().filter(|name| is_hash(name)) {
         let path = format!("{dir}/{name}");
@@ -89,7 +89,7 @@ fn is_hash(name: &str) -> bool {
         && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn certificate(files: &mut Files, path: &str) -> Option<Vec<u8>> {
+fn certificate(files: &mut FileSystem, path: &str) -> Option<Vec<u8>> {
     let bytes = files.read(path).ok()?;
     let mut all = Pem::iter_from_buffer(&bytes).filter_map(Result::ok);
     let first = all.find(|pem| pem.label.ends_with("CERTIFICATE"))?;

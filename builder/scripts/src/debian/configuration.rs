@@ -2,7 +2,7 @@
 //! of its name in directories of lower rank.
 
 use super::access;
-use crate::Files;
+use crate::FileSystem;
 use std::collections::BTreeMap;
 
 /// The directories of a kind, as in `sysusers.d`, lowest rank first.
@@ -11,7 +11,7 @@ fn directories(kind: &str) -> [String; 3] {
 }
 
 /// The texts of all files of a kind, in the order of their names.
-pub(super) fn all(files: &mut Files, kind: &str) -> Vec<String> {
+pub(super) fn all(files: &mut FileSystem, kind: &str) -> Vec<String> {
     let mut by_name = BTreeMap::new();
     for dir in directories(kind) {
         for name in files.list(&dir).unwrap_or_default() {
@@ -25,7 +25,7 @@ pub(super) fn all(files: &mut Files, kind: &str) -> Vec<String> {
 }
 
 /// The text of the file of that name or path.
-pub(super) fn named(files: &mut Files, kind: &str, name: &str) -> Option<String> {
+pub(super) fn named(files: &mut FileSystem, kind: &str, name: &str) -> Option<String> {
     if name.contains('/') {
         return access::text(files, name);
     }

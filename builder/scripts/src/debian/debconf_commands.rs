@@ -1,7 +1,7 @@
 //! The functions of debconf's `confmodule` (debconf-devel(7)) and the commands around it.
 
 use crate::debconf::Reply;
-use crate::{InterpretError, Invocation, Presence, Registry, Status, decode};
+use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry, decode};
 
 /// The functions, and the request that each sends.
 const FUNCTIONS: [&str; 24] = [
@@ -49,24 +49,24 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 /// `. /usr/share/debconf/confmodule`: the functions are there anyway.
-fn load(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn load(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let variables = &mut call.process.variables;
     variables.set("DEBIAN_HAS_FRONTEND", "1");
     variables.export("DEBIAN_HAS_FRONTEND");
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Sends a request and leaves the answer in `RET`.
-fn function(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn function(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let command = call.name.trim_start_matches("db_");
     let request = format!("{command} {}", call.arguments.join(" "));
     let Reply { code, text } = call.world.state.debconf.request(&request);
     call.process.variables.set("RET", text);
-    Ok(Status(code))
+    Ok(CommandStatus(code))
 }
 
 /// `debconf-communicate`: a request a line, an answer a line.
-fn communicate(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn communicate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let input = call.input()?;
     let mut last = 0;
     for line in decode(&input).lines() {
@@ -74,11 +74,11 @@ fn communicate(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         call.print(&format!("{code} {text}\n"))?;
         last = code;
     }
-    Ok(Status(last))
+    Ok(CommandStatus(last))
 }
 
 /// `debconf-set-selections`: lines of package, question, type, value.
-fn set_selections(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn set_selections(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let input = match call.arguments {
         [path] => call.read(path)?.unwrap_or_default(),
         _ => call.input()?,
@@ -93,10 +93,10 @@ fn set_selections(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             call.world.state.debconf.answer(question, value);
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Nothing is shown or asked again.
-fn show(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::SUCCESS)
+fn show(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
 }

@@ -1,10 +1,10 @@
 //! dpkg-divert(1).
 
 use super::access;
-use super::options::{Options, flag, value};
-use crate::dpkg::diversions::{Diversion, Diversions, FILE, Owner};
+use super::options::{CallArguments, flag, value};
+use crate::dpkg::diversions::{Diversion, DiversionOwner, Diversions, FILE};
 use crate::pattern::Pattern;
-use crate::{InterpretError, Invocation, Status, World};
+use crate::{CommandStatus, InterpretError, Invocation, World};
 
 /// The diversions of the tree.
 pub(crate) fn read(world: &mut World) -> Diversions {
@@ -16,7 +16,7 @@ fn write(world: &mut World, diversions: &Diversions) {
 }
 
 /// `dpkg-divert`.
-pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("add", None),
         flag("remove", None),
@@ -34,7 +34,7 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<Status, Interpret
         value("root", None),
         value("instdir", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -43,7 +43,7 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<Status, Interpret
         if options.has("list") {
             return list(call, &diversions, "*");
         }
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     if options.has("list") {
         return list(call, &diversions, path);
@@ -51,24 +51,24 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<Status, Interpret
     if options.has("truename") {
         let name = diversions.of(path).map_or(path, |found| &found.to);
         call.print(&format!("{name}\n"))?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     if options.has("listpackage") {
         if let Some(found) = diversions.of(path) {
             let owner = match &found.owner {
-                Owner::Local => "LOCAL",
-                Owner::Package(package) => package,
+                DiversionOwner::Local => "LOCAL",
+                DiversionOwner::Package(package) => package,
             };
             call.print(&format!("{owner}\n"))?;
         }
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let owner = match options.value("package") {
-        _ if options.has("local") => Owner::Local,
-        Some(package) => Owner::Package(package.to_owned()),
+        _ if options.has("local") => DiversionOwner::Local,
+        Some(package) => DiversionOwner::Package(package.to_owned()),
         None => match call.process.variables.get("DPKG_MAINTSCRIPT_PACKAGE") {
-            Some(package) if !package.is_empty() => Owner::Package(package.to_owned()),
-            _ => Owner::Local,
+            Some(package) if !package.is_empty() => DiversionOwner::Package(package.to_owned()),
+            _ => DiversionOwner::Local,
         },
     };
     let rename = options.has("rename");
@@ -87,7 +87,7 @@ fn list(
     call: &mut Invocation<'_>,
     diversions: &Diversions,
     pattern: &str,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     for Diversion { path, to, owner } in diversions.iter() {
         if ![path, to]
             .iter()
@@ -96,12 +96,14 @@ fn list(
             continue;
         }
         let line = match owner {
-            Owner::Local => format!("local diversion of {path} to {to}\n"),
-            Owner::Package(package) => format!("diversion of {path} to {to} by {package}\n"),
+            DiversionOwner::Local => format!("local diversion of {path} to {to}\n"),
+            DiversionOwner::Package(package) => {
+                format!("diversion of {path} to {to} by {package}\n")
+            }
         };
         call.print(&line)?;
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn add(
@@ -109,28 +111,28 @@ fn add(
     mut diversions: Diversions,
     wanted: Diversion,
     rename: bool,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     if let Some(found) = diversions.of(&wanted.path) {
         if *found == wanted {
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
         let path = &wanted.path;
         call.complain(format_args!(
             "error: '{path}' clashes with another diversion"
         ))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     let Diversion { path, to, owner } = wanted.clone();
     let own = match &owner {
-        Owner::Package(name) => ships(call.world, name, &path),
-        Owner::Local => false,
+        DiversionOwner::Package(name) => ships(call.world, name, &path),
+        DiversionOwner::Local => false,
     };
     diversions.add(wanted);
     write(call.world, &diversions);
     if rename && !own && access::lexists(&mut call.world.files, &path) {
         let _ = call.world.files.rename(&path, &to);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Whether an unpacked package ships a path.
@@ -145,20 +147,20 @@ fn remove(
     path: &str,
     to: Option<&str>,
     rename: bool,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let Some(found) = diversions.of(path).cloned() else {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     };
     if to.is_some_and(|to| to != found.to) {
         call.complain(format_args!(
             "error: mismatch on divert-to when removing '{path}'"
         ))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     diversions.remove(path);
     write(call.world, &diversions);
     if rename && access::lexists(&mut call.world.files, &found.to) {
         let _ = call.world.files.rename(&found.to, path);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

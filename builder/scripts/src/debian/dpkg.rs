@@ -2,11 +2,11 @@
 
 use super::query;
 use crate::pattern::Pattern;
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 use imgbuild_debian::version::Version;
 
 /// `dpkg`.
-pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<String> = call
         .arguments
         .iter()
@@ -14,22 +14,22 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         .cloned()
         .collect();
     let Some((action, rest)) = words.split_first() else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     match action.as_str() {
         "--compare-versions" => match rest {
             [left, relation, right] => compare(call, left, relation, right),
-            _ => Ok(Status::USAGE),
+            _ => Ok(CommandStatus::USAGE),
         },
         "--print-architecture" => {
             let arch = call.world.arch.debian();
             call.print(&format!("{arch}\n"))?;
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
-        "--print-foreign-architectures" => Ok(Status::SUCCESS),
+        "--print-foreign-architectures" => Ok(CommandStatus::SUCCESS),
         "--version" => {
             call.print("Debian 'dpkg' package management program.\n")?;
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "-s" | "--status" => query::status(call, rest),
         "-l" | "--list" => query::list(call, rest),
@@ -41,7 +41,7 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
                 .state
                 .packages
                 .iter()
-                .map(crate::dpkg::packages::Package::qualified_name)
+                .map(crate::dpkg::packages::DpkgPackage::qualified_name)
                 .filter(|name| {
                     rest.is_empty()
                         || rest
@@ -52,15 +52,15 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             for name in names {
                 call.print(&format!("{name}\tinstall\n"))?;
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         // Every feature that a current dpkg can be asked for.
-        assertion if assertion.starts_with("--assert-") => Ok(Status::SUCCESS),
+        assertion if assertion.starts_with("--assert-") => Ok(CommandStatus::SUCCESS),
         "--validate-version" => {
             let valid = rest
                 .first()
                 .is_some_and(|text| text.parse::<Version>().is_ok());
-            Ok(Status::of(valid))
+            Ok(CommandStatus::of(valid))
         }
         unknown => Err(call.unknown_argument(unknown)),
     }
@@ -76,7 +76,7 @@ fn compare(
     left: &str,
     relation: &str,
     right: &str,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     // An empty version is earlier than any, or later for the relations that end in -nl.
     let (relation, empty_is_later) = match relation.strip_suffix("-nl") {
         Some(relation) => (relation, true),
@@ -92,17 +92,17 @@ fn compare(
             (Ok(left), Ok(right)) => left.cmp(&right),
             _ => {
                 call.complain("a version has bad syntax")?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
-    Ok(Status::of(match relation {
+    Ok(CommandStatus::of(match relation {
         "lt" | "<<" => order.is_lt(),
         "le" | "<=" | "<" => order.is_le(),
         "eq" | "=" => order.is_eq(),
         "ne" => order.is_ne(),
         "ge" | ">=" | ">" => order.is_ge(),
         "gt" | ">>" => order.is_gt(),
-        _ => return Ok(Status::USAGE),
+        _ => return Ok(CommandStatus::USAGE),
     }))
 }

@@ -2,7 +2,7 @@
 //! that program on the node, each time before the service that reads it starts.
 
 use super::{access, account_files};
-use crate::{Files, InterpretError, Invocation, Presence, Registry, Status};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation, Presence, Registry};
 
 /// A program, the service that needs what it makes, and how it is called there.
 struct Deferred {
@@ -87,7 +87,7 @@ const DRAWN: [(&str, &str, &str); 1] = [(
 pub(super) fn random_file(
     call: &mut Invocation<'_>,
     file: Option<String>,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let known = DRAWN
         .iter()
         .find(|(path, ..)| file.as_deref() == Some(path));
@@ -98,18 +98,18 @@ pub(super) fn random_file(
     make_empty(files, &[(path, 0o600)]);
     let command = format!("/bin/sh -c 'test -s {path} || {command} >{path}'");
     before_start(files, unit, &command);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Has a service preceded by a command that has all rights.
-fn before_start(files: &mut Files, unit: &str, command: &str) {
+fn before_start(files: &mut FileSystem, unit: &str, command: &str) {
     let path = format!("/etc/systemd/system/{unit}.d/first-start.conf");
     let text = format!("[Service]\nExecStartPre=+-{command}\n");
     access::put(files, &path, &text, 0o644);
 }
 
 /// Has systemd call the program, with all rights, before the service starts.
-fn defer(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn defer(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let files = &mut call.world.files;
     for deferred in DEFERRED.iter().filter(|known| known.program == call.name) {
         if !files.exists(deferred.needs) {
@@ -118,17 +118,17 @@ fn defer(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         before_start(files, deferred.unit, deferred.command);
         make_empty(files, deferred.makes);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
-fn make_empty(files: &mut Files, made: &[(&str, u16)]) {
+fn make_empty(files: &mut FileSystem, made: &[(&str, u16)]) {
     for (path, mode) in made {
         access::put(files, path, "", *mode);
     }
 }
 
 /// `make-ssl-cert generate-default-snakeoil`.
-fn make_certificate(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn make_certificate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments.first().map(String::as_str) != Some("generate-default-snakeoil") {
         return Err(call.impossible("certificates are created on the node"));
     }
@@ -144,5 +144,5 @@ fn make_certificate(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     access::put(files, CERTIFICATE, CERTIFICATE_UNIT, 0o644);
     let wanted = "/etc/systemd/system/multi-user.target.wants/ssl-cert-snakeoil.service";
     access::put_link(files, wanted, CERTIFICATE);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

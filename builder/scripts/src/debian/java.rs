@@ -2,7 +2,7 @@
 //! Java reads.
 
 use super::access;
-use crate::{InterpretError, Invocation, Status, decode};
+use crate::{CommandStatus, InterpretError, Invocation, decode};
 use sha1::{Digest as _, Sha1};
 use x509_parser::pem::Pem;
 
@@ -10,9 +10,9 @@ const PROGRAM: &str = "/usr/share/ca-certificates-java/ca-certificates-java.jar"
 const STORE: &str = "/etc/ssl/certs/java/cacerts";
 
 /// `java -version`, and the program above with `+PATH` for each certificate on its input.
-pub(super) fn java(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn java(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments == ["-version"] {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let mut words = call.arguments.iter();
     if !words.any(|word| word == PROGRAM) {
@@ -40,7 +40,7 @@ pub(super) fn java(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     certificates.dedup_by(|one, other| one.0 == other.0);
     let store = key_store(&certificates, &password, call.world.now.seconds());
     access::put_bytes(&mut call.world.files, STORE, store, 0o644);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// The first certificate of a PEM text.

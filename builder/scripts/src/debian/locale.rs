@@ -1,7 +1,7 @@
 //! locale(1), as far as scripts ask for the settings in force, and update-locale(8).
 
 use super::access;
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// The categories, in the order in which locale(1) lists them.
 const CATEGORIES: [&str; 12] = [
@@ -20,16 +20,16 @@ const CATEGORIES: [&str; 12] = [
 ];
 
 /// `locale`.
-pub(super) fn locale(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn locale(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [] => {}
         [all] if all == "-a" => {
             call.print("C\nC.utf8\nPOSIX\n")?;
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
         [charmap] if charmap == "charmap" => {
             call.print("UTF-8\n")?;
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
         arguments => return Err(call.unknown_argument(&arguments.join(" "))),
     }
@@ -42,11 +42,11 @@ pub(super) fn locale(call: &mut Invocation<'_>) -> Result<Status, InterpretError
     }
     text.push_str(&format!("LC_ALL={all}\n"));
     call.print(&text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `update-locale [NAME[=VALUE]]…`: the settings that every session begins with.
-pub(super) fn update_locale(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn update_locale(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const FILE: &str = "/etc/locale.conf";
     let files = &mut call.world.files;
     let mut text = access::text(files, FILE)
@@ -79,5 +79,5 @@ pub(super) fn update_locale(call: &mut Invocation<'_>) -> Result<Status, Interpr
         text = kept;
     }
     access::put(files, FILE, &text, 0o644);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

@@ -2,7 +2,7 @@
 //!
 //! What they keep is kept where the real ones keep it: in the tree (`/etc/passwd`,
 //! `/var/lib/dpkg/alternatives`, …). Only dpkg's packages and triggers and debconf's database
-//! are values of [`crate::State`], because nothing in an image reads their files.
+//! are values of [`crate::DpkgState`], because nothing in an image reads their files.
 
 pub(crate) mod access;
 pub(crate) mod account_files;
@@ -38,10 +38,10 @@ mod update_passwd;
 mod web_server_modules;
 mod words;
 
-use crate::{Presence, Registry, Run};
+use crate::{CommandFn, Presence, Registry};
 
 /// Commands of Essential packages.
-const ESSENTIAL: [(&str, Run); 22] = [
+const ESSENTIAL: [(&str, CommandFn); 22] = [
     ("dpkg-maintscript-helper", stubs::dpkg_maintscript_helper),
     ("dpkg-realpath", stubs::dpkg_realpath),
     ("iconv", stubs::iconv),
@@ -70,7 +70,7 @@ const ESSENTIAL: [(&str, Run); 22] = [
 ];
 
 /// Commands that are there when their package is.
-const OTHERS: [(&str, Run); 43] = [
+const OTHERS: [(&str, CommandFn); 43] = [
     ("lsb_release", stubs::lsb_release),
     ("dbus-uuidgen", stubs::dbus_uuidgen),
     ("python3.13", stubs::python),

@@ -2,21 +2,21 @@
 
 use super::access;
 use super::account_files;
-use crate::accounts::{Accounts, Group, User};
-use crate::{InterpretError, Invocation, Status};
+use crate::accounts::{Accounts, GroupEntry, PasswdEntry};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// A key was not found (getent(1)).
-const NO_SUCH_KEY: Status = Status(2);
+const NO_SUCH_KEY: CommandStatus = CommandStatus(2);
 
 /// `getent`.
-pub(super) fn getent(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<&String> = call
         .arguments
         .iter()
         .filter(|word| !word.starts_with("--"))
         .collect();
     let [database, keys @ ..] = &words[..] else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let accounts = account_files::read(call)?;
     let passwords = accounts.shadow().unwrap_or_default();
@@ -59,7 +59,7 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<Status, InterpretError
                 call.impossible("network name lookups are not available while an image is built")
             );
         }
-        _ => return Ok(Status::FAILURE),
+        _ => return Ok(CommandStatus::FAILURE),
     };
     for line in &lines {
         call.print(&format!("{line}\n"))?;
@@ -67,26 +67,26 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<Status, InterpretError
     Ok(if lines.len() < keys.len() {
         NO_SUCH_KEY
     } else {
-        Status::SUCCESS
+        CommandStatus::SUCCESS
     })
 }
 
-fn user<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a User> {
+fn user<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a PasswdEntry> {
     match key.parse() {
         Ok(uid) => accounts.user_by_id(uid),
         Err(_) => accounts.user(key),
     }
 }
 
-fn group<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a Group> {
+fn group<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a GroupEntry> {
     match key.parse() {
         Ok(gid) => accounts.group_by_id(gid),
         Err(_) => accounts.named_group(key),
     }
 }
 
-fn user_line(user: &User) -> String {
-    let User {
+fn user_line(user: &PasswdEntry) -> String {
+    let PasswdEntry {
         name,
         uid,
         gid,
@@ -97,13 +97,13 @@ fn user_line(user: &User) -> String {
     format!("{name}:x:{uid}:{gid}:{gecos}:{home}:{shell}")
 }
 
-fn group_line(group: &Group) -> String {
-    let Group { name, gid, members } = group;
+fn group_line(group: &GroupEntry) -> String {
+    let GroupEntry { name, gid, members } = group;
     format!("{name}:x:{gid}:{}", members.join(","))
 }
 
 /// `id`.
-pub(super) fn id(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn id(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut letters = String::new();
     let mut name = None;
     for word in call.arguments {
@@ -130,7 +130,7 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         (None, None) => ("root".to_owned(), 0, 0),
         (None, Some(name)) => {
             call.complain(format_args!("'{name}': no such user"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     };
     let named = letters.contains('n');
@@ -138,7 +138,7 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         Some(group) if named => group.name.clone(),
         _ => gid.to_string(),
     };
-    let member = |group: &&Group| group.members.contains(&login) && group.gid != gid;
+    let member = |group: &&GroupEntry| group.members.contains(&login) && group.gid != gid;
     let others = accounts.groups().iter().filter(member);
     let groups: Vec<u32> = std::iter::once(gid)
         .chain(others.map(|group| group.gid))
@@ -166,5 +166,5 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         )
     };
     call.print(&format!("{text}\n"))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

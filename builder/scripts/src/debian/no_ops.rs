@@ -1,6 +1,6 @@
 //! Commands that do nothing while an image is built, with the reason for each.
 
-use crate::{InterpretError, Invocation, Presence, Registry, Status};
+use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry};
 
 /// Name, and why it does nothing.
 const LEFT_OUT: [(&str, SkipReason); 93] = [
@@ -162,13 +162,13 @@ pub(super) fn register(registry: &mut Registry) {
     }
 }
 
-fn do_nothing(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::SUCCESS)
+fn do_nothing(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// As on a machine whose kernel has nothing of the kind: nothing is done, and questions whether
 /// something runs are answered by no.
-fn as_without_it(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+fn as_without_it(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let question = matches!(
         call.name,
         "aa-enabled"
@@ -181,5 +181,5 @@ fn as_without_it(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             | "pidof"
             | "pkill"
     );
-    Ok(Status::of(!question))
+    Ok(CommandStatus::of(!question))
 }

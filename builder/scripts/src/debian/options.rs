@@ -29,13 +29,13 @@ pub(super) const fn value(name: &'static str, letter: Option<char>) -> Known {
 
 /// The arguments of one call.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Options {
+pub(super) struct CallArguments {
     given: Vec<(&'static str, String)>,
     /// What is not an option, in order.
     pub(super) operands: Vec<String>,
 }
 
-impl Options {
+impl CallArguments {
     /// Sorts arguments into options and operands. What is not known, or lacks its value, is
     /// the error.
     pub(super) fn parse(arguments: &[String], known: &[Known]) -> Result<Self, String> {
@@ -122,9 +122,9 @@ mod tests {
         flag("system", Some('r')),
     ];
 
-    fn parse(arguments: &[&str]) -> Result<Options, String> {
+    fn parse(arguments: &[&str]) -> Result<CallArguments, String> {
         let arguments: Vec<String> = arguments.iter().map(|&text| text.to_owned()).collect();
-        Options::parse(&arguments, &KNOWN)
+        CallArguments::parse(&arguments, &KNOWN)
     }
 
     #[test]

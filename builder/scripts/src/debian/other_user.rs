@@ -1,18 +1,18 @@
 //! su(1) and runuser(1): a command as another user, who owns what it makes.
 
 use super::{access, account_files};
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 use imgbuild_base::TreePath;
 use std::collections::BTreeSet;
 
 /// What is called, and as whom.
 #[derive(Debug, PartialEq, Eq)]
-struct Wanted {
+struct UserCommand {
     user: String,
     words: Vec<String>,
 }
 
-impl Wanted {
+impl UserCommand {
     /// Reads `su [-] [-s SHELL] [-c COMMAND] USER` in any order, and `runuser -u USER [--] COMMAND`.
     /// `None` for what starts a shell that asks, or has another option.
     fn read(arguments: &[String]) -> Option<Self> {
@@ -41,14 +41,14 @@ impl Wanted {
     }
 }
 
-pub(super) fn su(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let Some(Wanted { user, words }) = Wanted::read(call.arguments) else {
+pub(super) fn su(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let Some(UserCommand { user, words }) = UserCommand::read(call.arguments) else {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
     };
     let accounts = account_files::read(call)?;
     let Some((uid, gid)) = accounts.user(&user).map(|user| (user.uid, user.gid)) else {
         call.complain(format_args!("user {user} does not exist"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let before: BTreeSet<TreePath> = paths(call).collect();
     let status = call.launch(&words)?;
@@ -73,7 +73,7 @@ mod tests {
     fn user_and_command_stand_in_any_order() {
         let read = |line: &str| {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            Wanted::read(&words).map(|wanted| (wanted.user, wanted.words.join(" ")))
+            UserCommand::read(&words).map(|wanted| (wanted.user, wanted.words.join(" ")))
         };
         let as_postgres = |words: &str| Some(("postgres".to_owned(), words.to_owned()));
         for line in [

@@ -1,8 +1,8 @@
 //! pam-auth-update(8).
 
 use super::access;
-use crate::pam::{self, Profile};
-use crate::{Files, InterpretError, Invocation, Status};
+use crate::pam::{self, PamProfile};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 use std::collections::BTreeSet;
 
 const PROFILES: &str = "/usr/share/pam-configs";
@@ -11,7 +11,7 @@ const STACKS: &str = "/etc/pam.d";
 const SAVED: &str = "/var/lib/pam";
 
 /// `pam-auth-update`.
-pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let (mut enable, mut disable, mut remove) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let mut list: Option<&mut BTreeSet<String>> = None;
     let mut words = call.arguments.iter();
@@ -46,7 +46,7 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<Status, Inter
             remove.contains(&name),
             access::text(files, &format!("{PROFILES}/{name}")),
         ) {
-            profiles.push(Profile::parse(&name, &text));
+            profiles.push(PamProfile::parse(&name, &text));
         }
     }
     pam::sort(&mut profiles);
@@ -74,10 +74,10 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<Status, Inter
     }
     let known: String = known.iter().map(|name| format!("{name}\n")).collect();
     access::put(files, &format!("{SAVED}/seen"), &known, 0o644);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
-fn lines(files: &mut Files, path: &str) -> Vec<String> {
+fn lines(files: &mut FileSystem, path: &str) -> Vec<String> {
     let text = access::text(files, path).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }

@@ -1,8 +1,8 @@
 //! postconf(1): reads and changes `/etc/postfix/main.cf`.
 
 use super::access;
-use super::options::{Options, flag};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{CallArguments, flag};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 const FILE: &str = "/etc/postfix/main.cf";
 
@@ -14,14 +14,14 @@ const DEFAULTS: [(&str, &str); 3] = [
 ];
 
 /// `postconf -e NAME=VALUE…`, `postconf -# NAME…`, `postconf [-hx] NAME…`.
-pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("edit", Some('e')),
         flag("comment", Some('#')),
         flag("value", Some('h')),
         flag("expand", Some('x')),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -34,7 +34,7 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
             };
         }
         access::put(&mut call.world.files, FILE, &text, 0o644);
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     for name in &options.operands {
         let value = value(&text, name);
@@ -43,7 +43,7 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
             false => call.print(&format!("{name} = {value}\n"))?,
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Whether a line sets the parameter.

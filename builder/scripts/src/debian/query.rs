@@ -1,17 +1,17 @@
 //! dpkg-query(1): what is installed.
 
-use super::options::{Options, flag, value};
+use super::options::{CallArguments, flag, value};
 use crate::dpkg::diversions::Diversions;
-use crate::dpkg::packages::Package;
+use crate::dpkg::packages::DpkgPackage;
 use crate::pattern::{Pattern, is_glob};
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 use std::fmt::Write as _;
 
 /// The format of `dpkg-query --show` without `--showformat`.
 const SHOW: &str = "${binary:Package}\t${Version}\n";
 
 /// `dpkg-query`.
-pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("show", Some('W')),
         flag("status", Some('s')),
@@ -26,7 +26,7 @@ pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<Status, InterpretE
         value("root", None),
         value("load-avail", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -52,17 +52,17 @@ pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<Status, InterpretE
 fn find(
     call: &mut Invocation<'_>,
     names: &[String],
-) -> Result<(Vec<Package>, Status), InterpretError> {
+) -> Result<(Vec<DpkgPackage>, CommandStatus), InterpretError> {
     let packages = &call.world.state.packages;
     if names.is_empty() {
-        return Ok((packages.iter().cloned().collect(), Status::SUCCESS));
+        return Ok((packages.iter().cloned().collect(), CommandStatus::SUCCESS));
     }
     let (mut found, mut missing) = (Vec::new(), Vec::new());
     for name in names {
         let before = found.len();
         if is_glob(name) {
             let matching =
-                |package: &&Package| Pattern::new(name).matches(package.field("Package"));
+                |package: &&DpkgPackage| Pattern::new(name).matches(package.field("Package"));
             found.extend(packages.iter().filter(matching).cloned());
         } else {
             found.extend(packages.get(name).cloned());
@@ -74,18 +74,21 @@ fn find(
     for name in &missing {
         call.complain(format_args!("no packages found matching {name}"))?;
     }
-    Ok((found, Status::of(missing.is_empty())))
+    Ok((found, CommandStatus::of(missing.is_empty())))
 }
 
 /// `--control-path PACKAGE [FILE]`: where the files of its control archive are.
-fn control_path(call: &mut Invocation<'_>, names: &[String]) -> Result<Status, InterpretError> {
+fn control_path(
+    call: &mut Invocation<'_>,
+    names: &[String],
+) -> Result<CommandStatus, InterpretError> {
     const DIRECTORY: &str = "/var/lib/dpkg/info";
     let Some((package, files)) = names.split_first() else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     if call.world.state.packages.get(package).is_none() {
         call.complain(format_args!("package '{package}' is not installed"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     let own = format!("{package}.");
     let mut all = call.world.files.list(DIRECTORY).unwrap_or_default();
@@ -96,14 +99,14 @@ fn control_path(call: &mut Invocation<'_>, names: &[String]) -> Result<Status, I
     for name in all {
         call.print(&format!("{DIRECTORY}/{name}\n"))?;
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn show(
     call: &mut Invocation<'_>,
     format: &str,
     names: &[String],
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let (found, status) = find(call, names)?;
     for package in found {
         call.print(&formatted(format, &package))?;
@@ -112,7 +115,7 @@ fn show(
 }
 
 /// A format of dpkg-query(1): `${field}` or `${field;width}`, and `\n`, `\t`.
-fn formatted(format: &str, package: &Package) -> String {
+fn formatted(format: &str, package: &DpkgPackage) -> String {
     let mut text = String::new();
     let mut rest = format;
     while let Some(at) = rest.find(['$', '\\']) {
@@ -155,7 +158,7 @@ fn formatted(format: &str, package: &Package) -> String {
     text
 }
 
-fn field_value(name: &str, package: &Package) -> String {
+fn field_value(name: &str, package: &DpkgPackage) -> String {
     match name {
         "Status" => format!("install ok {}", package.status()),
         "db:Status-Status" => package.status().to_owned(),
@@ -178,14 +181,14 @@ fn field_value(name: &str, package: &Package) -> String {
     }
 }
 
-const fn abbreviation(package: &Package) -> &'static str {
+const fn abbreviation(package: &DpkgPackage) -> &'static str {
     match package.progress {
-        crate::dpkg::packages::Progress::Installed => "ii ",
-        crate::dpkg::packages::Progress::Unpacked => "iU ",
+        crate::dpkg::packages::InstallStatus::Installed => "ii ",
+        crate::dpkg::packages::InstallStatus::Unpacked => "iU ",
     }
 }
 
-fn summary(package: &Package) -> &str {
+fn summary(package: &DpkgPackage) -> &str {
     package.field("Description").lines().next().unwrap_or("")
 }
 
@@ -193,14 +196,14 @@ fn summary(package: &Package) -> &str {
 pub(super) fn status(
     call: &mut Invocation<'_>,
     names: &[String],
-) -> Result<Status, InterpretError> {
-    let mut all = Status::SUCCESS;
+) -> Result<CommandStatus, InterpretError> {
+    let mut all = CommandStatus::SUCCESS;
     for name in names {
         let Some(package) = call.world.state.packages.get(name).cloned() else {
             call.complain(format_args!(
                 "package '{name}' is not installed and no information is available"
             ))?;
-            all = Status::FAILURE;
+            all = CommandStatus::FAILURE;
             continue;
         };
         let text = package.control.as_str().trim_end();
@@ -218,7 +221,10 @@ pub(super) fn status(
 }
 
 /// `dpkg --list`.
-pub(super) fn list(call: &mut Invocation<'_>, names: &[String]) -> Result<Status, InterpretError> {
+pub(super) fn list(
+    call: &mut Invocation<'_>,
+    names: &[String],
+) -> Result<CommandStatus, InterpretError> {
     let (found, status) = find(call, names)?;
     for package in found {
         let line = format!(
@@ -238,13 +244,13 @@ pub(super) fn list(call: &mut Invocation<'_>, names: &[String]) -> Result<Status
 pub(super) fn list_files(
     call: &mut Invocation<'_>,
     names: &[String],
-) -> Result<Status, InterpretError> {
-    let mut all = Status::SUCCESS;
+) -> Result<CommandStatus, InterpretError> {
+    let mut all = CommandStatus::SUCCESS;
     let diversions = super::divert::read(call.world);
     for name in names {
         let Some(package) = call.world.state.packages.get(name) else {
             call.complain(format_args!("package '{name}' is not installed"))?;
-            all = Status::FAILURE;
+            all = CommandStatus::FAILURE;
             continue;
         };
         let text = files(package, &diversions);
@@ -253,7 +259,7 @@ pub(super) fn list_files(
     Ok(all)
 }
 
-fn files(package: &Package, diversions: &Diversions) -> String {
+fn files(package: &DpkgPackage, diversions: &Diversions) -> String {
     let mut text = "/.\n".to_owned();
     let own = package.field("Package");
     for path in &package.paths {
@@ -273,8 +279,8 @@ fn files(package: &Package, diversions: &Diversions) -> String {
 pub(super) fn search(
     call: &mut Invocation<'_>,
     patterns: &[String],
-) -> Result<Status, InterpretError> {
-    let mut all = Status::SUCCESS;
+) -> Result<CommandStatus, InterpretError> {
+    let mut all = CommandStatus::SUCCESS;
     for pattern in patterns {
         // What is not a path may stand anywhere in one.
         let wanted = match pattern.starts_with(['/', '*', '?', '[']) {
@@ -295,7 +301,7 @@ pub(super) fn search(
         }
         if lines.is_empty() {
             call.complain(format_args!("no path found matching pattern {pattern}"))?;
-            all = Status::FAILURE;
+            all = CommandStatus::FAILURE;
         }
         call.print(&lines)?;
     }

@@ -2,35 +2,35 @@
 
 use super::access;
 use super::systemctl::{self, Manager};
-use crate::{Files, InterpretError, Invocation, Status};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
 /// invoke-rc.d(8), deb-systemd-invoke(1p), service(8), start-stop-daemon(8): nothing runs while
 /// an image is made, and nothing is started, as where policy-rc.d(8) forbids it.
-pub(super) fn not_started(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::SUCCESS)
+pub(super) fn not_started(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `update-rc.d`.
-pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<&String> = call.arguments.iter().filter(|word| *word != "-f").collect();
     let [script, action, ..] = &words[..] else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let files = &mut call.world.files;
     match action.as_str() {
         "defaults" | "start" | "stop" => {
             make_links(files, script, 'S');
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "defaults-disabled" => {
             make_links(files, script, 'K');
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "remove" => {
             for link in links(files, script) {
                 access::remove(files, &link);
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "enable" | "disable" => {
             let (old, new) = match action.as_str() {
@@ -47,7 +47,7 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<Status, Interpret
             } else if native {
                 systemctl::disable(files, Manager::System, &unit);
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         unknown => Err(call.unknown_argument(unknown)),
     }
@@ -72,7 +72,7 @@ fn runlevels(text: &str, key: &str) -> Vec<String> {
 }
 
 /// The links that the runlevels have to an init script.
-fn links(files: &mut Files, script: &str) -> Vec<String> {
+fn links(files: &mut FileSystem, script: &str) -> Vec<String> {
     let mut found = Vec::new();
     for level in "0123456S".chars() {
         let dir = format!("/etc/rc{level}.d");
@@ -88,7 +88,7 @@ fn links(files: &mut Files, script: &str) -> Vec<String> {
     found
 }
 
-fn make_links(files: &mut Files, script: &str, start: char) {
+fn make_links(files: &mut FileSystem, script: &str, start: char) {
     let Some(text) = access::text(files, &format!("/etc/init.d/{script}")) else {
         return;
     };
@@ -104,7 +104,7 @@ fn make_links(files: &mut Files, script: &str, start: char) {
 }
 
 /// Renames a link of runlevels 2 to 5 and S.
-fn turn(files: &mut Files, link: &str, old: char, new: char) {
+fn turn(files: &mut FileSystem, link: &str, old: char, new: char) {
     let Some((dir, name)) = link.rsplit_once('/') else {
         return;
     };

@@ -3,16 +3,16 @@
 
 use super::access;
 use super::account_files::{self, today};
-use super::options::{Known, Options, flag, value};
-use crate::accounts::{Accounts, Aging, IdRange, Password, User};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{CallArguments, Known, flag, value};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// A user or group of that name is already there (useradd(8), groupadd(8)).
-const TAKEN: Status = Status(9);
+const TAKEN: CommandStatus = CommandStatus(9);
 /// A user or group does not exist (useradd(8)).
-const UNKNOWN: Status = Status(6);
+const UNKNOWN: CommandStatus = CommandStatus(6);
 /// No id is free (useradd(8)).
-const NO_ID: Status = Status(4);
+const NO_ID: CommandStatus = CommandStatus(4);
 
 const USER: [Known; 27] = [
     flag("system", Some('r')),
@@ -45,10 +45,10 @@ const USER: [Known; 27] = [
 ];
 
 /// `useradd`.
-pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &USER)?;
     let Some(name) = options.operand(0) else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let mut accounts = account_files::read(call)?;
     if accounts.user(name).is_some() {
@@ -98,7 +98,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         None => format!("{}/{name}", options.value("base-dir").unwrap_or("/home")),
     };
     accounts.add_user(
-        User {
+        PasswdEntry {
             name: name.to_owned(),
             uid,
             gid,
@@ -127,14 +127,14 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         access::set_mode(&mut call.world.files, &home, 0o700);
         access::copy_skeleton(&mut call.world.files, &home, uid, gid);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `usermod`.
-pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &USER)?;
     let Some(name) = options.operand(0) else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let mut accounts = account_files::read(call)?;
     let gid = match options.value("gid") {
@@ -187,22 +187,26 @@ pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         accounts.join(name, group);
     }
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `userdel`.
-pub(super) fn userdel(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn userdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[flag("remove", Some('r')), flag("force", Some('f'))])?;
     let mut accounts = account_files::read(call)?;
     let removed = options
         .operand(0)
         .is_some_and(|name| accounts.remove_user(name));
     account_files::write(call.world, &accounts);
-    Ok(if removed { Status::SUCCESS } else { UNKNOWN })
+    Ok(if removed {
+        CommandStatus::SUCCESS
+    } else {
+        UNKNOWN
+    })
 }
 
 /// `groupadd`.
-pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("system", Some('r')),
         flag("force", Some('f')),
@@ -213,12 +217,12 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
     ];
     let options = parse(call, &known)?;
     let Some(name) = options.operand(0) else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let mut accounts = account_files::read(call)?;
     if accounts.named_group(name).is_some() {
         if options.has("force") {
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
         call.complain(format_args!("group '{name}' already exists"))?;
         return Ok(TAKEN);
@@ -234,22 +238,26 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
     };
     accounts.add_group(name, gid, "!");
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `groupdel`.
-pub(super) fn groupdel(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn groupdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[flag("force", Some('f'))])?;
     let mut accounts = account_files::read(call)?;
     let removed = options
         .operand(0)
         .is_some_and(|name| accounts.remove_group(name));
     account_files::write(call.world, &accounts);
-    Ok(if removed { Status::SUCCESS } else { UNKNOWN })
+    Ok(if removed {
+        CommandStatus::SUCCESS
+    } else {
+        UNKNOWN
+    })
 }
 
 /// `gpasswd`.
-pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         value("add", Some('a')),
         value("delete", Some('d')),
@@ -257,17 +265,17 @@ pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
     ];
     let options = parse(call, &known)?;
     let Some(group) = options.operand(0) else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let mut accounts = account_files::read(call)?;
     if accounts.named_group(group).is_none() {
         call.complain(format_args!("group '{group}' does not exist in /etc/group"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     if let Some(user) = options.value("add") {
         if accounts.user(user).is_none() {
             call.complain(format_args!("user '{user}' does not exist"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
         accounts.join(user, group);
     }
@@ -282,11 +290,11 @@ pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         accounts.join(user, group);
     }
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `chfn`: the parts of the comment field, separated by commas.
-pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const PARTS: [&str; 5] = ["full-name", "room", "work-phone", "home-phone", "other"];
     let known = [
         value("full-name", Some('f')),
@@ -299,7 +307,7 @@ pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     let mut accounts = account_files::read(call)?;
     let user = options.operand(0).and_then(|name| accounts.user_mut(name));
     let Some(user) = user else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let mut parts: Vec<String> = user.gecos.split(',').map(str::to_owned).collect();
     parts.resize(PARTS.len(), String::new());
@@ -314,24 +322,24 @@ pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     }
     user.gecos = parts.join(",");
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `chsh`.
-pub(super) fn chsh(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn chsh(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[value("shell", Some('s'))])?;
     let mut accounts = account_files::read(call)?;
     let user = options.operand(0).and_then(|name| accounts.user_mut(name));
     let (Some(user), Some(shell)) = (user, options.value("shell")) else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     user.shell = shell.to_owned();
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `chage`.
-pub(super) fn chage(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         value("lastday", Some('d')),
         value("mindays", Some('m')),
@@ -346,7 +354,7 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         .operand(0)
         .and_then(|name| accounts.password_mut(name));
     let Some(password) = found else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let Password { changed, aging, .. } = password;
     for (name, field) in [
@@ -368,11 +376,11 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         }
     }
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `passwd`, to lock and unlock; it never asks.
-pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("lock", Some('l')),
         flag("unlock", Some('u')),
@@ -385,7 +393,7 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         .operand(0)
         .and_then(|name| accounts.password_mut(name));
     let Some(password) = found else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     if options.has("delete") {
         password.hash.clear();
@@ -405,32 +413,32 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         return Err(call.impossible("passwords cannot be entered while an image is built"));
     }
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `shadowconfig on`.
-pub(super) fn shadowconfig(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn shadowconfig(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [on] if on == "on" => {
             let mut accounts = account_files::read(call)?;
             accounts.switch_shadow_on(today(call.world));
             account_files::write(call.world, &accounts);
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         _ => Err(call.unknown_argument(&call.arguments.join(" "))),
     }
 }
 
-fn parse(call: &Invocation<'_>, known: &[Known]) -> Result<Options, InterpretError> {
-    Options::parse(call.arguments, known).map_err(|unknown| call.unknown_argument(&unknown))
+fn parse(call: &Invocation<'_>, known: &[Known]) -> Result<CallArguments, InterpretError> {
+    CallArguments::parse(call.arguments, known).map_err(|unknown| call.unknown_argument(&unknown))
 }
 
 /// useradd's `--home-dir` is usermod's `--home`.
-fn home(options: &Options) -> Option<&str> {
+fn home(options: &CallArguments) -> Option<&str> {
     options.value("home-dir").or_else(|| options.value("home"))
 }
 
-fn listed(options: &Options) -> impl Iterator<Item = &str> {
+fn listed(options: &CallArguments) -> impl Iterator<Item = &str> {
     let groups = options.value("groups").unwrap_or("").split(',');
     groups.filter(|group| !group.is_empty())
 }

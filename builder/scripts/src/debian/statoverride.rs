@@ -2,10 +2,10 @@
 
 use super::access;
 use super::account_files;
-use super::options::{Options, flag, value};
+use super::options::{CallArguments, flag, value};
 use crate::dpkg::overrides::{FILE, Override, Overrides};
 use crate::pattern::Pattern;
-use crate::{InterpretError, Invocation, Status, World};
+use crate::{CommandStatus, InterpretError, Invocation, World};
 
 /// The overrides of the tree.
 pub(crate) fn read(world: &mut World) -> Overrides {
@@ -17,7 +17,9 @@ fn write(world: &mut World, overrides: &Overrides) {
 }
 
 /// `dpkg-statoverride`.
-pub(super) fn dpkg_statoverride(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg_statoverride(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("add", None),
         flag("remove", None),
@@ -32,7 +34,7 @@ pub(super) fn dpkg_statoverride(call: &mut Invocation<'_>) -> Result<Status, Int
         value("root", None),
         value("instdir", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -53,27 +55,27 @@ pub(super) fn dpkg_statoverride(call: &mut Invocation<'_>) -> Result<Status, Int
             .is_some_and(|path| overrides.remove(path));
         write(call.world, &overrides);
         return Ok(if removed || forced {
-            Status::SUCCESS
+            CommandStatus::SUCCESS
         } else {
-            Status::USAGE
+            CommandStatus::USAGE
         });
     }
     let [user, group, mode, path] = &options.operands[..] else {
         call.complain("--add needs four arguments")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let Some(mode) = u16::from_str_radix(mode, 8)
         .ok()
         .filter(|mode| *mode <= 0o7777)
     else {
         call.complain(format_args!("invalid mode {mode}"))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     if overrides.of(path).is_some() && !forced {
         call.complain(format_args!(
             "error: an override for '{path}' already exists; aborting"
         ))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     let wanted = Override {
         user: user.clone(),
@@ -84,17 +86,17 @@ pub(super) fn dpkg_statoverride(call: &mut Invocation<'_>) -> Result<Status, Int
         call.complain(format_args!(
             "error: user '{user}' or group '{group}' does not exist"
         ))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     if options.has("update") && call.world.files.exists(path) {
         apply(call.world, path, &wanted);
     }
     overrides.add(path, wanted);
     write(call.world, &overrides);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
-fn list(call: &mut Invocation<'_>, pattern: &str) -> Result<Status, InterpretError> {
+fn list(call: &mut Invocation<'_>, pattern: &str) -> Result<CommandStatus, InterpretError> {
     let overrides = read(call.world);
     let mut found = false;
     for (path, wanted) in overrides
@@ -104,7 +106,7 @@ fn list(call: &mut Invocation<'_>, pattern: &str) -> Result<Status, InterpretErr
         found = true;
         call.print(&format!("{}\n", wanted.line(path)))?;
     }
-    Ok(Status::of(found))
+    Ok(CommandStatus::of(found))
 }
 
 /// The ids an override names.

@@ -1,28 +1,30 @@
 //! Programs that scripts call for one purpose only, which here is served or needs no serving.
 
 use super::access;
-use super::options::{Options, flag, value};
-use crate::{FileError, InterpretError, Invocation, Status};
+use super::options::{CallArguments, flag, value};
+use crate::{CommandStatus, FileError, InterpretError, Invocation};
 
 /// dpkg-maintscript-helper(1) removes and renames what earlier versions of a package left: a
 /// first installation has nothing of the kind.
-pub(super) fn dpkg_maintscript_helper(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::SUCCESS)
+pub(super) fn dpkg_maintscript_helper(
+    _: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// dpkg-realpath(1): a path without links.
-pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("zero", Some('z')),
         value("root", None),
         value("instdir", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     let Some(path) = options.operand(0) else {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let path = call.process.absolute(path);
     let found: Result<String, FileError> = call.world.files.canonical(&path);
@@ -30,29 +32,29 @@ pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<Status, Interpr
         Ok(path) => {
             let end = if options.has("zero") { "\0" } else { "\n" };
             call.print(&format!("{path}{end}"))?;
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         Err(error) => {
             call.complain(format_args!("{path}: {error}"))?;
-            Ok(Status::FAILURE)
+            Ok(CommandStatus::FAILURE)
         }
     }
 }
 
 /// python3, to compile the modules of a package: Python does without the compiled copies.
-pub(super) fn python(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn python(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call
         .arguments
         .iter()
         .any(|word| word.ends_with("/py_compile.py"))
     {
-        true => Ok(Status::SUCCESS),
+        true => Ok(CommandStatus::SUCCESS),
         false => Err(call.impossible("imgbuild does not interpret Python")),
     }
 }
 
 /// setpriv(1): the command behind its options, whose rights make no difference here.
-pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let Some(at) = call.arguments.iter().position(|word| word == "--") else {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
     };
@@ -61,9 +63,9 @@ pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
 }
 
 /// iconv(1) between names of UTF-8, which changes nothing.
-pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [value("from-code", Some('f')), value("to-code", Some('t'))];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -81,15 +83,15 @@ pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         None => call.input()?,
     };
     call.write(&text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// gpg(1): scripts that check a signature must not be told that it is good when it was not checked.
-pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [only] if only == "--version" => {
             call.print("gpg (GnuPG) 2.4.7\n")?;
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         _ => Err(call.impossible("no GnuPG keys are available while an image is built")),
     }
@@ -97,22 +99,22 @@ pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 
 /// iscsi-iname(8): every node needs its own name. The line behind this one has the node make one
 /// when its service starts.
-pub(super) fn iscsi_iname(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn iscsi_iname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     call.print("iqn.1993-08.org.debian:01:none\nGenerateName=yes\n")?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// dbus-uuidgen(1) `--ensure`: the machine's name is systemd's.
-pub(super) fn dbus_uuidgen(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dbus_uuidgen(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const OWN: &str = "/var/lib/dbus/machine-id";
     if !access::lexists(&mut call.world.files, OWN) {
         access::put_link(&mut call.world.files, OWN, "/etc/machine-id");
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// lsb_release(1): what `/etc/os-release` says.
-pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("short", Some('s')),
         flag("id", Some('i')),
@@ -121,7 +123,7 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<Status, Interpret
         flag("codename", Some('c')),
         flag("all", Some('a')),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -151,11 +153,13 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<Status, Interpret
             false => call.print(&format!("{title}:\t{value}\n"))?,
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// systemd-detect-virt(1): where packages are installed is not a virtual machine.
-pub(super) fn systemd_detect_virt(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn systemd_detect_virt(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     if !call
         .arguments
         .iter()
@@ -163,5 +167,5 @@ pub(super) fn systemd_detect_virt(call: &mut Invocation<'_>) -> Result<Status, I
     {
         call.print("none\n")?;
     }
-    Ok(Status::FAILURE)
+    Ok(CommandStatus::FAILURE)
 }

@@ -1,12 +1,12 @@
 //! systemctl(1) where no systemd runs: enabling and masking units.
 
 use super::access;
-use super::options::{Options, flag, value};
-use crate::{Files, InterpretError, Invocation, Status};
+use super::options::{CallArguments, flag, value};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 use imgbuild_systemd::{Install, NameParts, Preset, Presets, UnitFile};
 
 /// Nothing runs (LSB: "program is not running").
-const NOT_RUNNING: Status = Status(3);
+const NOT_RUNNING: CommandStatus = CommandStatus(3);
 
 /// Whose units are meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,14 +30,14 @@ impl Manager {
     }
 
     /// The path of a unit's file.
-    pub(super) fn find(self, files: &mut Files, unit: &str) -> Option<String> {
+    pub(super) fn find(self, files: &mut FileSystem, unit: &str) -> Option<String> {
         ["/etc/systemd", "/usr/lib/systemd"]
             .iter()
             .map(|dir| format!("{dir}/{}/{unit}", self.name()))
             .find(|path| access::is_file(files, path))
     }
 
-    fn presets(self, files: &mut Files) -> Presets {
+    fn presets(self, files: &mut FileSystem) -> Presets {
         let mut texts = Vec::new();
         for dir in ["/etc/systemd", "/usr/lib/systemd"] {
             let dir = format!("{dir}/{}-preset", self.name());
@@ -53,7 +53,7 @@ impl Manager {
 }
 
 /// `systemctl`.
-pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("system", None),
         flag("global", None),
@@ -79,12 +79,12 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
         value("kill-who", None),
         value("job-mode", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     let Some((action, units)) = options.operands.split_first() else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let manager = match options.has("global") || options.has("user") {
         true => Manager::User,
@@ -98,24 +98,24 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
             for unit in units {
                 all &= enable(files, manager, &unit);
             }
-            Ok(Status::of(all))
+            Ok(CommandStatus::of(all))
         }
         "disable" => {
             units.for_each(|unit| disable(files, manager, &unit));
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "preset" => {
             let only = options.value("preset-mode");
             for unit in units {
                 preset(files, manager, &unit, only);
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "mask" => {
             for unit in units {
                 access::put_link(files, &format!("{}/{unit}", manager.own()), "/dev/null");
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "unmask" => {
             for unit in units {
@@ -124,7 +124,7 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
                     access::remove(files, &path);
                 }
             }
-            Ok(Status::SUCCESS)
+            Ok(CommandStatus::SUCCESS)
         }
         "is-enabled" => {
             let mut enabled = false;
@@ -134,7 +134,7 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
             if !options.has("quiet") {
                 call.print(if enabled { "enabled\n" } else { "disabled\n" })?;
             }
-            Ok(Status::of(enabled))
+            Ok(CommandStatus::of(enabled))
         }
         "is-active" | "is-failed" | "status" | "is-system-running" => Ok(NOT_RUNNING),
         // systemctl(1) skips what needs a running systemd when it is in a chroot.
@@ -149,9 +149,9 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
         | "try-reload-or-restart"
         | "kill"
         | "reset-failed"
-        | "isolate" => Ok(Status::SUCCESS),
+        | "isolate" => Ok(CommandStatus::SUCCESS),
         // Nothing is known of what does not run.
-        "show" | "list-units" | "list-unit-files" | "cat" => Ok(Status::SUCCESS),
+        "show" | "list-units" | "list-unit-files" | "cat" => Ok(CommandStatus::SUCCESS),
         unknown => Err(call.unknown_argument(unknown)),
     }
 }
@@ -166,12 +166,17 @@ fn with_suffix(unit: &str) -> String {
 
 /// Makes the links that start a unit, and those of the units it names as well. Whether the unit
 /// exists.
-pub(super) fn enable(files: &mut Files, manager: Manager, unit: &str) -> bool {
+pub(super) fn enable(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
     let mut seen = Vec::new();
     enable_all(files, manager, unit, &mut seen)
 }
 
-fn enable_all(files: &mut Files, manager: Manager, unit: &str, seen: &mut Vec<String>) -> bool {
+fn enable_all(
+    files: &mut FileSystem,
+    manager: Manager,
+    unit: &str,
+    seen: &mut Vec<String>,
+) -> bool {
     if seen.iter().any(|name| name == unit) {
         return true;
     }
@@ -198,7 +203,7 @@ fn enable_all(files: &mut Files, manager: Manager, unit: &str, seen: &mut Vec<St
 /// A unit's file and `[Install]` section. An instance has its template's file; an alias is not a
 /// unit of its own.
 pub(super) fn install(
-    files: &mut Files,
+    files: &mut FileSystem,
     manager: Manager,
     unit: &str,
 ) -> Option<(String, Install)> {
@@ -214,7 +219,7 @@ pub(super) fn install(
     Some((path, install.unwrap_or_default()))
 }
 
-pub(super) fn disable(files: &mut Files, manager: Manager, unit: &str) {
+pub(super) fn disable(files: &mut FileSystem, manager: Manager, unit: &str) {
     let own = manager.own();
     let Some((path, _)) = install(files, manager, unit) else {
         return;
@@ -228,7 +233,7 @@ pub(super) fn disable(files: &mut Files, manager: Manager, unit: &str) {
     }
 }
 
-pub(super) fn preset(files: &mut Files, manager: Manager, unit: &str, only: Option<&str>) {
+pub(super) fn preset(files: &mut FileSystem, manager: Manager, unit: &str, only: Option<&str>) {
     let masked = format!("{}/{unit}", manager.own());
     if access::link_target(files, &masked).as_deref() == Some("/dev/null") {
         return;
@@ -249,7 +254,7 @@ pub(super) fn preset(files: &mut Files, manager: Manager, unit: &str, only: Opti
     }
 }
 
-fn is_enabled(files: &mut Files, manager: Manager, unit: &str) -> bool {
+fn is_enabled(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
     let Some((_, install)) = install(files, manager, unit) else {
         return false;
     };

@@ -3,16 +3,16 @@
 
 use super::access;
 use super::systemctl::{self, Manager};
-use crate::{Files, InterpretError, Invocation, Status};
+use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
 /// What it remembers for one kind of manager.
-struct Memory {
+struct HelperState {
     manager: Manager,
     enabled: &'static str,
     masked: &'static str,
 }
 
-impl Memory {
+impl HelperState {
     const fn of(manager: Manager) -> Self {
         match manager {
             Manager::System => Self {
@@ -34,7 +34,7 @@ impl Memory {
     }
 
     /// The links of a unit and of those it is enabled with, and what each leads to.
-    fn links(&self, files: &mut Files, unit: &str) -> Vec<(String, String)> {
+    fn links(&self, files: &mut FileSystem, unit: &str) -> Vec<(String, String)> {
         let (mut links, mut open, mut seen) = (Vec::new(), vec![unit.to_owned()], Vec::new());
         while let Some(unit) = open.pop() {
             if seen.contains(&unit) {
@@ -51,18 +51,18 @@ impl Memory {
         links
     }
 
-    fn recorded(&self, files: &mut Files, unit: &str) -> Vec<String> {
+    fn recorded(&self, files: &mut FileSystem, unit: &str) -> Vec<String> {
         let text = access::text(files, &self.state(unit)).unwrap_or_default();
         text.lines().map(str::to_owned).collect()
     }
 
-    fn record(&self, files: &mut Files, unit: &str) {
+    fn record(&self, files: &mut FileSystem, unit: &str) {
         let links = self.links(files, unit);
         let lines: String = links.iter().map(|(link, _)| format!("{link}\n")).collect();
         access::put(files, &self.state(unit), &lines, 0o644);
     }
 
-    fn enable(&self, files: &mut Files, unit: &str) {
+    fn enable(&self, files: &mut FileSystem, unit: &str) {
         let links = self.links(files, unit);
         let known = files.exists(&self.state(unit));
         let some = links
@@ -87,7 +87,7 @@ impl Memory {
         }
     }
 
-    fn disable(&self, files: &mut Files, unit: &str) {
+    fn disable(&self, files: &mut FileSystem, unit: &str) {
         for link in self.recorded(files, unit) {
             if access::link_target(files, &link).is_some() {
                 access::remove(files, &link);
@@ -96,7 +96,7 @@ impl Memory {
         }
     }
 
-    fn mask(&self, files: &mut Files, unit: &str) {
+    fn mask(&self, files: &mut FileSystem, unit: &str) {
         let link = format!("{}/{unit}", self.manager.own());
         if !access::lexists(files, &link) {
             access::put_link(files, &link, "/dev/null");
@@ -105,7 +105,7 @@ impl Memory {
     }
 
     /// Takes away only a mask that this tool made.
-    fn unmask(&self, files: &mut Files, unit: &str) {
+    fn unmask(&self, files: &mut FileSystem, unit: &str) {
         let link = format!("{}/{unit}", self.manager.own());
         let marker = format!("{}/{unit}", self.masked);
         let masked = access::link_target(files, &link).as_deref() == Some("/dev/null");
@@ -117,19 +117,21 @@ impl Memory {
 }
 
 /// `deb-systemd-helper`.
-pub(super) fn deb_systemd_helper(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let mut memory = Memory::of(Manager::System);
+pub(super) fn deb_systemd_helper(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
+    let mut memory = HelperState::of(Manager::System);
     let mut words = Vec::new();
     for word in call.arguments {
         match word.as_str() {
             "--quiet" | "--system" => {}
-            "--user" => memory = Memory::of(Manager::User),
+            "--user" => memory = HelperState::of(Manager::User),
             option if option.starts_with('-') => return Err(call.unknown_argument(option)),
             word => words.push(word.to_owned()),
         }
     }
     let Some((action, units)) = words.split_first() else {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     };
     let files = &mut call.world.files;
     // Questions are answered by yes when it holds for one of the units.
@@ -163,7 +165,7 @@ pub(super) fn deb_systemd_helper(call: &mut Invocation<'_>) -> Result<Status, In
         }
     }
     Ok(match action.as_str() {
-        "debian-installed" | "was-enabled" | "is-enabled" => Status::of(yes),
-        _ => Status::SUCCESS,
+        "debian-installed" | "was-enabled" | "is-enabled" => CommandStatus::of(yes),
+        _ => CommandStatus::SUCCESS,
     })
 }

@@ -1,10 +1,10 @@
 //! systemd-sysusers(8).
 
 use super::account_files::{self, today};
-use super::options::{Options, flag, value};
+use super::options::{CallArguments, flag, value};
 use super::{configuration, words};
-use crate::accounts::{Accounts, Aging, IdRange, Password, User};
-use crate::{InterpretError, Invocation, Status, World, decode};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use crate::{CommandStatus, InterpretError, Invocation, World, decode};
 
 /// The kind of configuration.
 const KIND: &str = "sysusers.d";
@@ -12,14 +12,14 @@ const KIND: &str = "sysusers.d";
 const LOCKED: &str = "!*";
 
 /// `systemd-sysusers`.
-pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("inline", None),
         flag("dry-run", None),
         value("root", None),
         value("replace", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -44,7 +44,7 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<Status, Inte
                 call.complain(format_args!(
                     "Failed to open '{operand}': No such file or directory"
                 ))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             };
             lines.extend(text.lines().map(str::to_owned));
         }
@@ -54,10 +54,10 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<Status, Inte
     let day = today(call.world);
     if let Err(wrong) = apply(&mut accounts, &entries, day) {
         call.complain(wrong)?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     account_files::write(call.world, &accounts);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Makes the accounts that lines of sysusers.d(5) name, or says what is wrong with them.
@@ -144,7 +144,7 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
     };
     let locked = entry[0].contains('!');
     accounts.add_user(
-        User {
+        PasswdEntry {
             name: name.to_owned(),
             uid,
             gid,

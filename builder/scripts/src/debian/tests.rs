@@ -1,6 +1,6 @@
 //! Debian's commands, called by scripts over small trees.
 
-use crate::{Call, Follow, Interpreter, Outcome, Registry, Script, World, debian, utilities};
+use crate::{Call, Follow, Interpreter, Registry, Script, ScriptOutcome, World, debian, utilities};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, FileCapabilities, Meta, Tree, TreePath};
 
@@ -41,7 +41,8 @@ fn run(world: &mut World, source: &str) -> (u8, String) {
         environment: &[variable],
         input: Bytes::new(),
     };
-    let Outcome { status, output, .. } = Interpreter::new(registry).run(world, &call).unwrap();
+    let ScriptOutcome { status, output, .. } =
+        Interpreter::new(registry).run(world, &call).unwrap();
     (status.0, String::from_utf8(output).unwrap())
 }
 

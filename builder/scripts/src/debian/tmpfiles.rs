@@ -1,17 +1,17 @@
 //! systemd-tmpfiles(8) `--create`.
 
-use super::options::{Options, flag, value};
+use super::options::{CallArguments, flag, value};
 use super::{access, account_files, configuration, words};
 use crate::accounts::Accounts;
 use crate::pattern::{Pattern, is_glob};
-use crate::{Files, Follow, InterpretError, Invocation, Status, decode};
+use crate::{CommandStatus, FileSystem, Follow, InterpretError, Invocation, decode};
 use imgbuild_base::Kind;
 
 /// The kind of configuration.
 const KIND: &str = "tmpfiles.d";
 
 /// `systemd-tmpfiles`.
-pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("create", None),
         flag("remove", None),
@@ -24,12 +24,12 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<Status, Inte
         value("root", None),
         value("replace", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     if !options.has("create") {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let mut texts = Vec::new();
     if options.operands.is_empty() {
@@ -45,7 +45,7 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<Status, Inte
             call.complain(format_args!(
                 "Failed to open '{operand}': No such file or directory"
             ))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         };
         texts.push(text);
     }
@@ -72,11 +72,11 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<Status, Inte
     for entry in &entries {
         good &= create(&mut call.world.files, &accounts, entry);
     }
-    Ok(Status::of(good))
+    Ok(CommandStatus::of(good))
 }
 
 /// What a line asks for.
-struct Line<'a> {
+struct TmpfilesLine<'a> {
     kind: char,
     /// Whether what is there may be replaced or added to (`+`), taken as it is (`?`), …
     modifiers: &'a str,
@@ -90,7 +90,7 @@ struct Line<'a> {
 }
 
 /// Whether the line was understood and its owners exist.
-fn create(files: &mut Files, accounts: &Accounts, entry: &[String]) -> bool {
+fn create(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool {
     // Only the running system knows what these stand for.
     if ["%b", "%m", "%H", "%v", "%l", "%q"]
         .iter()
@@ -111,7 +111,7 @@ fn create(files: &mut Files, accounts: &Accounts, entry: &[String]) -> bool {
         return false;
     }
     let mode = words::field(entry, 2);
-    let line = Line {
+    let line = TmpfilesLine {
         kind: entry[0].chars().next().unwrap_or(' '),
         modifiers: entry[0].get(1..).unwrap_or(""),
         path: path.trim_end_matches('/').to_owned(),
@@ -139,8 +139,8 @@ fn expand(text: &str) -> String {
         .replace("%%", "%")
 }
 
-impl Line<'_> {
-    fn apply(&self, files: &mut Files) -> bool {
+impl TmpfilesLine<'_> {
+    fn apply(&self, files: &mut FileSystem) -> bool {
         let path = &self.path;
         let there = files.exists(path);
         match self.kind {
@@ -217,7 +217,7 @@ impl Line<'_> {
     }
 
     /// Owner and mode; `default` where the line leaves the mode of something new open.
-    fn set(&self, files: &mut Files, path: &str, default: u16, new: bool) {
+    fn set(&self, files: &mut FileSystem, path: &str, default: u16, new: bool) {
         let link = files.stat(path, Follow::No);
         if link.is_ok_and(|entry| matches!(entry.kind, Kind::Symlink(_))) && !new {
             return;
@@ -232,7 +232,7 @@ impl Line<'_> {
 }
 
 /// The paths that a pattern means.
-fn matching(files: &mut Files, pattern: &str) -> Vec<String> {
+fn matching(files: &mut FileSystem, pattern: &str) -> Vec<String> {
     if !is_glob(pattern) {
         let there = access::lexists(files, pattern);
         return there.then(|| pattern.to_owned()).into_iter().collect();
@@ -258,7 +258,7 @@ fn matching(files: &mut Files, pattern: &str) -> Vec<String> {
     found
 }
 
-fn copy(files: &mut Files, from: &str, to: &str) {
+fn copy(files: &mut FileSystem, from: &str, to: &str) {
     let Ok(entry) = files.stat(from, Follow::Yes) else {
         return;
     };

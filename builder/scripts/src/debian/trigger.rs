@@ -1,10 +1,10 @@
 //! dpkg-trigger(1).
 
-use super::options::{Options, flag, value};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{CallArguments, flag, value};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// `dpkg-trigger`.
-pub(super) fn dpkg_trigger(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dpkg_trigger(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("check-supported", None),
         flag("await", None),
@@ -14,17 +14,17 @@ pub(super) fn dpkg_trigger(call: &mut Invocation<'_>) -> Result<Status, Interpre
         value("admindir", None),
         value("root", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     if options.has("check-supported") {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let Some(trigger) = options.operand(0) else {
         call.complain("takes one argument, the trigger name")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     call.world.state.triggers.activate(trigger);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

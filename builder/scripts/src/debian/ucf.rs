@@ -1,8 +1,8 @@
 //! ucf(1) and ucfr(1): configuration files that packages make rather than ship.
 
 use super::access;
-use super::options::{Options, flag, value};
-use crate::{Follow, InterpretError, Invocation, Status};
+use super::options::{CallArguments, flag, value};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use md5::{Digest, Md5};
 
 /// The files it has put in place, with the sums of what they were made from.
@@ -15,7 +15,7 @@ const COPIES: &str = "/var/lib/ucf/cache";
 const LARGEST_COPY: usize = 25_600;
 
 /// `ucf`: puts a new configuration file in place, unless there is one that differs.
-pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("debconf-ok", None),
         flag("three-way", None),
@@ -28,7 +28,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         value("sum-file", None),
         value("state-dir", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -40,11 +40,11 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             |line| !line.ends_with(&format!(" {gone}")),
             None,
         );
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let [new, old] = &options.operands[..] else {
         call.complain("two file names are needed")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let (new, old) = (call.process.absolute(new), call.process.absolute(old));
     let files = &mut call.world.files;
@@ -54,7 +54,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     };
     let Ok(mut entry) = files.stat(&new, Follow::Yes) else {
         call.complain(format_args!("the new file {new} does not exist!"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let content = files.read(&new).unwrap_or_default();
     let sum = hex::encode(Md5::digest(&content));
@@ -72,11 +72,11 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     }
     let other = |line: &str| !line.ends_with(&format!(" {old}"));
     rewrite(call, SUMS, other, Some(format!("{sum}  {old}")));
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `ucfr`: notes whose a configuration file is.
-pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("force", Some('f')),
         flag("no-action", Some('n')),
@@ -85,24 +85,24 @@ pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         flag("debug", Some('d')),
         value("state-dir", None),
     ];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     let [package, path] = &options.operands[..] else {
         call.complain("a package and a file name are needed")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let line = (!options.has("purge")).then(|| format!("{package} \t {path}"));
     let other = |line: &str| line.split_whitespace().nth(1) != Some(path);
     rewrite(call, OWNERS, other, line);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `ucfq --with-colons FILE...`: a file's package, and whether it exists. None has been modified yet.
-pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [flag("with-colons", Some('w'))];
-    let options = match Options::parse(call.arguments, &known) {
+    let options = match CallArguments::parse(call.arguments, &known) {
         Ok(options) if options.has("with-colons") => options,
         _ => return Err(call.unknown_argument(&call.arguments.join(" "))),
     };
@@ -119,7 +119,7 @@ pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         };
         call.print(&format!("{}:{path}:{state}\n", owner.unwrap_or_default()))?;
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Keeps the lines of a file for which `keep` holds and adds one.

@@ -1,8 +1,8 @@
 //! update-alternatives(1).
 
 use super::access;
-use crate::alternatives::{Choice, Group, Mode};
-use crate::{InterpretError, Invocation, Status, World};
+use crate::alternatives::{AlternativeChoice, LinkGroup, SelectionMode};
+use crate::{CommandStatus, InterpretError, Invocation, World};
 use std::collections::BTreeMap;
 
 /// Where the groups are kept.
@@ -11,7 +11,9 @@ const ADMIN: &str = "/var/lib/dpkg/alternatives";
 const CHOSEN: &str = "/etc/alternatives";
 
 /// `update-alternatives`.
-pub(super) fn update_alternatives(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn update_alternatives(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter().map(String::as_str);
     let mut force = false;
     while let Some(word) = words.next() {
@@ -30,7 +32,7 @@ pub(super) fn update_alternatives(call: &mut Invocation<'_>) -> Result<Status, I
             ("--install", [link, name, path, priority, slaves @ ..]) => {
                 let Ok(priority) = priority.parse() else {
                     call.complain(format_args!("priority must be an integer: {priority}"))?;
-                    return Ok(Status::USAGE);
+                    return Ok(CommandStatus::USAGE);
                 };
                 let slaves = slaves.iter().map(|&slave| slave.to_owned()).collect();
                 install(call, [link, name, path], priority, slaves, force)
@@ -39,15 +41,15 @@ pub(super) fn update_alternatives(call: &mut Invocation<'_>) -> Result<Status, I
                 group.choices.remove(*path);
                 Some(())
             })
-            .map(|_| Status::SUCCESS),
+            .map(|_| CommandStatus::SUCCESS),
             ("--remove-all", [name]) => change(call, name, |group| {
                 group.choices.clear();
                 Some(())
             })
-            .map(|_| Status::SUCCESS),
+            .map(|_| CommandStatus::SUCCESS),
             ("--set", [name, path]) => {
-                let known = |group: &mut Group| {
-                    group.mode = Mode::Manual;
+                let known = |group: &mut LinkGroup| {
+                    group.mode = SelectionMode::Manual;
                     group.choices.contains_key(*path).then_some(())
                 };
                 let changed = change(call, name, known)?;
@@ -55,48 +57,48 @@ pub(super) fn update_alternatives(call: &mut Invocation<'_>) -> Result<Status, I
                     switch(call.world, name, path, force);
                 }
                 Ok(if changed {
-                    Status::SUCCESS
+                    CommandStatus::SUCCESS
                 } else {
-                    Status::USAGE
+                    CommandStatus::USAGE
                 })
             }
             ("--auto", [name]) => {
                 let changed = change(call, name, |group| {
-                    group.mode = Mode::Auto;
+                    group.mode = SelectionMode::Auto;
                     Some(())
                 })?;
                 Ok(if changed {
-                    Status::SUCCESS
+                    CommandStatus::SUCCESS
                 } else {
-                    Status::USAGE
+                    CommandStatus::USAGE
                 })
             }
             // Installation is not interactive.
-            ("--config", [_]) | ("--all", []) => Ok(Status::SUCCESS),
+            ("--config", [_]) | ("--all", []) => Ok(CommandStatus::SUCCESS),
             ("--list", [name]) => {
                 let group = group(call.world, name);
                 for path in group.iter().flat_map(|group| group.choices.keys()) {
                     call.print(&format!("{path}\n"))?;
                 }
                 Ok(if group.is_some() {
-                    Status::SUCCESS
+                    CommandStatus::SUCCESS
                 } else {
-                    Status::USAGE
+                    CommandStatus::USAGE
                 })
             }
             ("--display" | "--query", [name]) => query(call, name),
             _ => Err(call.unknown_argument(word)),
         };
     }
-    Ok(Status::USAGE)
+    Ok(CommandStatus::USAGE)
 }
 
 fn admin(name: &str) -> String {
     format!("{ADMIN}/{name}")
 }
 
-fn group(world: &mut World, name: &str) -> Option<Group> {
-    Group::parse(&access::text(&mut world.files, &admin(name))?)
+fn group(world: &mut World, name: &str) -> Option<LinkGroup> {
+    LinkGroup::parse(&access::text(&mut world.files, &admin(name))?)
 }
 
 fn install(
@@ -105,10 +107,10 @@ fn install(
     priority: i32,
     slaves: Vec<String>,
     force: bool,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     if !call.world.files.exists(path) {
         call.complain(format_args!("error: alternative path {path} doesn't exist"))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     let mut added = Vec::new();
     for slave in slaves.chunks(4) {
@@ -119,7 +121,7 @@ fn install(
             _ => return Err(call.unknown_argument(&slave.join(" "))),
         }
     }
-    let mut group = group(call.world, name).unwrap_or_else(|| Group::new(link.to_owned()));
+    let mut group = group(call.world, name).unwrap_or_else(|| LinkGroup::new(link.to_owned()));
     if group.link != link {
         // What led there moves.
         unlink(call.world, name, &group.link);
@@ -128,13 +130,15 @@ fn install(
     group.add(path, priority, added);
     save(call.world, name, &group);
     let chosen = match group.mode {
-        Mode::Auto => group.best(Some(path)).map(str::to_owned),
-        Mode::Manual => access::link_target(&mut call.world.files, &format!("{CHOSEN}/{name}")),
+        SelectionMode::Auto => group.best(Some(path)).map(str::to_owned),
+        SelectionMode::Manual => {
+            access::link_target(&mut call.world.files, &format!("{CHOSEN}/{name}"))
+        }
     };
     if let Some(chosen) = chosen {
         switch(call.world, name, &chosen, force);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Changes a group and puts the links right; `false` when there is no such group or `edit`
@@ -142,7 +146,7 @@ fn install(
 fn change(
     call: &mut Invocation<'_>,
     name: &str,
-    edit: impl FnOnce(&mut Group) -> Option<()>,
+    edit: impl FnOnce(&mut LinkGroup) -> Option<()>,
 ) -> Result<bool, InterpretError> {
     let Some(mut group) = group(call.world, name) else {
         call.complain(format_args!("error: no alternatives for {name}"))?;
@@ -167,13 +171,13 @@ fn change(
         return Ok(true);
     }
     save(world, name, &group);
-    if let (Mode::Auto, Some(best)) = (group.mode, group.best(None).map(str::to_owned)) {
+    if let (SelectionMode::Auto, Some(best)) = (group.mode, group.best(None).map(str::to_owned)) {
         switch(world, name, &best, false);
     }
     Ok(true)
 }
 
-fn save(world: &mut World, name: &str, group: &Group) {
+fn save(world: &mut World, name: &str, group: &LinkGroup) {
     access::put(&mut world.files, &admin(name), &group.text(), 0o644);
 }
 
@@ -186,7 +190,7 @@ fn switch(world: &mut World, name: &str, path: &str, force: bool) {
         return;
     };
     lead(world, name, &group.link, path, force);
-    let Choice { slaves, .. } = choice;
+    let AlternativeChoice { slaves, .. } = choice;
     for (name, link) in &group.slaves {
         match slaves.get(name).filter(|file| world.files.exists(file)) {
             Some(file) => lead(world, name, link, file, force),
@@ -214,15 +218,15 @@ fn unlink(world: &mut World, name: &str, link: &str) {
 }
 
 /// The output of `--query` (its format is described in update-alternatives(1)).
-fn query(call: &mut Invocation<'_>, name: &str) -> Result<Status, InterpretError> {
+fn query(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, InterpretError> {
     let Some(group) = group(call.world, name) else {
         call.complain(format_args!("error: no alternatives for {name}"))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
     let value = access::link_target(&mut call.world.files, &format!("{CHOSEN}/{name}"));
     let status = match group.mode {
-        Mode::Auto => "auto",
-        Mode::Manual => "manual",
+        SelectionMode::Auto => "auto",
+        SelectionMode::Manual => "manual",
     };
     let slaves = |list: &BTreeMap<String, String>| {
         let lines: Vec<String> = list
@@ -251,5 +255,5 @@ fn query(call: &mut Invocation<'_>, name: &str) -> Result<Status, InterpretError
         ));
     }
     call.print(&text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

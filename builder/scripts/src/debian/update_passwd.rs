@@ -3,13 +3,13 @@
 use super::access;
 use super::account_files::{self, today};
 use crate::accounts::{Accounts, Aging, Password};
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 const PASSWD: &str = "/usr/share/base-passwd/passwd.master";
 const GROUP: &str = "/usr/share/base-passwd/group.master";
 
 /// `update-passwd`.
-pub(super) fn update_passwd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn update_passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let files = &mut call.world.files;
     let passwd = access::text(files, PASSWD).unwrap_or_default();
     let group = access::text(files, GROUP).unwrap_or_default();
@@ -39,5 +39,5 @@ pub(super) fn update_passwd(call: &mut Invocation<'_>) -> Result<Status, Interpr
     {
         account_files::write(call.world, &accounts);
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

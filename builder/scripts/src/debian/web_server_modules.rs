@@ -2,7 +2,7 @@
 //! `…-available`: a2enmod(8) with its relatives, and lighty-enable-mod(1).
 
 use super::access;
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// What one of Apache's commands works on.
 struct ConfigKind {
@@ -30,7 +30,7 @@ const SITE: ConfigKind = ConfigKind {
 };
 
 /// `a2enmod`, `a2dismod`, `a2enconf`, `a2disconf`, `a2ensite`, `a2dissite`.
-pub(super) fn apache(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn apache(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let sort = match &call.name[call.name.len() - 3..] {
         "mod" => MODULE,
         "onf" => CONFIGURATION,
@@ -56,7 +56,7 @@ pub(super) fn apache(call: &mut Invocation<'_>) -> Result<Status, InterpretError
             }
         };
     }
-    Ok(Status::of(good))
+    Ok(CommandStatus::of(good))
 }
 
 /// Enables a part and, for a module, what it depends on first.
@@ -108,7 +108,7 @@ fn disable_apache(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, who:
 }
 
 /// a2query(1): whether a part is enabled, or all that are; `-M` names the way of processing.
-pub(super) fn query(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter().filter(|word| *word != "-q");
     let (option, name) = (words.next().map(String::as_str), words.next());
     let sort = match option {
@@ -127,7 +127,7 @@ pub(super) fn query(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         let mut ways = enabled.filter_map(|module| module.strip_prefix("mpm_"));
         let way = ways.next().unwrap_or("invalid");
         call.print(&format!("{way}\n"))?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let wanted = |part: &&str| name.is_none_or(|name| name == part);
     let found: String = enabled
@@ -136,14 +136,14 @@ pub(super) fn query(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         .collect();
     if !found.is_empty() {
         call.print(&found)?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     let name = name.map_or("", String::as_str);
     let off = |who| format!("/var/lib/apache2/{}/disabled_by_{who}/{name}", sort.record);
     Ok(match () {
-        () if files.exists(&off("admin")) => Status(32),
-        () if files.exists(&off("maint")) => Status(33),
-        () => Status::FAILURE,
+        () if files.exists(&off("admin")) => CommandStatus(32),
+        () if files.exists(&off("maint")) => CommandStatus(33),
+        () => CommandStatus::FAILURE,
     })
 }
 
@@ -158,19 +158,19 @@ fn record(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, decision: &s
 }
 
 /// `lighty-enable-mod NAME…` and `lighty-disable-mod`; the files have a number before the name.
-pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const AVAILABLE: &str = "/etc/lighttpd/conf-available";
     const ENABLED: &str = "/etc/lighttpd/conf-enabled";
     let files = &mut call.world.files;
     let mut wanted: Vec<String> = call.arguments.to_vec();
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     while let Some(name) = wanted.pop() {
         let known = files.list(AVAILABLE).unwrap_or_default().into_iter();
         let Some(file) = known.into_iter().find(|file| {
             let module = file.split_once('-').map(|(_, module)| module);
             module.and_then(|module| module.strip_suffix(".conf")) == Some(name.as_str())
         }) else {
-            status = Status::USAGE;
+            status = CommandStatus::USAGE;
             continue;
         };
         let link = format!("{ENABLED}/{file}");
@@ -179,7 +179,7 @@ pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
             continue;
         }
         if access::lexists(files, &link) {
-            status = Status::USAGE;
+            status = CommandStatus::USAGE;
             continue;
         }
         let text = access::text(files, &format!("{AVAILABLE}/{file}")).unwrap_or_default();

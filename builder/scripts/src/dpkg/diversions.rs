@@ -9,7 +9,7 @@ pub(crate) const FILE: &str = "/var/lib/dpkg/diversions";
 
 /// The owner of a diversion.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Owner {
+pub(crate) enum DiversionOwner {
     Local,
     /// A package, which itself may use the path.
     Package(String),
@@ -20,7 +20,7 @@ pub(crate) struct Diversion {
     /// The path as others ship it, absolute.
     pub(crate) path: String,
     pub(crate) to: String,
-    pub(crate) owner: Owner,
+    pub(crate) owner: DiversionOwner,
 }
 
 /// All diversions, in the order in which they came.
@@ -34,8 +34,8 @@ impl Diversions {
             path: lines[0].to_owned(),
             to: lines[1].to_owned(),
             owner: match lines[2] {
-                ":" => Owner::Local,
-                package => Owner::Package(package.to_owned()),
+                ":" => DiversionOwner::Local,
+                package => DiversionOwner::Package(package.to_owned()),
             },
         });
         Self(all.collect())
@@ -45,8 +45,8 @@ impl Diversions {
         let mut text = String::new();
         for Diversion { path, to, owner } in &self.0 {
             let owner = match owner {
-                Owner::Local => ":",
-                Owner::Package(package) => package,
+                DiversionOwner::Local => ":",
+                DiversionOwner::Package(package) => package,
             };
             let _ = write!(text, "{path}\n{to}\n{owner}\n");
         }
@@ -73,7 +73,7 @@ impl Diversions {
     pub(crate) fn target<'a>(&'a self, path: &'a str, package: &str) -> &'a str {
         match self.of(path) {
             Some(Diversion {
-                owner: Owner::Package(owner),
+                owner: DiversionOwner::Package(owner),
                 ..
             }) if owner == package => path,
             Some(diversion) => &diversion.to,

@@ -16,14 +16,14 @@ pub struct TriggersError {
 /// What a package's control file `triggers` says. Whether others wait for the outcome (`-await`
 /// or `-noawait`) makes no difference here, where every trigger is processed in the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Declared {
+pub(crate) struct DeclaredTriggers {
     /// What it wants to hear of.
     pub(crate) interests: Vec<String>,
     /// What it sets off when it is unpacked and configured.
     pub(crate) activates: Vec<String>,
 }
 
-impl Declared {
+impl DeclaredTriggers {
     /// Reads a control file `triggers`.
     pub(crate) fn parse(text: &str) -> Result<Self, TriggersError> {
         let mut declared = Self::default();
@@ -60,7 +60,7 @@ pub(crate) struct Triggers {
 
 impl Triggers {
     /// A package was unpacked that wants to hear of something.
-    pub(crate) fn interest(&mut self, package: &str, declared: &Declared) {
+    pub(crate) fn interest(&mut self, package: &str, declared: &DeclaredTriggers) {
         for trigger in &declared.interests {
             let interested = self.interests.entry(trigger.clone()).or_default();
             interested.insert(package.to_owned());
@@ -117,7 +117,8 @@ mod tests {
     fn triggers() -> Triggers {
         let mut triggers = Triggers::default();
         let declared =
-            Declared::parse("# all\ninterest-noawait /usr/share/man\ninterest named\n").unwrap();
+            DeclaredTriggers::parse("# all\ninterest-noawait /usr/share/man\ninterest named\n")
+                .unwrap();
         triggers.interest("man-db", &declared);
         triggers
     }
@@ -140,7 +141,7 @@ mod tests {
 
     #[test]
     fn a_wrong_line_is_named() {
-        let error = Declared::parse("interest a\nwait b\n").unwrap_err();
+        let error = DeclaredTriggers::parse("interest a\nwait b\n").unwrap_err();
         assert_eq!(
             error.to_string(),
             "line 2 of the package's triggers is \"wait b\": expected `interest NAME` or `activate NAME`"

@@ -7,24 +7,24 @@ mod error;
 mod resolve;
 
 pub use error::FileError;
-pub use resolve::{Device, Follow, Place};
+pub use resolve::{Follow, ResolvedPath, StandardDevice};
 
 use bytes::Bytes;
 use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
 
 /// The tree of files, with what system calls do to it.
 #[derive(Clone, Debug)]
-pub struct Files {
+pub struct FileSystem {
     tree: Tree,
     root: Entry,
     now: Epoch,
     /// Content that a stream is still appending to; every other access writes it first.
     pending: Option<(TreePath, Vec<u8>)>,
-    /// Bytes of paths that were looked up since the last call of [`Files::take_compared`].
+    /// Bytes of paths that were looked up since the last call of [`FileSystem::take_compared`].
     compared: usize,
 }
 
-impl Files {
+impl FileSystem {
     /// The file system that `tree` describes; changes are dated `now`.
     #[must_use]
     pub fn new(tree: Tree, now: Epoch) -> Self {
@@ -87,7 +87,7 @@ impl Files {
     /// # Errors
     /// [`FileError`] when a component before the last is missing or no directory, when links
     /// go round, or when a name is too long. A trailing slash asks for a directory.
-    pub fn locate(&mut self, path: &str, follow: Follow) -> Result<Place, FileError> {
+    pub fn locate(&mut self, path: &str, follow: Follow) -> Result<ResolvedPath, FileError> {
         self.settle();
         resolve::locate(&self.tree, path, follow, &mut self.compared)
     }
@@ -95,19 +95,19 @@ impl Files {
     /// The path without links, `.` and `..`; the last component need not exist.
     pub fn canonical(&mut self, path: &str) -> Result<String, FileError> {
         Ok(match self.locate(path, Follow::Yes)? {
-            Place::Root => "/".to_owned(),
-            Place::Found(path) | Place::Missing(path) => path.absolute(),
-            Place::Device(_) => path.to_owned(),
+            ResolvedPath::Root => "/".to_owned(),
+            ResolvedPath::Found(path) | ResolvedPath::Missing(path) => path.absolute(),
+            ResolvedPath::Device(_) => path.to_owned(),
         })
     }
 
     /// The entry at `path`.
     pub fn stat(&mut self, path: &str, follow: Follow) -> Result<Entry, FileError> {
         match self.locate(path, follow)? {
-            Place::Root => Ok(self.root.clone()),
-            Place::Found(path) => self.tree.get(&path).cloned().ok_or(FileError::NotFound),
-            Place::Missing(_) => Err(FileError::NotFound),
-            Place::Device(device) => Ok(device.entry(self.now)),
+            ResolvedPath::Root => Ok(self.root.clone()),
+            ResolvedPath::Found(path) => self.tree.get(&path).cloned().ok_or(FileError::NotFound),
+            ResolvedPath::Missing(_) => Err(FileError::NotFound),
+            ResolvedPath::Device(device) => Ok(device.entry(self.now)),
         }
     }
 
@@ -125,10 +125,10 @@ impl Files {
     /// The content of the file at `path`.
     pub fn read(&mut self, path: &str) -> Result<Bytes, FileError> {
         match self.locate(path, Follow::Yes)? {
-            Place::Root => Err(FileError::IsDirectory),
-            Place::Missing(_) => Err(FileError::NotFound),
-            Place::Found(path) => self.content(&path),
-            Place::Device(device) => device.read(),
+            ResolvedPath::Root => Err(FileError::IsDirectory),
+            ResolvedPath::Missing(_) => Err(FileError::NotFound),
+            ResolvedPath::Found(path) => self.content(&path),
+            ResolvedPath::Device(device) => device.read(),
         }
     }
 
@@ -165,15 +165,15 @@ impl Files {
         truncate: bool,
     ) -> Result<Option<TreePath>, FileError> {
         match self.locate(path, Follow::Yes)? {
-            Place::Root => Err(FileError::IsDirectory),
-            Place::Missing(_) if path.ends_with('/') => Err(FileError::IsDirectory),
-            Place::Device(device) => device.write().map(|()| None),
-            Place::Missing(path) => {
+            ResolvedPath::Root => Err(FileError::IsDirectory),
+            ResolvedPath::Missing(_) if path.ends_with('/') => Err(FileError::IsDirectory),
+            ResolvedPath::Device(device) => device.write().map(|()| None),
+            ResolvedPath::Missing(path) => {
                 let meta = Meta::root(mode, self.now);
                 self.tree.put_file(path.clone(), meta, Bytes::new());
                 Ok(Some(path))
             }
-            Place::Found(path) => {
+            ResolvedPath::Found(path) => {
                 match self.tree.get(&path).map(|entry| &entry.kind) {
                     Some(Kind::File(_)) if truncate => self.put_content(&path, Bytes::new()),
                     Some(Kind::File(_)) => {}
@@ -212,10 +212,10 @@ impl Files {
     /// The names in a directory, in the order of their bytes.
     pub fn list(&mut self, path: &str) -> Result<Vec<String>, FileError> {
         let dir = match self.locate(path, Follow::Yes)? {
-            Place::Root => None,
-            Place::Found(path) => Some(path),
-            Place::Missing(_) => return Err(FileError::NotFound),
-            Place::Device(_) => return Err(FileError::NotDirectory),
+            ResolvedPath::Root => None,
+            ResolvedPath::Found(path) => Some(path),
+            ResolvedPath::Missing(_) => return Err(FileError::NotFound),
+            ResolvedPath::Device(_) => return Err(FileError::NotDirectory),
         };
         let kind = |dir| self.tree.get(dir).map(|entry| &entry.kind);
         if !matches!(
@@ -257,18 +257,20 @@ impl Files {
 
     fn vacancy(&mut self, path: &str) -> Result<TreePath, FileError> {
         match self.locate(path, Follow::No)? {
-            Place::Missing(path) => Ok(path),
-            Place::Root | Place::Found(_) | Place::Device(_) => Err(FileError::Exists),
+            ResolvedPath::Missing(path) => Ok(path),
+            ResolvedPath::Root | ResolvedPath::Found(_) | ResolvedPath::Device(_) => {
+                Err(FileError::Exists)
+            }
         }
     }
 
     /// Removes what is not a directory.
     pub fn unlink(&mut self, path: &str) -> Result<(), FileError> {
         let path = match self.locate(path, Follow::No)? {
-            Place::Root => return Err(FileError::IsDirectory),
-            Place::Found(path) => path,
-            Place::Missing(_) => return Err(FileError::NotFound),
-            Place::Device(_) => return Err(FileError::Busy),
+            ResolvedPath::Root => return Err(FileError::IsDirectory),
+            ResolvedPath::Found(path) => path,
+            ResolvedPath::Missing(_) => return Err(FileError::NotFound),
+            ResolvedPath::Device(_) => return Err(FileError::Busy),
         };
         if matches!(
             self.tree.get(&path).map(|entry| &entry.kind),
@@ -283,10 +285,10 @@ impl Files {
     /// Removes an empty directory.
     pub fn remove_directory(&mut self, path: &str) -> Result<(), FileError> {
         let path = match self.locate(path, Follow::No)? {
-            Place::Root => return Err(FileError::Busy),
-            Place::Found(path) => path,
-            Place::Missing(_) => return Err(FileError::NotFound),
-            Place::Device(_) => return Err(FileError::NotDirectory),
+            ResolvedPath::Root => return Err(FileError::Busy),
+            ResolvedPath::Found(path) => path,
+            ResolvedPath::Missing(_) => return Err(FileError::NotFound),
+            ResolvedPath::Device(_) => return Err(FileError::NotDirectory),
         };
         if !matches!(
             self.tree.get(&path).map(|entry| &entry.kind),
@@ -304,9 +306,9 @@ impl Files {
     /// Removes what is at `path` with everything below it.
     pub fn remove_all(&mut self, path: &str) -> Result<(), FileError> {
         match self.locate(path, Follow::No)? {
-            Place::Root | Place::Device(_) => Err(FileError::Busy),
-            Place::Missing(_) => Err(FileError::NotFound),
-            Place::Found(path) => {
+            ResolvedPath::Root | ResolvedPath::Device(_) => Err(FileError::Busy),
+            ResolvedPath::Missing(_) => Err(FileError::NotFound),
+            ResolvedPath::Found(path) => {
                 for below in self.paths_below(&path) {
                     self.tree.remove(&below);
                 }
@@ -323,20 +325,20 @@ impl Files {
     /// rename(2).
     pub fn rename(&mut self, from: &str, to: &str) -> Result<(), FileError> {
         let from = match self.locate(from, Follow::No)? {
-            Place::Found(path) => path,
-            Place::Missing(_) => return Err(FileError::NotFound),
-            Place::Root | Place::Device(_) => return Err(FileError::Busy),
+            ResolvedPath::Found(path) => path,
+            ResolvedPath::Missing(_) => return Err(FileError::NotFound),
+            ResolvedPath::Root | ResolvedPath::Device(_) => return Err(FileError::Busy),
         };
         let moved = self.tree.get(&from).ok_or(FileError::NotFound)?;
         let is_directory = matches!(moved.kind, Kind::Directory);
         let to = match self.locate(to, Follow::No)? {
-            Place::Root | Place::Device(_) => return Err(FileError::Busy),
-            Place::Missing(_) if !is_directory && to.ends_with('/') => {
+            ResolvedPath::Root | ResolvedPath::Device(_) => return Err(FileError::Busy),
+            ResolvedPath::Missing(_) if !is_directory && to.ends_with('/') => {
                 return Err(FileError::NotDirectory);
             }
-            Place::Missing(path) => path,
-            Place::Found(path) if path == from => return Ok(()),
-            Place::Found(path) => {
+            ResolvedPath::Missing(path) => path,
+            ResolvedPath::Found(path) if path == from => return Ok(()),
+            ResolvedPath::Found(path) => {
                 let old = self.tree.get(&path).map(|entry| &entry.kind);
                 match (is_directory, matches!(old, Some(Kind::Directory))) {
                     (true, false) => return Err(FileError::NotDirectory),
@@ -371,12 +373,12 @@ impl Files {
         change: impl FnOnce(&mut Meta),
     ) -> Result<(), FileError> {
         match self.locate(path, follow)? {
-            Place::Root => change(&mut self.root.meta),
-            Place::Found(path) => {
+            ResolvedPath::Root => change(&mut self.root.meta),
+            ResolvedPath::Found(path) => {
                 change(&mut self.tree.get_mut(&path).ok_or(FileError::NotFound)?.meta);
             }
-            Place::Missing(_) => return Err(FileError::NotFound),
-            Place::Device(_) => {}
+            ResolvedPath::Missing(_) => return Err(FileError::NotFound),
+            ResolvedPath::Device(_) => {}
         }
         Ok(())
     }

@@ -21,18 +21,18 @@ pub enum Follow {
 
 /// What a path leads to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ResolvedPath {
     Root,
     Found(TreePath),
     /// Nothing, in a directory that exists.
     Missing(TreePath),
     /// A device that is there even when the tree does not have it.
-    Device(Device),
+    Device(StandardDevice),
 }
 
 /// The devices every system has, whether or not the tree holds a node for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Device {
+pub enum StandardDevice {
     /// `/dev/null`.
     Null,
     /// `/dev/full`.
@@ -43,7 +43,7 @@ pub enum Device {
     Endless(&'static str),
 }
 
-impl Device {
+impl StandardDevice {
     fn named(path: &str) -> Option<Self> {
         Some(match path {
             "dev/null" => Self::Null,
@@ -97,7 +97,7 @@ pub(super) fn locate(
     path: &str,
     follow: Follow,
     compared: &mut usize,
-) -> Result<Place, FileError> {
+) -> Result<ResolvedPath, FileError> {
     if path.is_empty() {
         return Err(FileError::NotFound);
     }
@@ -128,15 +128,15 @@ pub(super) fn locate(
         at.push_str(&name);
         *compared += at.len();
         let last = ahead.is_empty();
-        if let Some(device) = Device::named(&at) {
+        if let Some(device) = StandardDevice::named(&at) {
             return match last && !wants_directory {
-                true => Ok(Place::Device(device)),
+                true => Ok(ResolvedPath::Device(device)),
                 false => Err(FileError::NotDirectory),
             };
         }
         let here = TreePath::new(&at).map_err(|_| FileError::Invalid)?;
         match tree.get(&here).map(|entry| &entry.kind) {
-            None if last => return Ok(Place::Missing(here)),
+            None if last => return Ok(ResolvedPath::Missing(here)),
             None if at == "dev" => {}
             None => return Err(FileError::NotFound),
             Some(Kind::Symlink(target)) if !last || wants_directory || follow == Follow::Yes => {
@@ -153,8 +153,8 @@ pub(super) fn locate(
         }
     }
     match TreePath::new(&at) {
-        Ok(path) => Ok(Place::Found(path)),
-        Err(_) => Ok(Place::Root),
+        Ok(path) => Ok(ResolvedPath::Found(path)),
+        Err(_) => Ok(ResolvedPath::Root),
     }
 }
 

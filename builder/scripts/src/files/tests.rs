@@ -1,6 +1,6 @@
 use super::*;
 
-fn files() -> Files {
+fn files() -> FileSystem {
     let mut tree = Tree::new();
     let meta = Meta::root(0o644, Epoch::ZERO);
     let path = |text: &str| TreePath::new(text).unwrap();
@@ -9,7 +9,7 @@ fn files() -> Files {
     tree.put_link(path("bin"), "usr/bin", Epoch::ZERO);
     tree.put_link(path("etc/round"), "round", Epoch::ZERO);
     tree.put_file(path("usr/bin/sh"), meta, "sh");
-    Files::new(tree, Epoch::from_u32(7))
+    FileSystem::new(tree, Epoch::from_u32(7))
 }
 
 #[test]

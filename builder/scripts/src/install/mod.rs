@@ -6,18 +6,20 @@ mod order;
 mod stand_ins;
 mod unpack;
 
-use crate::debconf::{Debconf, TemplateError};
+use crate::debconf::{Debconf, QuestionTemplateError};
 use crate::debian::sysusers;
-use crate::dpkg::packages::{Package, Progress};
-use crate::dpkg::triggers::{Declared, TriggersError};
-use crate::{Call, InterpretError, Interpreter, Outcome, Registry, Script, Status, World};
+use crate::dpkg::packages::{DpkgPackage, InstallStatus};
+use crate::dpkg::triggers::{DeclaredTriggers, TriggersError};
+use crate::{
+    Call, CommandStatus, InterpretError, Interpreter, Registry, Script, ScriptOutcome, World,
+};
 use crate::{debian, decode, utilities};
 use bytes::Bytes;
 use imgbuild_base::tree::Collision;
 use imgbuild_base::{Arch, Epoch, Tree};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb::{ControlFile, UnpackedDeb};
-use order::{Action, OrderError, order};
+use order::{InstallAction, OrderError, order};
 use std::collections::{BTreeMap, BTreeSet};
 use unpack::Unpacker;
 
@@ -32,7 +34,7 @@ const ACCOUNTS: &str = "base-passwd";
 
 /// What is installed, and how.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'a> {
+pub struct InstallRequest<'a> {
     /// The packages, whole: everything a script may ask for is there.
     pub packages: &'a [UnpackedDeb],
     pub arch: Arch,
@@ -61,7 +63,7 @@ pub enum InstallError {
     #[error("package {package}: {source}")]
     Templates {
         package: String,
-        source: TemplateError,
+        source: QuestionTemplateError,
     },
 }
 
@@ -119,16 +121,16 @@ pub struct Installed {
 /// # Errors
 /// [`InstallError`] when the packages contradict each other; what scripts cannot do is in
 /// [`Installed::problems`].
-pub fn install(request: &Request<'_>) -> Result<Installed, InstallError> {
+pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> {
     let stanzas: Vec<&Stanza> = request.packages.iter().map(UnpackedDeb::control).collect();
     let actions = order(&stanzas)?;
     let mut installation = Installation::new(request);
     stand_ins::put(&mut installation.world, &stanzas);
     for action in actions {
         match action {
-            Action::Unpack(at) => installation.unpack(&request.packages[at])?,
-            Action::Configure(at) => installation.configure(&request.packages[at])?,
-            Action::ProcessTriggers => installation.process_triggers(request.packages),
+            InstallAction::Unpack(at) => installation.unpack(&request.packages[at])?,
+            InstallAction::Configure(at) => installation.configure(&request.packages[at])?,
+            InstallAction::ProcessTriggers => installation.process_triggers(request.packages),
         }
     }
     let unasked = installation
@@ -166,7 +168,7 @@ struct Installation<'a> {
 }
 
 impl<'a> Installation<'a> {
-    fn new(request: &Request<'a>) -> Self {
+    fn new(request: &InstallRequest<'a>) -> Self {
         let mut registry = Registry::default();
         utilities::register(&mut registry);
         debian::register(&mut registry);
@@ -190,9 +192,9 @@ impl<'a> Installation<'a> {
         self.run(deb, ControlFile::Preinst, &["install"]);
         let laid = self.unpacker.lay_files(&mut self.world, deb);
         self.note_collisions(&name, laid);
-        self.world.state.packages.put(Package {
+        self.world.state.packages.put(DpkgPackage {
             control: deb.control().clone(),
-            progress: Progress::Unpacked,
+            progress: InstallStatus::Unpacked,
             paths: deb.paths().cloned().collect(),
             conffiles: unpack::conffile_sums(deb),
         });
@@ -286,7 +288,7 @@ impl<'a> Installation<'a> {
             },
         };
         let arguments: Vec<String> = arguments.iter().map(|&text| text.to_owned()).collect();
-        let Outcome { status, errors, .. } = self.interpreter.run(
+        let ScriptOutcome { status, errors, .. } = self.interpreter.run(
             &mut self.world,
             &Call {
                 script: Script {
@@ -300,8 +302,8 @@ impl<'a> Installation<'a> {
             },
         )?;
         match status {
-            Status::SUCCESS => Ok(()),
-            Status(status) => Err(Cause::Failed {
+            CommandStatus::SUCCESS => Ok(()),
+            CommandStatus(status) => Err(Cause::Failed {
                 status,
                 complaint: ending(&errors),
             }),
@@ -325,10 +327,10 @@ fn other_language(text: &[u8]) -> Option<String> {
     (!matches!(name, "sh" | "dash" | "bash")).then(|| program.to_owned())
 }
 
-fn declared(deb: &UnpackedDeb) -> Result<Declared, InstallError> {
+fn declared(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
     let text = deb.control_file(ControlFile::Triggers);
     let text = text.map(|bytes| decode(bytes)).unwrap_or_default();
-    Declared::parse(&text).map_err(|source| InstallError::Triggers {
+    DeclaredTriggers::parse(&text).map_err(|source| InstallError::Triggers {
         package: deb.name().to_owned(),
         source,
     })

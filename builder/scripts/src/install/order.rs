@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// One thing to do; packages are named by their place in the list that was ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Action {
+pub(crate) enum InstallAction {
     /// Run the preinst and lay the files.
     Unpack(usize),
     Configure(usize),
@@ -28,9 +28,9 @@ pub struct OrderError {
 }
 
 /// The order for packages with these control stanzas.
-pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<Action>, OrderError> {
-    let graph = Graph::new(packages)?;
-    let mut walk = Walk::new(&graph);
+pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<InstallAction>, OrderError> {
+    let graph = DependencyGraph::new(packages)?;
+    let mut walk = OrderWalk::new(&graph);
     let essential = graph.essential(packages);
     walk.install(&essential);
     let all: Vec<usize> = graph.by_name.values().copied().collect();
@@ -39,14 +39,14 @@ pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<Action>, OrderError> {
 }
 
 /// For each package the packages that meet its dependencies.
-struct Graph {
+struct DependencyGraph {
     by_name: BTreeMap<String, usize>,
     pre_depends: Vec<Vec<usize>>,
     /// With those it pre-depends on.
     depends: Vec<Vec<usize>>,
 }
 
-impl Graph {
+impl DependencyGraph {
     fn new(packages: &[&Stanza]) -> Result<Self, OrderError> {
         let mut by_name = BTreeMap::new();
         let mut providers: BTreeMap<String, Vec<usize>> = BTreeMap::new();
@@ -137,15 +137,15 @@ fn provider(
 }
 
 /// Packages on their way.
-struct Walk<'a> {
-    graph: &'a Graph,
+struct OrderWalk<'a> {
+    graph: &'a DependencyGraph,
     unpacked: Vec<bool>,
     configured: Vec<bool>,
-    actions: Vec<Action>,
+    actions: Vec<InstallAction>,
 }
 
-impl<'a> Walk<'a> {
-    fn new(graph: &'a Graph) -> Self {
+impl<'a> OrderWalk<'a> {
+    fn new(graph: &'a DependencyGraph) -> Self {
         let count = graph.depends.len();
         Self {
             graph,
@@ -163,7 +163,7 @@ impl<'a> Walk<'a> {
         for &at in packages {
             self.configure(at);
         }
-        self.actions.push(Action::ProcessTriggers);
+        self.actions.push(InstallAction::ProcessTriggers);
     }
 
     fn unpack(&mut self, at: usize) {
@@ -174,7 +174,7 @@ impl<'a> Walk<'a> {
         for &needed in &graph.pre_depends[at] {
             self.configure(needed);
         }
-        self.actions.push(Action::Unpack(at));
+        self.actions.push(InstallAction::Unpack(at));
     }
 
     fn configure(&mut self, at: usize) {
@@ -189,7 +189,7 @@ impl<'a> Walk<'a> {
         for &needed in &graph.depends[at] {
             self.configure(needed);
         }
-        self.actions.push(Action::Configure(at));
+        self.actions.push(InstallAction::Configure(at));
     }
 }
 
@@ -207,9 +207,9 @@ mod tests {
         let told = order(&borrowed).unwrap();
         told.into_iter()
             .map(|action| match action {
-                Action::Unpack(at) => format!("unpack {}", name(&stanzas[at])),
-                Action::Configure(at) => format!("configure {}", name(&stanzas[at])),
-                Action::ProcessTriggers => "triggers".to_owned(),
+                InstallAction::Unpack(at) => format!("unpack {}", name(&stanzas[at])),
+                InstallAction::Configure(at) => format!("configure {}", name(&stanzas[at])),
+                InstallAction::ProcessTriggers => "triggers".to_owned(),
             })
             .collect()
     }

@@ -4,7 +4,7 @@
 use crate::debian::{access, statoverride};
 use crate::dpkg::diversions::{self, Diversions};
 use crate::dpkg::overrides::{self, Overrides};
-use crate::{FileError, Follow, Place, World};
+use crate::{FileError, Follow, ResolvedPath, World};
 use imgbuild_base::tree::Collision;
 use imgbuild_base::{Body, Entry, Kind, Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
@@ -57,12 +57,12 @@ pub(super) fn conffile_sums(deb: &UnpackedDeb) -> Vec<(TreePath, String)> {
 /// Lays files, and remembers whose they are.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Unpacker {
-    owners: BTreeMap<TreePath, Owner>,
+    owners: BTreeMap<TreePath, OwningPackage>,
 }
 
 /// The package whose file lies at a path.
 #[derive(Clone, Debug)]
-struct Owner {
+struct OwningPackage {
     package: String,
     /// What it may take over from others (`Replaces`).
     replaces: BTreeSet<String>,
@@ -107,7 +107,7 @@ impl Unpacker {
         tree: Tree,
     ) -> Vec<(String, Collision)> {
         let package = deb.name();
-        let owner = Owner {
+        let owner = OwningPackage {
             package: package.to_owned(),
             replaces: replaced(deb),
         };
@@ -133,7 +133,7 @@ impl Unpacker {
     fn lay_one(
         &mut self,
         world: &mut World,
-        owner: &Owner,
+        owner: &OwningPackage,
         target: &str,
         entry: Entry,
     ) -> Result<(), (String, Collision)> {
@@ -148,12 +148,12 @@ impl Unpacker {
             place => place,
         };
         let (path, old) = match place {
-            Ok(Place::Missing(path)) => (path, None),
-            Ok(Place::Found(path)) => {
+            Ok(ResolvedPath::Missing(path)) => (path, None),
+            Ok(ResolvedPath::Found(path)) => {
                 let old = world.files.tree().get(&path).cloned();
                 (path, old)
             }
-            Ok(Place::Root | Place::Device(_)) | Err(_) => return Ok(()),
+            Ok(ResolvedPath::Root | ResolvedPath::Device(_)) | Err(_) => return Ok(()),
         };
         if let Some(old) = old {
             // Directories stay as they are, and so does a link that leads to one.

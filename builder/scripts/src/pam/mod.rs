@@ -33,12 +33,12 @@ const BLOCKS: [(&str, &str, &str); 2] = [
 
 /// What a package wants in the stacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Profile {
+pub(crate) struct PamProfile {
     pub(crate) name: String,
     fields: BTreeMap<String, String>,
 }
 
-impl Profile {
+impl PamProfile {
     /// Reads a profile: fields, and lines that belong to the field above them.
     pub(crate) fn parse(name: &str, text: &str) -> Self {
         let mut profile = Self {
@@ -117,13 +117,13 @@ fn capitalised(stack: &str) -> String {
 }
 
 /// Puts profiles into the order in which they count.
-pub(crate) fn sort(profiles: &mut [Profile]) {
+pub(crate) fn sort(profiles: &mut [PamProfile]) {
     profiles.sort_by(|a, b| b.priority().cmp(&a.priority()).then(b.name.cmp(&a.name)));
 }
 
 /// The profiles in the order in which they count, without those that one of higher priority
 /// conflicts with.
-pub(crate) fn ordered(mut profiles: Vec<Profile>) -> Vec<Profile> {
+pub(crate) fn ordered(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
     sort(&mut profiles);
     let mut refused = BTreeSet::new();
     for profile in &profiles {
@@ -138,7 +138,7 @@ pub(crate) fn ordered(mut profiles: Vec<Profile>) -> Vec<Profile> {
 }
 
 /// The lines of a block: the profile's name and its line.
-fn block<'a>(profiles: &'a [Profile], stack: &str, block: &str) -> Vec<(&'a str, &'a str)> {
+fn block<'a>(profiles: &'a [PamProfile], stack: &str, block: &str) -> Vec<(&'a str, &'a str)> {
     let mut lines = Vec::new();
     let mut first = true;
     for profile in profiles {
@@ -151,7 +151,7 @@ fn block<'a>(profiles: &'a [Profile], stack: &str, block: &str) -> Vec<(&'a str,
 }
 
 /// A stack made from its template; `None` when the template lacks the blocks.
-pub(crate) fn stack(template: &str, stack: &str, profiles: &[Profile]) -> Option<String> {
+pub(crate) fn stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Option<String> {
     let kind = stack.strip_suffix("-noninteractive").unwrap_or(stack);
     let mut text = String::new();
     let mut lines = template.lines();
@@ -214,7 +214,7 @@ fn module_and_options(line: &str) -> (&str, &str) {
 }
 
 /// What pam-auth-update remembers of a stack in `/var/lib/pam`.
-pub(crate) fn saved(stack: &str, profiles: &[Profile]) -> String {
+pub(crate) fn saved(stack: &str, profiles: &[PamProfile]) -> String {
     let mut text = String::new();
     let primary = block(profiles, stack, PRIMARY);
     let entry = |text: &mut String, (name, lines): (&str, &str)| {
@@ -238,12 +238,12 @@ mod tests {
         # here's the fallback if no module succeeds\ndeny\n\
         # and here are more per-package modules (the \"Additional\" block)\n# end of pam-auth-update config\n";
 
-    fn profiles() -> Vec<Profile> {
+    fn profiles() -> Vec<PamProfile> {
         let unix = "Name: Unix\nDefault: yes\nPriority: 256\nAuth-Type: Primary\nAuth:\n\t[success=end default=ignore]\tpam_unix.so nullok try_first_pass\nAuth-Initial:\n\t[success=end default=ignore]\tpam_unix.so nullok\nSession-Type: Additional\nSession:\n\trequired\tpam_unix.so\n";
         let krb5 = "Name: Kerberos\nDefault: yes\nPriority: 704\nAuth-Type: Primary\nAuth:\n\t[success=end default=ignore]\tpam_krb5.so minimum_uid=1000\n";
         ordered(vec![
-            Profile::parse("unix", unix),
-            Profile::parse("krb5", krb5),
+            PamProfile::parse("unix", unix),
+            PamProfile::parse("krb5", krb5),
         ])
     }
 
@@ -278,8 +278,8 @@ mod tests {
 
     #[test]
     fn the_higher_priority_wins_a_conflict() {
-        let strong = Profile::parse("strong", "Priority: 9\nConflicts: weak, other\n");
-        let weak = Profile::parse("weak", "Priority: 1\nConflicts: strong\n");
+        let strong = PamProfile::parse("strong", "Priority: 9\nConflicts: weak, other\n");
+        let weak = PamProfile::parse("weak", "Priority: 1\nConflicts: strong\n");
         let kept = ordered(vec![weak, strong]);
         assert_eq!(kept.len(), 1);
         assert_eq!(kept[0].name, "strong");

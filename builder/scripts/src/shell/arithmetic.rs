@@ -1,21 +1,21 @@
 //! Arithmetic (POSIX 2.6.4): 64-bit integers, C's operators, variables by name.
 
 use super::state::{Shell, Unwind};
-use crate::syntax::ast::{Word, is_name, is_name_char};
+use crate::syntax::ast::{ShellWord, is_name, is_name_char};
 
 /// Deeper expressions are an error.
 const MOST_NESTED: u32 = 100;
 
 impl Shell<'_> {
     /// The value of an expression.
-    pub(super) fn arithmetic(&mut self, word: &Word) -> Result<i64, Unwind> {
+    pub(super) fn arithmetic(&mut self, word: &ShellWord) -> Result<i64, Unwind> {
         let text = self.expand_text(word)?;
         self.arithmetic_text(&text)
     }
 
     pub(super) fn arithmetic_text(&mut self, text: &str) -> Result<i64, Unwind> {
         let chars: Vec<char> = text.chars().filter(|char| *char != '"').collect();
-        let mut expression = Expression {
+        let mut expression = ArithmeticParser {
             shell: self,
             chars,
             at: 0,
@@ -37,7 +37,7 @@ impl Shell<'_> {
     }
 }
 
-struct Expression<'s, 'a> {
+struct ArithmeticParser<'s, 'a> {
     shell: &'s mut Shell<'a>,
     chars: Vec<char>,
     at: usize,
@@ -58,7 +58,7 @@ const LEVELS: [&[&str]; 8] = [
 ];
 const ASSIGNING: [&str; 10] = ["*", "/", "%", "+", "-", "<<", ">>", "&", "^", "|"];
 
-impl Expression<'_, '_> {
+impl ArithmeticParser<'_, '_> {
     fn error<T>(&mut self, what: &str) -> Result<T, Unwind> {
         let text: String = self.chars.iter().collect();
         self.shell

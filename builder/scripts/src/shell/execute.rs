@@ -5,8 +5,10 @@
 
 use super::state::{Flow, Shell, Unwind};
 use crate::pattern::Pattern;
-use crate::syntax::ast::{Arm, Command, CommandKind, Connector, Item, List, Pipeline, Word};
-use crate::{InterpretError, Status, Stream};
+use crate::syntax::ast::{
+    Arm, CommandKind, CommandList, Connector, ListItem, Pipeline, ShellCommand, ShellWord,
+};
+use crate::{CommandStatus, InterpretError, Stream};
 use std::rc::Rc;
 
 /// So many bytes of paths may be looked up for one step.
@@ -14,8 +16,8 @@ const COMPARED_A_STEP: usize = 1024;
 
 impl Shell<'_> {
     /// Commands one after another.
-    pub(super) fn list(&mut self, list: &List, tested: bool) -> Flow {
-        let mut status = Status::SUCCESS;
+    pub(super) fn list(&mut self, list: &CommandList, tested: bool) -> Flow {
+        let mut status = CommandStatus::SUCCESS;
         for item in &list.0 {
             status = match item.background {
                 true => self.background(item)?,
@@ -26,7 +28,7 @@ impl Shell<'_> {
         Ok(status)
     }
 
-    fn item(&mut self, item: &Item, tested: bool) -> Flow {
+    fn item(&mut self, item: &ListItem, tested: bool) -> Flow {
         let mut left = item.rest.len();
         let mut status = self.pipeline(&item.first, tested || left > 0)?;
         for (connector, pipeline) in &item.rest {
@@ -41,14 +43,14 @@ impl Shell<'_> {
 
     /// There is only one thing at a time: what goes to the background ends before the next
     /// command begins.
-    fn background(&mut self, item: &Item) -> Flow {
+    fn background(&mut self, item: &ListItem) -> Flow {
         let next = self.background.unwrap_or(super::state::PROCESS_ID) + 1;
         self.subshell(|shell| {
             shell.process.streams.set(0, Stream::null());
             shell.item(item, false)
         })?;
         self.background = Some(next);
-        Ok(Status::SUCCESS)
+        Ok(CommandStatus::SUCCESS)
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline, tested: bool) -> Flow {
@@ -61,14 +63,14 @@ impl Shell<'_> {
             }
         };
         Ok(match pipeline.negated {
-            true => Status::of(!status.success()),
+            true => CommandStatus::of(!status.success()),
             false => status,
         })
     }
 
     /// Each command's whole output becomes the next one's input.
-    fn pipe(&mut self, commands: &[Command], tested: bool) -> Flow {
-        let mut status = Status::SUCCESS;
+    fn pipe(&mut self, commands: &[ShellCommand], tested: bool) -> Flow {
+        let mut status = CommandStatus::SUCCESS;
         let mut failed = None;
         let mut input: Option<Stream> = None;
         for (position, command) in commands.iter().enumerate() {
@@ -98,7 +100,7 @@ impl Shell<'_> {
     pub(super) fn subshell(
         &mut self,
         inner: impl FnOnce(&mut Shell<'_>) -> Flow,
-    ) -> Result<Status, Unwind> {
+    ) -> Result<CommandStatus, Unwind> {
         self.deeper(|shell| {
             let mut copy = shell.fork();
             let flow = inner(&mut copy);
@@ -107,7 +109,7 @@ impl Shell<'_> {
     }
 
     /// Leaves the shell when `set -e` says so.
-    pub(super) fn check_exit(&mut self, status: Status, tested: bool) -> Flow {
+    pub(super) fn check_exit(&mut self, status: CommandStatus, tested: bool) -> Flow {
         self.status = status;
         match self.options.errexit && !tested && !status.success() {
             true => Err(Unwind::Exit(status)),
@@ -115,7 +117,7 @@ impl Shell<'_> {
         }
     }
 
-    pub(super) fn command(&mut self, command: &Command, tested: bool) -> Flow {
+    pub(super) fn command(&mut self, command: &ShellCommand, tested: bool) -> Flow {
         self.process.at.line = command.line;
         // Deep directories make every command in them dear.
         let compared = self.world.files.take_compared() / COMPARED_A_STEP;
@@ -127,7 +129,7 @@ impl Shell<'_> {
             }
             CommandKind::Function { name, body } => {
                 self.functions.insert(name.clone(), Rc::clone(body));
-                Ok(Status::SUCCESS)
+                Ok(CommandStatus::SUCCESS)
             }
             CommandKind::Subshell(list) => {
                 let status =
@@ -165,7 +167,7 @@ impl Shell<'_> {
                 }
                 match otherwise {
                     Some(body) => self.list(body, tested),
-                    None => Ok(Status::SUCCESS),
+                    None => Ok(CommandStatus::SUCCESS),
                 }
             }
             CommandKind::Loop {
@@ -181,34 +183,40 @@ impl Shell<'_> {
             CommandKind::Case { word, arms } => self.case(word, arms, tested),
             CommandKind::Condition(condition) => {
                 let holds = self.condition(condition)?;
-                self.check_exit(Status::of(holds), tested)
+                self.check_exit(CommandStatus::of(holds), tested)
             }
             CommandKind::Arithmetic(word) => {
                 let value = self.arithmetic(word)?;
-                self.check_exit(Status::of(value != 0), tested)
+                self.check_exit(CommandStatus::of(value != 0), tested)
             }
             CommandKind::Simple { .. }
             | CommandKind::Subshell(_)
-            | CommandKind::Function { .. } => Ok(Status::SUCCESS),
+            | CommandKind::Function { .. } => Ok(CommandStatus::SUCCESS),
         }
     }
 
-    fn loop_while(&mut self, until: bool, condition: &List, body: &List, tested: bool) -> Flow {
+    fn loop_while(
+        &mut self,
+        until: bool,
+        condition: &CommandList,
+        body: &CommandList,
+        tested: bool,
+    ) -> Flow {
         self.in_loop(|shell| {
-            let mut status = Status::SUCCESS;
+            let mut status = CommandStatus::SUCCESS;
             loop {
                 shell.world.budget.step(1, &shell.process.at)?;
                 match shell.list(condition, true) {
                     Ok(answer) if answer.success() == until => return Ok(status),
                     Ok(_) => {}
-                    Err(Unwind::Break(1)) => return Ok(Status::SUCCESS),
+                    Err(Unwind::Break(1)) => return Ok(CommandStatus::SUCCESS),
                     Err(Unwind::Continue(1)) => continue,
                     Err(unwind) => return Err(one_loop_less(unwind)),
                 }
                 match shell.list(body, tested) {
                     Ok(last) => status = last,
-                    Err(Unwind::Break(1)) => return Ok(Status::SUCCESS),
-                    Err(Unwind::Continue(1)) => status = Status::SUCCESS,
+                    Err(Unwind::Break(1)) => return Ok(CommandStatus::SUCCESS),
+                    Err(Unwind::Continue(1)) => status = CommandStatus::SUCCESS,
                     Err(unwind) => return Err(one_loop_less(unwind)),
                 }
             }
@@ -218,8 +226,8 @@ impl Shell<'_> {
     fn for_each(
         &mut self,
         variable: &str,
-        words: Option<&[Word]>,
-        body: &List,
+        words: Option<&[ShellWord]>,
+        body: &CommandList,
         tested: bool,
     ) -> Flow {
         let values = match words {
@@ -227,14 +235,14 @@ impl Shell<'_> {
             None => self.positional.clone(),
         };
         self.in_loop(|shell| {
-            let mut status = Status::SUCCESS;
+            let mut status = CommandStatus::SUCCESS;
             for value in values {
                 shell.world.budget.step(1, &shell.process.at)?;
                 shell.assign(variable, value)?;
                 match shell.list(body, tested) {
                     Ok(last) => status = last,
-                    Err(Unwind::Break(1)) => return Ok(Status::SUCCESS),
-                    Err(Unwind::Continue(1)) => status = Status::SUCCESS,
+                    Err(Unwind::Break(1)) => return Ok(CommandStatus::SUCCESS),
+                    Err(Unwind::Continue(1)) => status = CommandStatus::SUCCESS,
                     Err(unwind) => return Err(one_loop_less(unwind)),
                 }
             }
@@ -249,7 +257,7 @@ impl Shell<'_> {
         flow
     }
 
-    fn case(&mut self, word: &Word, arms: &[Arm], tested: bool) -> Flow {
+    fn case(&mut self, word: &ShellWord, arms: &[Arm], tested: bool) -> Flow {
         let text = self.expand_text(word)?;
         for arm in arms {
             for pattern in &arm.patterns {
@@ -259,10 +267,10 @@ impl Shell<'_> {
                 }
             }
         }
-        Ok(Status::SUCCESS)
+        Ok(CommandStatus::SUCCESS)
     }
 
-    pub(super) fn call(&mut self, body: &Command, arguments: &[String], tested: bool) -> Flow {
+    pub(super) fn call(&mut self, body: &ShellCommand, arguments: &[String], tested: bool) -> Flow {
         self.deeper(|shell| {
             let outer = std::mem::replace(&mut shell.positional, arguments.to_vec());
             let loops = std::mem::take(&mut shell.loops);
@@ -281,7 +289,7 @@ impl Shell<'_> {
     }
 
     /// The output of commands, without the newlines at its end.
-    pub(super) fn substitute(&mut self, list: &List) -> Result<String, Unwind> {
+    pub(super) fn substitute(&mut self, list: &CommandList) -> Result<String, Unwind> {
         let output = Stream::sink();
         let status = self.subshell(|shell| {
             shell.process.streams.set(1, output.clone());

@@ -1,9 +1,9 @@
 //! Expansion of words (POSIX 2.6).
 
-use super::fields::{Field, Fields};
+use super::fields::{ExpandedField, FieldCollector};
 use super::parameters::Expansion;
 use super::state::{Shell, Unwind};
-use crate::syntax::ast::{Operation, Part, Word};
+use crate::syntax::ast::{Operation, ShellWord, WordPart};
 
 /// How the parts of a word become fields.
 #[derive(Clone, Copy)]
@@ -17,7 +17,7 @@ struct Splitting {
 
 impl Shell<'_> {
     /// The fields of words: split, and with patterns replaced by the files they fit.
-    pub(super) fn expand_words(&mut self, words: &[Word]) -> Result<Vec<String>, Unwind> {
+    pub(super) fn expand_words(&mut self, words: &[ShellWord]) -> Result<Vec<String>, Unwind> {
         let mut result = Vec::with_capacity(words.len());
         for word in words {
             if let Some(text) = word.literal()
@@ -33,7 +33,7 @@ impl Shell<'_> {
         Ok(result)
     }
 
-    fn add_files(&mut self, field: Field, result: &mut Vec<String>) -> Result<(), Unwind> {
+    fn add_files(&mut self, field: ExpandedField, result: &mut Vec<String>) -> Result<(), Unwind> {
         if field.is_glob && !self.options.noglob {
             let files = self.glob(&field.pattern)?;
             if !files.is_empty() {
@@ -46,8 +46,8 @@ impl Shell<'_> {
         Ok(())
     }
 
-    fn fields(&mut self, word: &Word) -> Result<Vec<Field>, Unwind> {
-        let mut fields = Fields::default();
+    fn fields(&mut self, word: &ShellWord) -> Result<Vec<ExpandedField>, Unwind> {
+        let mut fields = FieldCollector::default();
         let manner = Splitting {
             quoted: false,
             split: true,
@@ -58,7 +58,7 @@ impl Shell<'_> {
     }
 
     /// A word as one text: assigned values, targets of redirections, here-documents.
-    pub(super) fn expand_text(&mut self, word: &Word) -> Result<String, Unwind> {
+    pub(super) fn expand_text(&mut self, word: &ShellWord) -> Result<String, Unwind> {
         if let Some(text) = word.literal() {
             return Ok(text.to_owned());
         }
@@ -66,12 +66,12 @@ impl Shell<'_> {
     }
 
     /// A word as a pattern, in which quoted characters mean themselves.
-    pub(super) fn expand_pattern(&mut self, word: &Word) -> Result<String, Unwind> {
+    pub(super) fn expand_pattern(&mut self, word: &ShellWord) -> Result<String, Unwind> {
         Ok(self.unsplit(word)?.pattern)
     }
 
-    fn unsplit(&mut self, word: &Word) -> Result<Field, Unwind> {
-        let mut fields = Fields::default();
+    fn unsplit(&mut self, word: &ShellWord) -> Result<ExpandedField, Unwind> {
+        let mut fields = FieldCollector::default();
         let manner = Splitting {
             quoted: false,
             split: false,
@@ -81,36 +81,41 @@ impl Shell<'_> {
         Ok(fields.joined())
     }
 
-    fn parts(&mut self, parts: &[Part], manner: Splitting, to: &mut Fields) -> Result<(), Unwind> {
+    fn parts(
+        &mut self,
+        parts: &[WordPart],
+        manner: Splitting,
+        to: &mut FieldCollector,
+    ) -> Result<(), Unwind> {
         self.world.budget.step(1, &self.process.at)?;
         for part in parts {
             match part {
-                Part::Literal(text) if manner.quoted => to.quoted(text),
-                Part::Literal(text) if manner.split && manner.split_literals => {
+                WordPart::Literal(text) if manner.quoted => to.quoted(text),
+                WordPart::Literal(text) if manner.split && manner.split_literals => {
                     to.split(text, &self.separators());
                 }
-                Part::Literal(text) => to.unquoted(text),
-                Part::Quoted(text) => to.quoted(text),
-                Part::Double(inner) => {
+                WordPart::Literal(text) => to.unquoted(text),
+                WordPart::Quoted(text) => to.quoted(text),
+                WordPart::Double(inner) => {
                     if !self.is_nothing(inner) {
                         to.quoted("");
                     }
                     let quoted = true;
                     self.parts(inner, Splitting { quoted, ..manner }, to)?;
                 }
-                Part::Tilde(user) => {
+                WordPart::Tilde(user) => {
                     let home = self.home(user);
                     to.quoted(&home);
                 }
-                Part::Parameter(parameter) => {
+                WordPart::Parameter(parameter) => {
                     let expansion = self.parameter(parameter, manner.quoted)?;
                     self.add(expansion, manner, to)?;
                 }
-                Part::Substitution(list) => {
+                WordPart::Substitution(list) => {
                     let text = self.substitute(list)?;
                     self.add_text(&text, manner, to);
                 }
-                Part::Arithmetic(word) => {
+                WordPart::Arithmetic(word) => {
                     let value = self.arithmetic(word)?;
                     self.add_text(&value.to_string(), manner, to);
                 }
@@ -123,7 +128,7 @@ impl Shell<'_> {
         &mut self,
         expansion: Expansion<'_>,
         manner: Splitting,
-        to: &mut Fields,
+        to: &mut FieldCollector,
     ) -> Result<(), Unwind> {
         match expansion {
             Expansion::Text(text) => self.add_text(&text, manner, to),
@@ -154,7 +159,7 @@ impl Shell<'_> {
         Ok(())
     }
 
-    fn add_text(&mut self, text: &str, manner: Splitting, to: &mut Fields) {
+    fn add_text(&mut self, text: &str, manner: Splitting, to: &mut FieldCollector) {
         if manner.quoted {
             to.quoted(text);
         } else if manner.split {
@@ -165,9 +170,9 @@ impl Shell<'_> {
     }
 
     /// Whether double quotes hold only `$@` with nothing in it, and so make no field.
-    fn is_nothing(&self, parts: &[Part]) -> bool {
-        let is_empty_list = |part: &Part| match part {
-            Part::Parameter(parameter) if matches!(parameter.operation, Operation::Plain) => {
+    fn is_nothing(&self, parts: &[WordPart]) -> bool {
+        let is_empty_list = |part: &WordPart| match part {
+            WordPart::Parameter(parameter) if matches!(parameter.operation, Operation::Plain) => {
                 match (&parameter.index, parameter.name.as_str()) {
                     (None, "@") => self.positional.is_empty(),
                     (Some(index), name) if index.literal() == Some("@") => {

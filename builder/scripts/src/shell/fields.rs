@@ -4,7 +4,7 @@ use crate::pattern;
 
 /// A field: its text, and the pattern of file names it is when not everything was quoted.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Field {
+pub(super) struct ExpandedField {
     pub(super) text: String,
     pub(super) pattern: String,
     pub(super) is_glob: bool,
@@ -12,16 +12,16 @@ pub(super) struct Field {
 
 /// Collects the fields of one word.
 #[derive(Debug, Default)]
-pub(super) struct Fields {
-    done: Vec<Field>,
-    current: Field,
+pub(super) struct FieldCollector {
+    done: Vec<ExpandedField>,
+    current: ExpandedField,
     /// Whether the current field is there even when it is empty.
     exists: bool,
     /// White space of IFS has just ended a field: a separator that follows belongs to it.
     after_blank: bool,
 }
 
-impl Fields {
+impl FieldCollector {
     /// Text that no longer means anything but itself. Even the empty text makes a field.
     pub(super) fn quoted(&mut self, text: &str) {
         self.exists = true;
@@ -79,13 +79,13 @@ impl Fields {
         }
     }
 
-    pub(super) fn finish(mut self) -> Vec<Field> {
+    pub(super) fn finish(mut self) -> Vec<ExpandedField> {
         self.end_if_there();
         self.done
     }
 
     /// Everything as one field, where nothing is split.
-    pub(super) fn joined(self) -> Field {
+    pub(super) fn joined(self) -> ExpandedField {
         self.current
     }
 }
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     fn split(text: &str, separators: &str) -> Vec<String> {
-        let mut fields = Fields::default();
+        let mut fields = FieldCollector::default();
         fields.split(text, separators);
         fields
             .finish()

@@ -16,4 +16,4 @@ mod simple;
 mod state;
 
 pub use interpreter::Interpreter;
-pub use run::{Call, Outcome};
+pub use run::{Call, ScriptOutcome};

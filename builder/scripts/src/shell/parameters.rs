@@ -4,23 +4,23 @@ use super::state::{PROCESS_ID, Shell, Unwind};
 use crate::encode;
 use crate::pattern::Pattern;
 use crate::syntax::Dialect;
-use crate::syntax::ast::{Fallback, Operation, Parameter, Word};
+use crate::syntax::ast::{Fallback, Operation, Parameter, ShellWord};
 
 /// What a parameter expands to.
 pub(super) enum Expansion<'w> {
     Text(String),
     Fields(Vec<String>),
     /// The word of `${x-word}`, still to be expanded.
-    Word(&'w Word),
+    Word(&'w ShellWord),
 }
 
-enum Value {
+enum ParameterValue {
     Unset,
     Text(String),
     List(Vec<String>),
 }
 
-impl Value {
+impl ParameterValue {
     fn is_null(&self) -> bool {
         match self {
             Self::Unset => true,
@@ -71,7 +71,7 @@ impl Shell<'_> {
                 pattern,
             } => {
                 let pattern = Pattern::new(&self.expand_pattern(pattern)?);
-                if let Value::Text(text) = &value {
+                if let ParameterValue::Text(text) = &value {
                     self.world.budget.step(text.len() / 16, &self.process.at)?;
                 }
                 value.map(|text| removed(text, &pattern, *suffix, *longest))
@@ -88,19 +88,19 @@ impl Shell<'_> {
             Operation::Plain | Operation::Fallback { .. } | Operation::Bad => value,
         };
         Ok(match value {
-            Value::Unset => Expansion::Text(String::new()),
-            Value::Text(text) => Expansion::Text(text),
-            Value::List(values) => Expansion::Fields(values),
+            ParameterValue::Unset => Expansion::Text(String::new()),
+            ParameterValue::Text(text) => Expansion::Text(text),
+            ParameterValue::List(values) => Expansion::Fields(values),
         })
     }
 
     fn fallback<'w>(
         &mut self,
         parameter: &'w Parameter,
-        value: Value,
+        value: ParameterValue,
         kind: Fallback,
         colon: bool,
-        word: &'w Word,
+        word: &'w ShellWord,
     ) -> Result<Expansion<'w>, Unwind> {
         let missing = if colon {
             value.is_null()
@@ -129,37 +129,42 @@ impl Shell<'_> {
                 self.fail(&format!("{}: {message}", parameter.name))
             }
             (Fallback::Use | Fallback::Assign | Fallback::Fail, false) => Ok(match value {
-                Value::Unset => Expansion::Text(String::new()),
-                Value::Text(text) => Expansion::Text(text),
-                Value::List(values) => Expansion::Fields(values),
+                ParameterValue::Unset => Expansion::Text(String::new()),
+                ParameterValue::Text(text) => Expansion::Text(text),
+                ParameterValue::List(values) => Expansion::Fields(values),
             }),
         }
     }
 
-    fn value(&mut self, parameter: &Parameter, quoted: bool) -> Result<Value, Unwind> {
+    fn value(&mut self, parameter: &Parameter, quoted: bool) -> Result<ParameterValue, Unwind> {
         let name = parameter.name.as_str();
         if let Some(index) = &parameter.index {
             return self.element(name, index, quoted);
         }
         Ok(match name {
-            "@" => Value::List(self.positional.clone()),
-            "*" if quoted => Value::Text(self.joined(&self.positional)),
-            "*" => Value::List(self.positional.clone()),
+            "@" => ParameterValue::List(self.positional.clone()),
+            "*" if quoted => ParameterValue::Text(self.joined(&self.positional)),
+            "*" => ParameterValue::List(self.positional.clone()),
             _ => match self.text(name) {
-                Some(text) => Value::Text(text),
-                None => Value::Unset,
+                Some(text) => ParameterValue::Text(text),
+                None => ParameterValue::Unset,
             },
         })
     }
 
     /// An element of one of bash's arrays, or all of them.
-    fn element(&mut self, name: &str, index: &Word, quoted: bool) -> Result<Value, Unwind> {
+    fn element(
+        &mut self,
+        name: &str,
+        index: &ShellWord,
+        quoted: bool,
+    ) -> Result<ParameterValue, Unwind> {
         let scalar = || self.text(name).map(|text| vec![text]).unwrap_or_default();
         let values = self.arrays.get(name).cloned().unwrap_or_else(scalar);
         match index.literal() {
-            Some("@") => return Ok(Value::List(values)),
-            Some("*") if quoted => return Ok(Value::Text(self.joined(&values))),
-            Some("*") => return Ok(Value::List(values)),
+            Some("@") => return Ok(ParameterValue::List(values)),
+            Some("*") if quoted => return Ok(ParameterValue::Text(self.joined(&values))),
+            Some("*") => return Ok(ParameterValue::List(values)),
             _ => {}
         }
         let index = self.arithmetic(index)?;
@@ -170,7 +175,7 @@ impl Shell<'_> {
                 .and_then(|length| usize::try_from(length + index).ok()),
         };
         let value = index.and_then(|index| values.get(index).cloned());
-        Ok(value.map_or(Value::Unset, Value::Text))
+        Ok(value.map_or(ParameterValue::Unset, ParameterValue::Text))
     }
 
     /// `"$*"`: joined by the first character of IFS.
@@ -210,38 +215,38 @@ impl Shell<'_> {
     fn length<'w>(
         &mut self,
         parameter: &Parameter,
-        value: &Value,
+        value: &ParameterValue,
     ) -> Result<Expansion<'w>, Unwind> {
         let length = match value {
-            Value::Unset => 0,
-            Value::Text(text) => encode(text).len(),
-            Value::List(values) if parameter.index.is_some() => values.len(),
-            Value::List(values) => values.len(),
+            ParameterValue::Unset => 0,
+            ParameterValue::Text(text) => encode(text).len(),
+            ParameterValue::List(values) if parameter.index.is_some() => values.len(),
+            ParameterValue::List(values) => values.len(),
         };
         Ok(Expansion::Text(length.to_string()))
     }
 
     fn substring(
         &mut self,
-        value: Value,
-        offset: &Word,
-        length: Option<&Word>,
-    ) -> Result<Value, Unwind> {
+        value: ParameterValue,
+        offset: &ShellWord,
+        length: Option<&ShellWord>,
+    ) -> Result<ParameterValue, Unwind> {
         let offset = self.arithmetic(offset)?;
         let length = match length {
             Some(length) => Some(self.arithmetic(length)?),
             None => None,
         };
         Ok(match value {
-            Value::Unset => Value::Unset,
-            Value::Text(text) => {
+            ParameterValue::Unset => ParameterValue::Unset,
+            ParameterValue::Text(text) => {
                 let chars: Vec<char> = text.chars().collect();
                 let (start, end) = window(chars.len(), offset, length);
-                Value::Text(chars[start..end].iter().collect())
+                ParameterValue::Text(chars[start..end].iter().collect())
             }
-            Value::List(values) => {
+            ParameterValue::List(values) => {
                 let (start, end) = window(values.len(), offset, length);
-                Value::List(values[start..end].to_vec())
+                ParameterValue::List(values[start..end].to_vec())
             }
         })
     }

@@ -2,10 +2,11 @@
 //! lie in the tree.
 
 use super::interpreter::Interpreter;
-use super::run::{Text, stop};
+use super::run::{TextOrigin, stop};
 use super::state::{Flow, Shell};
 use crate::{
-    FileError, Follow, InterpretError, Invocation, Presence, Process, Reason, Status, World, encode,
+    CommandStatus, FileError, Follow, InterpretError, Invocation, Presence, Process, RefusalReason,
+    World, encode,
 };
 use imgbuild_base::Kind;
 
@@ -68,7 +69,7 @@ const ESSENTIAL: [&str; 43] = [
 ];
 
 /// Where a command was found.
-pub(super) enum Found {
+pub(super) enum CommandLocation {
     /// A command of the registry, under the path a script would see.
     Command(crate::Command, String),
     File(String),
@@ -76,7 +77,7 @@ pub(super) enum Found {
     Unknown,
 }
 
-impl Found {
+impl CommandLocation {
     /// The path a script sees.
     pub(super) fn path(self, name: &str) -> String {
         match self {
@@ -88,26 +89,38 @@ impl Found {
 
 impl Interpreter {
     /// What `name` calls.
-    pub(super) fn find(&self, world: &mut World, process: &Process, name: &str) -> Option<Found> {
+    pub(super) fn find(
+        &self,
+        world: &mut World,
+        process: &Process,
+        name: &str,
+    ) -> Option<CommandLocation> {
         if name.contains('/') {
             return self.find_path(world, process, name);
         }
         let in_tree = program_in_path(world, process, name);
         match (self.registry.get(name), in_tree) {
-            (Some(command), Some(path)) => Some(Found::Command(command, path)),
-            (Some(command), None) if command.presence == Presence::Always => {
-                Some(Found::Command(command, format!("/usr/bin/{name}")))
-            }
+            (Some(command), Some(path)) => Some(CommandLocation::Command(command, path)),
+            (Some(command), None) if command.presence == Presence::Always => Some(
+                CommandLocation::Command(command, format!("/usr/bin/{name}")),
+            ),
             (None, Some(path)) => match self.find_path(world, process, &path) {
-                Some(Found::Command(command, _)) => Some(Found::Command(command, path)),
+                Some(CommandLocation::Command(command, _)) => {
+                    Some(CommandLocation::Command(command, path))
+                }
                 other => other,
             },
-            (_, None) if ESSENTIAL.contains(&name) => Some(Found::Unknown),
+            (_, None) if ESSENTIAL.contains(&name) => Some(CommandLocation::Unknown),
             (_, None) => None,
         }
     }
 
-    fn find_path(&self, world: &mut World, process: &Process, name: &str) -> Option<Found> {
+    fn find_path(
+        &self,
+        world: &mut World,
+        process: &Process,
+        name: &str,
+    ) -> Option<CommandLocation> {
         let path = process.absolute(name);
         let real = world.files.canonical(&path).ok();
         let exists = world.files.exists(&path);
@@ -121,10 +134,10 @@ impl Interpreter {
             if let Some(command) = command
                 && (exists || command.presence == Presence::Always)
             {
-                return Some(Found::Command(command, path));
+                return Some(CommandLocation::Command(command, path));
             }
         }
-        exists.then_some(Found::File(path))
+        exists.then_some(CommandLocation::File(path))
     }
 
     pub(super) fn launch_program(
@@ -132,9 +145,9 @@ impl Interpreter {
         world: &mut World,
         process: &mut Process,
         words: &[String],
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         let Some((name, arguments)) = words.split_first() else {
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         };
         let file = name.rsplit('/').next().unwrap_or(name);
         let is_program = !name.contains('/')
@@ -145,15 +158,17 @@ impl Interpreter {
             return self.launch_shell(world, process, words);
         }
         match self.find(world, process, name) {
-            Some(Found::Command(command, _)) => {
+            Some(CommandLocation::Command(command, _)) => {
                 let name = name.rsplit('/').next().unwrap_or(name);
                 self.invoke(world, process, command.run, name, arguments)
             }
-            Some(Found::File(path)) => self.launch_file(world, process, &path, words),
-            Some(Found::Unknown) => Err(stop(&process.at, words.join(" "), Reason::Unknown)),
+            Some(CommandLocation::File(path)) => self.launch_file(world, process, &path, words),
+            Some(CommandLocation::Unknown) => {
+                Err(stop(&process.at, words.join(" "), RefusalReason::Unknown))
+            }
             None => {
                 complain(world, process, &format!("{name}: not found"))?;
-                Ok(Status::NOT_FOUND)
+                Ok(CommandStatus::NOT_FOUND)
             }
         }
     }
@@ -162,10 +177,10 @@ impl Interpreter {
         &self,
         world: &mut World,
         process: &mut Process,
-        run: crate::Run,
+        run: crate::CommandFn,
         name: &str,
         arguments: &[String],
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         world.budget.enter(&process.at)?;
         let mut call = Invocation {
             name,
@@ -186,7 +201,7 @@ impl Interpreter {
         world: &mut World,
         process: &mut Process,
         words: &[String],
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         let mut rest = &words[1..];
         let mut options = String::new();
         let (mut commands, mut from_input) = (false, false);
@@ -216,7 +231,7 @@ impl Interpreter {
             && rest.first().is_some_and(|script| script.contains('/'))
             && matches!(
                 self.find(world, process, &rest[0]),
-                Some(Found::Command(..))
+                Some(CommandLocation::Command(..))
             )
         {
             return self.launch_program(world, process, rest);
@@ -225,7 +240,7 @@ impl Interpreter {
         let Some((first, arguments)) = rest.split_first().filter(|_| !from_input) else {
             if commands {
                 complain(world, process, "-c requires an argument")?;
-                return Ok(Status::USAGE);
+                return Ok(CommandStatus::USAGE);
             }
             let input = match child.streams.get(0).cloned() {
                 Some(stream) => stream.read_all(&mut world.files).unwrap_or_default(),
@@ -235,13 +250,13 @@ impl Interpreter {
                 world,
                 child,
                 &words[0],
-                Text::Command(&input),
+                TextOrigin::Command(&input),
                 rest,
                 &options,
             );
         };
         if commands {
-            let text = Text::Command(first.as_bytes());
+            let text = TextOrigin::Command(first.as_bytes());
             let (name, arguments) = arguments.split_first().unwrap_or((&words[0], &[]));
             return self.child(world, child, name, text, arguments, &options);
         }
@@ -249,7 +264,7 @@ impl Interpreter {
         match world.files.read(&path) {
             Ok(content) => {
                 child.at.script.name = path;
-                let text = Text::Script(&content);
+                let text = TextOrigin::Script(&content);
                 self.child(world, child, first, text, arguments, &options)
             }
             Err(_) => {
@@ -258,7 +273,7 @@ impl Interpreter {
                     process,
                     &format!("cannot open {first}: No such file"),
                 )?;
-                Ok(Status::USAGE)
+                Ok(CommandStatus::USAGE)
             }
         }
     }
@@ -268,10 +283,10 @@ impl Interpreter {
         world: &mut World,
         child: Process,
         name: &str,
-        text: Text<'_>,
+        text: TextOrigin<'_>,
         arguments: &[String],
         options: &str,
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         let at = child.at.clone();
         world.budget.enter(&at)?;
         let status = self.script(world, child, name, text, arguments, options);
@@ -286,7 +301,7 @@ impl Interpreter {
         process: &mut Process,
         path: &str,
         words: &[String],
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         let (name, arguments) = (&words[0], &words[1..]);
         let refused = match world.files.stat(path, Follow::Yes) {
             Ok(entry) if matches!(entry.kind, Kind::Directory) => Some(FileError::IsDirectory),
@@ -297,7 +312,7 @@ impl Interpreter {
         // What exists and is executable goes on; everything else is "Permission denied".
         if refused != Some(FileError::Exists) {
             complain(world, process, &format!("{name}: Permission denied"))?;
-            return Ok(Status(126));
+            return Ok(CommandStatus(126));
         }
         let content = world.files.read(path).unwrap_or_default();
         match language(&content) {
@@ -305,19 +320,26 @@ impl Interpreter {
                 let mut child = process.child();
                 child.at.script.name = path.to_owned();
                 child.at.line = 1;
-                self.child(world, child, name, Text::Script(&content), arguments, "")
+                self.child(
+                    world,
+                    child,
+                    name,
+                    TextOrigin::Script(&content),
+                    arguments,
+                    "",
+                )
             }
             Language::Compiled => {
                 let path = path.to_owned();
                 Err(stop(
                     &process.at,
                     words.join(" "),
-                    Reason::Compiled { path },
+                    RefusalReason::Compiled { path },
                 ))
             }
             Language::Other(interpreter) => {
                 let path = path.to_owned();
-                let reason = Reason::OtherLanguage { path, interpreter };
+                let reason = RefusalReason::OtherLanguage { path, interpreter };
                 Err(stop(&process.at, words.join(" "), reason))
             }
         }

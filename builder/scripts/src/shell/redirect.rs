@@ -2,18 +2,18 @@
 
 use super::state::{Shell, Unwind};
 use crate::syntax::ast::{Redirection, RedirectionKind};
-use crate::{Descriptor, FileError, Place, Reason, Status, Stream};
+use crate::{CommandStatus, FileDescriptor, FileError, RefusalReason, ResolvedPath, Stream};
 
 /// What descriptors were before a redirection, in the order they were changed.
-pub(super) type Saved = Vec<(Descriptor, Option<Stream>)>;
+pub(super) type Saved = Vec<(FileDescriptor, Option<Stream>)>;
 
 /// Why a redirection did not come about.
-enum Refusal {
+enum RedirectFailure {
     Message(String),
     Unwind(Unwind),
 }
 
-impl From<Unwind> for Refusal {
+impl From<Unwind> for RedirectFailure {
     fn from(unwind: Unwind) -> Self {
         Self::Unwind(unwind)
     }
@@ -25,19 +25,19 @@ impl Shell<'_> {
     pub(super) fn redirect(
         &mut self,
         redirections: &[Redirection],
-    ) -> Result<Result<Saved, Status>, Unwind> {
+    ) -> Result<Result<Saved, CommandStatus>, Unwind> {
         let mut saved = Saved::new();
         for redirection in redirections {
             match self.open(redirection, &mut saved) {
                 Ok(()) => {}
-                Err(Refusal::Unwind(unwind)) => {
+                Err(RedirectFailure::Unwind(unwind)) => {
                     self.restore(saved);
                     return Err(unwind);
                 }
-                Err(Refusal::Message(message)) => {
+                Err(RedirectFailure::Message(message)) => {
                     self.complain(&message)?;
                     self.restore(saved);
-                    return Ok(Err(Status::USAGE));
+                    return Ok(Err(CommandStatus::USAGE));
                 }
             }
         }
@@ -53,7 +53,11 @@ impl Shell<'_> {
         }
     }
 
-    fn open(&mut self, redirection: &Redirection, saved: &mut Saved) -> Result<(), Refusal> {
+    fn open(
+        &mut self,
+        redirection: &Redirection,
+        saved: &mut Saved,
+    ) -> Result<(), RedirectFailure> {
         let default = match &redirection.kind {
             RedirectionKind::Read(_)
             | RedirectionKind::ReadWrite(_)
@@ -70,15 +74,15 @@ impl Shell<'_> {
             }
             RedirectionKind::Write { to, clobber } => {
                 let path = self.expand_text(to)?;
-                self.open_to_write(&path, Mode::Truncate { clobber: *clobber })?
+                self.open_to_write(&path, OpenMode::Truncate { clobber: *clobber })?
             }
             RedirectionKind::Append(word) => {
                 let path = self.expand_text(word)?;
-                self.open_to_write(&path, Mode::Append)?
+                self.open_to_write(&path, OpenMode::Append)?
             }
             RedirectionKind::ReadWrite(word) => {
                 let path = self.expand_text(word)?;
-                self.open_to_write(&path, Mode::ReadWrite)?
+                self.open_to_write(&path, OpenMode::ReadWrite)?
             }
             RedirectionKind::Document(body) => {
                 let text = match body.get() {
@@ -94,8 +98,8 @@ impl Shell<'_> {
             RedirectionKind::WriteBoth { to, append } => {
                 let path = self.expand_text(to)?;
                 let mode = match append {
-                    true => Mode::Append,
-                    false => Mode::Truncate { clobber: true },
+                    true => OpenMode::Append,
+                    false => OpenMode::Truncate { clobber: true },
                 };
                 let stream = self.open_to_write(&path, mode)?;
                 saved.push((2, self.process.streams.set(2, stream.clone())));
@@ -114,20 +118,22 @@ impl Shell<'_> {
         Ok(())
     }
 
-    fn duplicate(&self, from: &str) -> Result<Stream, Refusal> {
-        let number: Option<Descriptor> = from.parse().ok();
+    fn duplicate(&self, from: &str) -> Result<Stream, RedirectFailure> {
+        let number: Option<FileDescriptor> = from.parse().ok();
         match number.and_then(|number| self.process.streams.get(number)) {
             Some(stream) => Ok(stream.clone()),
-            None if number.is_some() => Err(Refusal::Message(format!(
+            None if number.is_some() => Err(RedirectFailure::Message(format!(
                 "{from}: {}",
                 FileError::BadDescriptor
             ))),
-            None => Err(Refusal::Message("Syntax error: Bad fd number".to_owned())),
+            None => Err(RedirectFailure::Message(
+                "Syntax error: Bad fd number".to_owned(),
+            )),
         }
     }
 
     /// A path that means a descriptor of this process.
-    fn own_descriptor(&self, path: &str) -> Option<Result<Stream, Refusal>> {
+    fn own_descriptor(&self, path: &str) -> Option<Result<Stream, RedirectFailure>> {
         let number = match path {
             "/dev/stdin" => "0",
             "/dev/stdout" => "1",
@@ -139,7 +145,7 @@ impl Shell<'_> {
         Some(self.duplicate(number))
     }
 
-    fn open_to_read(&mut self, path: &str) -> Result<Stream, Refusal> {
+    fn open_to_read(&mut self, path: &str) -> Result<Stream, RedirectFailure> {
         if let Some(stream) = self.own_descriptor(path) {
             return stream;
         }
@@ -148,36 +154,41 @@ impl Shell<'_> {
             // Opening is harmless; reading ends the script.
             Err(FileError::Endless(device)) => Ok(Stream::endless(device)),
             Err(FileError::IsDirectory) => Ok(Stream::null()),
-            Err(error) => Err(Refusal::Message(format!(
+            Err(error) => Err(RedirectFailure::Message(format!(
                 "cannot open {path}: {}",
                 short(error)
             ))),
         }
     }
 
-    fn open_to_write(&mut self, path: &str, mode: Mode) -> Result<Stream, Refusal> {
+    fn open_to_write(&mut self, path: &str, mode: OpenMode) -> Result<Stream, RedirectFailure> {
         if let Some(stream) = self.own_descriptor(path) {
             return stream;
         }
         let absolute = self.process.absolute(path);
-        if let Mode::Truncate { clobber: false } = mode
+        if let OpenMode::Truncate { clobber: false } = mode
             && self.options.noclobber
-            && let Ok(Place::Found(_)) = self.world.files.locate(&absolute, crate::Follow::Yes)
+            && let Ok(ResolvedPath::Found(_)) =
+                self.world.files.locate(&absolute, crate::Follow::Yes)
         {
-            return Err(Refusal::Message(format!(
+            return Err(RedirectFailure::Message(format!(
                 "cannot create {path}: File exists"
             )));
         }
-        let truncate = matches!(mode, Mode::Truncate { .. });
+        let truncate = matches!(mode, OpenMode::Truncate { .. });
         let bits = 0o666 & !self.process.umask;
         match self.world.files.open_for_writing(&absolute, bits, truncate) {
             Ok(Some(file)) => {
-                let append = matches!(mode, Mode::Append);
-                Ok(Stream::file(file, append, matches!(mode, Mode::ReadWrite)))
+                let append = matches!(mode, OpenMode::Append);
+                Ok(Stream::file(
+                    file,
+                    append,
+                    matches!(mode, OpenMode::ReadWrite),
+                ))
             }
             Ok(None) if absolute == "/dev/full" => Ok(Stream::endless("/dev/full")),
             Ok(None) => Ok(Stream::null()),
-            Err(error) => Err(Refusal::Message(format!(
+            Err(error) => Err(RedirectFailure::Message(format!(
                 "cannot create {path}: {}",
                 short(error)
             ))),
@@ -188,7 +199,7 @@ impl Shell<'_> {
     pub(super) fn check_endless(&self, stream: &Stream) -> Result<(), Unwind> {
         match stream.endless_device() {
             Some(device) => {
-                let reason = Reason::Impossible(format!(
+                let reason = RefusalReason::Impossible(format!(
                     "{device} is not available: it is endless, and images must be reproducible"
                 ));
                 let command = "read".to_owned();
@@ -200,7 +211,7 @@ impl Shell<'_> {
 }
 
 #[derive(Clone, Copy)]
-enum Mode {
+enum OpenMode {
     Truncate { clobber: bool },
     Append,
     ReadWrite,

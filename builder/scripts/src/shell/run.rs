@@ -1,16 +1,16 @@
 //! Running a script: its arguments, and what came of it.
 
 use super::interpreter::Interpreter;
-use super::state::{Options, Shell, Unwind};
-use crate::syntax::{Dialect, Parser, SyntaxError};
+use super::state::{Shell, ShellOptions, Unwind};
+use crate::syntax::{Dialect, ScriptParser, SyntaxError};
 use crate::{
-    InterpretError, Launcher, Process, Reason, Script, Span, Status, Stream, Streams,
-    Uninterpretable, World, decode,
+    CommandStatus, InterpretError, Launcher, Process, RefusalReason, Script, ScriptLine, Stream,
+    Streams, Uninterpretable, World, decode,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// The stack of the thread that interprets: the deepest script that [`crate::Limits`] allow fits.
+/// The stack of the thread that interprets: the deepest script that [`crate::ScriptLimits`] allow fits.
 const STACK: usize = 512 << 20;
 
 /// A call of a script.
@@ -28,8 +28,8 @@ pub struct Call<'a> {
 
 /// What came of a script that ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
-    pub status: Status,
+pub struct ScriptOutcome {
+    pub status: CommandStatus,
     /// What it wrote to its output.
     pub output: Vec<u8>,
     /// What it wrote to its errors.
@@ -42,7 +42,7 @@ impl Interpreter {
     /// # Errors
     /// [`InterpretError`] when the script calls what imgbuild cannot do or uses more than its limits.
     /// The world then holds what the script had done so far.
-    pub fn run(&self, world: &mut World, call: &Call<'_>) -> Result<Outcome, InterpretError> {
+    pub fn run(&self, world: &mut World, call: &Call<'_>) -> Result<ScriptOutcome, InterpretError> {
         world.budget = crate::Budget::new(world.budget.limits());
         std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().stack_size(STACK);
@@ -51,21 +51,25 @@ impl Interpreter {
                 Ok(Ok(result)) => result,
                 Ok(Err(panic)) => std::panic::resume_unwind(panic),
                 Err(error) => Err(stop(
-                    &Span {
+                    &ScriptLine {
                         script: call.script.clone(),
                         line: 1,
                     },
                     call.script.to_string(),
-                    Reason::Impossible(format!("cannot start a thread: {error}")),
+                    RefusalReason::Impossible(format!("cannot start a thread: {error}")),
                 )),
             }
         })
     }
 
-    fn run_here(&self, world: &mut World, call: &Call<'_>) -> Result<Outcome, InterpretError> {
+    fn run_here(
+        &self,
+        world: &mut World,
+        call: &Call<'_>,
+    ) -> Result<ScriptOutcome, InterpretError> {
         let (output, errors) = (Stream::sink(), Stream::sink());
         let input = Stream::reader(call.input.clone());
-        let at = Span {
+        let at = ScriptLine {
             script: call.script.clone(),
             line: 1,
         };
@@ -79,11 +83,11 @@ impl Interpreter {
             world,
             process,
             &call.script.name,
-            Text::Script(call.source),
+            TextOrigin::Script(call.source),
             call.arguments,
             "",
         )?;
-        Ok(Outcome {
+        Ok(ScriptOutcome {
             status,
             output: output.take(),
             errors: errors.take(),
@@ -96,11 +100,11 @@ impl Interpreter {
         world: &mut World,
         process: Process,
         name: &str,
-        text: Text<'_>,
+        text: TextOrigin<'_>,
         arguments: &[String],
         more_options: &str,
-    ) -> Result<Status, InterpretError> {
-        let (Text::Script(source) | Text::Command(source)) = text;
+    ) -> Result<CommandStatus, InterpretError> {
+        let (TextOrigin::Script(source) | TextOrigin::Command(source)) = text;
         let source = decode(source);
         let first = source.lines().next().unwrap_or_default();
         let (dialect, mut options) = shebang(first);
@@ -114,8 +118,8 @@ impl Interpreter {
             positional: arguments.to_vec(),
             functions: BTreeMap::new(),
             arrays: BTreeMap::new(),
-            options: Options::default(),
-            status: Status::SUCCESS,
+            options: ShellOptions::default(),
+            status: CommandStatus::SUCCESS,
             substituted: None,
             background: None,
             locals: Vec::new(),
@@ -132,8 +136,8 @@ impl Interpreter {
             shell.options.set(option, true);
         }
         let flow = shell.deeper(|shell| match text {
-            Text::Script(_) => shell.source(&source, 1, false),
-            Text::Command(_) => match shell.evaluate(&source, 1, false)? {
+            TextOrigin::Script(_) => shell.source(&source, 1, false),
+            TextOrigin::Command(_) => match shell.evaluate(&source, 1, false)? {
                 Ok(status) => Ok(status),
                 Err(error) => shell.fail(&error.to_string()),
             },
@@ -145,7 +149,7 @@ impl Interpreter {
 /// Where a text comes from: a mistake in a package's file ends interpretation, one in an argument
 /// of `sh -c` is an error of the script that calls it.
 #[derive(Clone, Copy)]
-pub(super) enum Text<'a> {
+pub(super) enum TextOrigin<'a> {
     Script(&'a [u8]),
     Command(&'a [u8]),
 }
@@ -177,7 +181,7 @@ impl Launcher for Interpreter {
         world: &mut World,
         process: &mut Process,
         words: &[String],
-    ) -> Result<Status, InterpretError> {
+    ) -> Result<CommandStatus, InterpretError> {
         self.launch_program(world, process, words)
     }
 
@@ -195,7 +199,7 @@ impl Shell<'_> {
             Ok(status) => Ok(status),
             Err(error) => {
                 self.process.at.line = error.line;
-                let reason = Reason::Syntax(error.to_string());
+                let reason = RefusalReason::Syntax(error.to_string());
                 Err(stop(&self.process.at, self.name.clone(), reason).into())
             }
         }
@@ -207,9 +211,9 @@ impl Shell<'_> {
         source: &str,
         line: u32,
         tested: bool,
-    ) -> Result<Result<Status, SyntaxError>, Unwind> {
-        let mut parser = Parser::new(source, line, self.dialect);
-        let mut status = Status::SUCCESS;
+    ) -> Result<Result<CommandStatus, SyntaxError>, Unwind> {
+        let mut parser = ScriptParser::new(source, line, self.dialect);
+        let mut status = CommandStatus::SUCCESS;
         loop {
             match parser.next_command() {
                 Ok(Some(list)) => status = self.list(&list, tested)?,
@@ -220,7 +224,10 @@ impl Shell<'_> {
     }
 
     /// Ends a shell: its exit trap runs, and what is left is a status.
-    pub(super) fn finish(&mut self, flow: super::state::Flow) -> Result<Status, InterpretError> {
+    pub(super) fn finish(
+        &mut self,
+        flow: super::state::Flow,
+    ) -> Result<CommandStatus, InterpretError> {
         let status = self.left_with(flow)?;
         let Some(trap) = self.exit_trap.take() else {
             return Ok(status);
@@ -237,7 +244,7 @@ impl Shell<'_> {
         }
     }
 
-    fn left_with(&mut self, flow: super::state::Flow) -> Result<Status, InterpretError> {
+    fn left_with(&mut self, flow: super::state::Flow) -> Result<CommandStatus, InterpretError> {
         match flow {
             Ok(status)
             | Err(Unwind::Exit(status) | Unwind::Error(status) | Unwind::Return(status)) => {
@@ -249,7 +256,7 @@ impl Shell<'_> {
     }
 }
 
-pub(super) fn stop(at: &Span, command: String, reason: Reason) -> InterpretError {
+pub(super) fn stop(at: &ScriptLine, command: String, reason: RefusalReason) -> InterpretError {
     let at = at.clone();
     InterpretError::Uninterpretable(Box::new(Uninterpretable {
         at,

@@ -2,15 +2,15 @@
 
 use super::builtins::{self, Builtin};
 use super::state::{Flow, Shell, Unwind};
-use crate::syntax::ast::{Assignment, Redirection, Value, Word};
-use crate::{Status, Variable};
+use crate::syntax::ast::{AssignedValue, Assignment, Redirection, ShellWord};
+use crate::{CommandStatus, Variable};
 use std::rc::Rc;
 
 impl Shell<'_> {
     pub(super) fn simple(
         &mut self,
         assignments: &[Assignment],
-        words: &[Word],
+        words: &[ShellWord],
         redirections: &[Redirection],
         tested: bool,
     ) -> Flow {
@@ -63,7 +63,7 @@ impl Shell<'_> {
         for assignment in assignments {
             self.perform(assignment)?;
         }
-        Ok(self.substituted.unwrap_or(Status::SUCCESS))
+        Ok(self.substituted.unwrap_or(CommandStatus::SUCCESS))
     }
 
     /// Special builtins keep their assignments, and an error in their redirections ends the shell.
@@ -80,9 +80,9 @@ impl Shell<'_> {
             Ok(saved) => saved,
             Err(status) => return Err(Unwind::Error(status)),
         };
-        let mut flow = Ok(Status::SUCCESS);
+        let mut flow = Ok(CommandStatus::SUCCESS);
         for assignment in assignments {
-            flow = self.perform(assignment).map(|()| Status::SUCCESS);
+            flow = self.perform(assignment).map(|()| CommandStatus::SUCCESS);
             if flow.is_err() {
                 break;
             }
@@ -104,12 +104,12 @@ impl Shell<'_> {
         inner: impl FnOnce(&mut Self) -> Flow,
     ) -> Flow {
         let mut before: Vec<(String, Option<Variable>)> = Vec::new();
-        let mut flow = Ok(Status::SUCCESS);
+        let mut flow = Ok(CommandStatus::SUCCESS);
         for assignment in assignments {
             let name = assignment.name.clone();
             let old = self.process.variables.variable(&name).cloned();
             before.push((name, old));
-            flow = self.perform(assignment).map(|()| Status::SUCCESS);
+            flow = self.perform(assignment).map(|()| CommandStatus::SUCCESS);
             if flow.is_err() {
                 break;
             }
@@ -131,7 +131,7 @@ impl Shell<'_> {
             value,
         } = assignment;
         match value {
-            Value::Scalar(word) => {
+            AssignedValue::Scalar(word) => {
                 let mut value = self.expand_text(word)?;
                 if *append {
                     value.insert_str(0, &self.text(name).unwrap_or_default());
@@ -147,7 +147,7 @@ impl Shell<'_> {
                 }
                 self.assign(name, value)
             }
-            Value::Array(words) => {
+            AssignedValue::Array(words) => {
                 let values = self.expand_words(words)?;
                 let array = self.arrays.entry(name.clone()).or_default();
                 if !append {

@@ -2,8 +2,8 @@
 
 use super::interpreter::Interpreter;
 use crate::syntax::Dialect;
-use crate::syntax::ast::Command;
-use crate::{InterpretError, Process, Status, Variable, World, encode};
+use crate::syntax::ast::ShellCommand;
+use crate::{CommandStatus, InterpretError, Process, Variable, World, encode};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -15,13 +15,13 @@ pub(super) struct Shell<'a> {
     /// `$0`.
     pub(super) name: String,
     pub(super) positional: Vec<String>,
-    pub(super) functions: BTreeMap<String, Rc<Command>>,
+    pub(super) functions: BTreeMap<String, Rc<ShellCommand>>,
     pub(super) arrays: BTreeMap<String, Vec<String>>,
-    pub(super) options: Options,
+    pub(super) options: ShellOptions,
     /// `$?`.
-    pub(super) status: Status,
+    pub(super) status: CommandStatus,
     /// The status of the last command substitution in the command being expanded.
-    pub(super) substituted: Option<Status>,
+    pub(super) substituted: Option<CommandStatus>,
     /// `$!`, once something ran in the background.
     pub(super) background: Option<u32>,
     /// For each function being executed, what its `local` variables were before.
@@ -35,7 +35,7 @@ pub(super) struct Shell<'a> {
 
 /// The options of `set`.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Options {
+pub(super) struct ShellOptions {
     pub(super) all_export: bool,
     pub(super) errexit: bool,
     pub(super) noclobber: bool,
@@ -55,11 +55,11 @@ pub(super) enum Unwind {
     /// `continue` the loop that many levels up.
     Continue(u32),
     /// `return`.
-    Return(Status),
+    Return(CommandStatus),
     /// `exit`, or `set -e`.
-    Exit(Status),
+    Exit(CommandStatus),
     /// An error that ends a shell unless `command` protects it (POSIX 2.8.1).
-    Error(Status),
+    Error(CommandStatus),
     Stop(InterpretError),
 }
 
@@ -70,7 +70,7 @@ impl From<InterpretError> for Unwind {
 }
 
 /// How a command ended.
-pub(super) type Flow = Result<Status, Unwind>;
+pub(super) type Flow = Result<CommandStatus, Unwind>;
 
 /// `$$` of every shell: there are no processes to tell apart.
 pub(super) const PROCESS_ID: u32 = 1000;
@@ -118,7 +118,7 @@ impl Shell<'_> {
     /// An error that ends the shell, with its message written.
     pub(super) fn fail<T>(&mut self, message: &str) -> Result<T, Unwind> {
         self.complain(message)?;
-        Err(Unwind::Error(Status::USAGE))
+        Err(Unwind::Error(CommandStatus::USAGE))
     }
 
     /// Sets a variable; one that is read-only ends the shell.

@@ -5,11 +5,11 @@ use std::rc::Rc;
 
 /// Commands one after another.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct List(pub(crate) Vec<Item>);
+pub(crate) struct CommandList(pub(crate) Vec<ListItem>);
 
 /// One `and-or` of a list.
 #[derive(Clone, Debug)]
-pub(crate) struct Item {
+pub(crate) struct ListItem {
     pub(crate) first: Pipeline,
     pub(crate) rest: Vec<(Connector, Pipeline)>,
     /// Whether `&` ends it.
@@ -26,12 +26,12 @@ pub(crate) enum Connector {
 #[derive(Clone, Debug)]
 pub(crate) struct Pipeline {
     pub(crate) negated: bool,
-    pub(crate) commands: Vec<Command>,
+    pub(crate) commands: Vec<ShellCommand>,
 }
 
 /// A command with its redirections.
 #[derive(Clone, Debug)]
-pub(crate) struct Command {
+pub(crate) struct ShellCommand {
     pub(crate) line: u32,
     pub(crate) kind: CommandKind,
     pub(crate) redirections: Vec<Redirection>,
@@ -41,44 +41,44 @@ pub(crate) struct Command {
 pub(crate) enum CommandKind {
     Simple {
         assignments: Vec<Assignment>,
-        words: Vec<Word>,
+        words: Vec<ShellWord>,
     },
-    Group(List),
-    Subshell(List),
+    Group(CommandList),
+    Subshell(CommandList),
     If {
-        branches: Vec<(List, List)>,
-        otherwise: Option<List>,
+        branches: Vec<(CommandList, CommandList)>,
+        otherwise: Option<CommandList>,
     },
     Loop {
         until: bool,
-        condition: List,
-        body: List,
+        condition: CommandList,
+        body: CommandList,
     },
     For {
         variable: String,
         /// `None`: the positional parameters.
-        words: Option<Vec<Word>>,
-        body: List,
+        words: Option<Vec<ShellWord>>,
+        body: CommandList,
     },
     Case {
-        word: Word,
+        word: ShellWord,
         arms: Vec<Arm>,
     },
     Function {
         name: String,
-        body: Rc<Command>,
+        body: Rc<ShellCommand>,
     },
     /// bash's `[[ ]]`.
     Condition(Condition),
     /// bash's `(( ))`.
-    Arithmetic(Word),
+    Arithmetic(ShellWord),
 }
 
 /// One arm of a `case`.
 #[derive(Clone, Debug)]
 pub(crate) struct Arm {
-    pub(crate) patterns: Vec<Word>,
-    pub(crate) body: List,
+    pub(crate) patterns: Vec<ShellWord>,
+    pub(crate) body: CommandList,
 }
 
 /// `NAME=value`, or bash's `NAME+=value` and `NAME=(values)`.
@@ -86,13 +86,13 @@ pub(crate) struct Arm {
 pub(crate) struct Assignment {
     pub(crate) name: String,
     pub(crate) append: bool,
-    pub(crate) value: Value,
+    pub(crate) value: AssignedValue,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Value {
-    Scalar(Word),
-    Array(Vec<Word>),
+pub(crate) enum AssignedValue {
+    Scalar(ShellWord),
+    Array(Vec<ShellWord>),
 }
 
 /// What `[[ ]]` asks.
@@ -102,17 +102,17 @@ pub(crate) enum Condition {
     And(Box<Self>, Box<Self>),
     Or(Box<Self>, Box<Self>),
     /// An operator of test(1), with its operands.
-    Test(Vec<Word>),
+    Test(Vec<ShellWord>),
     /// `word == pattern`, or `!=` when negated.
     Matches {
-        word: Word,
-        pattern: Word,
+        word: ShellWord,
+        pattern: ShellWord,
         negated: bool,
     },
     /// `word =~ expression`.
     Regex {
-        word: Word,
-        expression: Word,
+        word: ShellWord,
+        expression: ShellWord,
     },
 }
 
@@ -127,49 +127,49 @@ pub(crate) struct Redirection {
 #[derive(Clone, Debug)]
 pub(crate) enum RedirectionKind {
     /// `<`
-    Read(Word),
+    Read(ShellWord),
     /// `>`, or `>|` when it may always overwrite.
-    Write { to: Word, clobber: bool },
+    Write { to: ShellWord, clobber: bool },
     /// `>>`
-    Append(Word),
+    Append(ShellWord),
     /// `<>`
-    ReadWrite(Word),
+    ReadWrite(ShellWord),
     /// `<&` and `>&`
-    Duplicate { from: Word, output: bool },
+    Duplicate { from: ShellWord, output: bool },
     /// `<<`; the body is read after the line, and quoted when the delimiter was.
-    Document(Rc<OnceCell<Word>>),
+    Document(Rc<OnceCell<ShellWord>>),
     /// bash's `<<<`
-    Text(Word),
+    Text(ShellWord),
     /// bash's `&>` and `&>>`
-    WriteBoth { to: Word, append: bool },
+    WriteBoth { to: ShellWord, append: bool },
 }
 
 /// A word: parts that are expanded and joined.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Word(pub(crate) Vec<Part>);
+pub(crate) struct ShellWord(pub(crate) Vec<WordPart>);
 
 /// A part of a word.
 #[derive(Clone, Debug)]
-pub(crate) enum Part {
+pub(crate) enum WordPart {
     Literal(String),
     /// Text from single quotes or after a backslash.
     Quoted(String),
-    Double(Vec<Part>),
+    Double(Vec<WordPart>),
     /// `~` or `~user`.
     Tilde(String),
     /// `$name`, `${...}`.
     Parameter(Box<Parameter>),
     /// `$(...)` and backquotes.
-    Substitution(Rc<List>),
+    Substitution(Rc<CommandList>),
     /// `$((...))`.
-    Arithmetic(Word),
+    Arithmetic(ShellWord),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Parameter {
     pub(crate) name: String,
     /// bash's `[index]`.
-    pub(crate) index: Option<Word>,
+    pub(crate) index: Option<ShellWord>,
     pub(crate) operation: Operation,
 }
 
@@ -183,24 +183,24 @@ pub(crate) enum Operation {
     Fallback {
         kind: Fallback,
         colon: bool,
-        word: Word,
+        word: ShellWord,
     },
     /// `${x#pattern}`, `##`, `%`, `%%`.
     Remove {
         suffix: bool,
         longest: bool,
-        pattern: Word,
+        pattern: ShellWord,
     },
     /// bash's `${x:offset:length}`.
     Substring {
-        offset: Word,
-        length: Option<Word>,
+        offset: ShellWord,
+        length: Option<ShellWord>,
     },
     /// bash's `${x/pattern/text}` and `//`.
     Replace {
         all: bool,
-        pattern: Word,
-        text: Word,
+        pattern: ShellWord,
+        text: ShellWord,
     },
     /// bash's `${x^^}` and `${x,,}`; only the first character when not `all`.
     Case {
@@ -220,11 +220,11 @@ pub(crate) enum Fallback {
     Alternative,
 }
 
-impl Word {
+impl ShellWord {
     /// The text of a word that is one unquoted literal: a keyword, a name.
     pub(crate) fn literal(&self) -> Option<&str> {
         match self.0.as_slice() {
-            [Part::Literal(text)] => Some(text),
+            [WordPart::Literal(text)] => Some(text),
             _ => None,
         }
     }

@@ -1,10 +1,10 @@
 //! bash's `[[ ]]` (bash(1), Compound Commands).
 
-use super::ast::{Condition, Part, Word};
-use super::grammar::Grammar;
-use super::lexer::{SyntaxError, Token};
+use super::ast::{Condition, ShellWord, WordPart};
+use super::grammar::ConstructParser;
+use super::lexer::{ShellToken, SyntaxError};
 
-impl Grammar<'_> {
+impl ConstructParser<'_> {
     /// What stands between `[[`, which has been read, and `]]`.
     pub(super) fn condition(&mut self) -> Result<Condition, SyntaxError> {
         let condition = self.alternatives()?;
@@ -52,8 +52,8 @@ impl Grammar<'_> {
         let mut words = Vec::new();
         loop {
             let is_end = match self.peek()? {
-                Token::Word(word) => word.literal() == Some("]]"),
-                Token::Operator(text) => !matches!(*text, "<" | ">"),
+                ShellToken::Word(word) => word.literal() == Some("]]"),
+                ShellToken::Operator(text) => !matches!(*text, "<" | ">"),
                 _ => true,
             };
             if is_end || words.len() == 3 {
@@ -61,17 +61,19 @@ impl Grammar<'_> {
             }
             let is_regex = words.len() == 1;
             match self.take()? {
-                Token::Word(word) if is_regex && word.literal() == Some("=~") => {
+                ShellToken::Word(word) if is_regex && word.literal() == Some("=~") => {
                     let expression = self.lexer.expression()?;
                     let word = words.remove(0);
                     return Ok(Condition::Regex { word, expression });
                 }
-                Token::Word(word) => words.push(word),
-                Token::Operator(text) => words.push(Word(vec![Part::Literal(text.to_owned())])),
+                ShellToken::Word(word) => words.push(word),
+                ShellToken::Operator(text) => {
+                    words.push(ShellWord(vec![WordPart::Literal(text.to_owned())]))
+                }
                 token => return self.unexpected(&token, None),
             }
         }
-        let operator = words.get(1).and_then(Word::literal);
+        let operator = words.get(1).and_then(ShellWord::literal);
         match operator {
             Some(operator @ ("=" | "==" | "!=")) if words.len() == 3 => {
                 let negated = operator == "!=";

@@ -1,18 +1,18 @@
 //! Lists, pipelines and compound commands (POSIX 2.9, 2.10).
 
 use super::ast::{
-    Arm, Command, CommandKind, Connector, Item, List, Pipeline, Redirection, RedirectionKind, Word,
-    is_name,
+    Arm, CommandKind, CommandList, Connector, ListItem, Pipeline, Redirection, RedirectionKind,
+    ShellCommand, ShellWord, is_name,
 };
-use super::lexer::{Dialect, Lexer, SyntaxError, Token};
+use super::lexer::{Dialect, Lexer, ShellToken, SyntaxError};
 use std::rc::Rc;
 
 /// Reads a script command by command.
-pub(crate) struct Parser {
+pub(crate) struct ScriptParser {
     lexer: Lexer,
 }
 
-impl Parser {
+impl ScriptParser {
     /// A parser of `source`, whose first line has the number `line`.
     pub(crate) fn new(source: &str, line: u32, dialect: Dialect) -> Self {
         Self {
@@ -22,23 +22,23 @@ impl Parser {
 
     /// The next complete command: what stands on a line, with all the lines it needs. `None` at
     /// the end.
-    pub(crate) fn next_command(&mut self) -> Result<Option<List>, SyntaxError> {
-        let mut grammar = Grammar::new(&mut self.lexer);
+    pub(crate) fn next_command(&mut self) -> Result<Option<CommandList>, SyntaxError> {
+        let mut grammar = ConstructParser::new(&mut self.lexer);
         grammar.skip_newlines()?;
-        if matches!(grammar.peek()?, Token::End) {
+        if matches!(grammar.peek()?, ShellToken::End) {
             return Ok(None);
         }
         let list = grammar.list(false)?;
         match grammar.take()? {
-            Token::Newline | Token::End => Ok(Some(list)),
+            ShellToken::Newline | ShellToken::End => Ok(Some(list)),
             token => grammar.unexpected(&token, None),
         }
     }
 }
 
 /// The commands of `(...)`, whose opening parenthesis has been read; reads the closing one.
-pub(super) fn list_in_parentheses(lexer: &mut Lexer) -> Result<List, SyntaxError> {
-    let mut grammar = Grammar::new(lexer);
+pub(super) fn list_in_parentheses(lexer: &mut Lexer) -> Result<CommandList, SyntaxError> {
+    let mut grammar = ConstructParser::new(lexer);
     let list = grammar.list(true)?;
     grammar.expect_operator(")")?;
     Ok(list)
@@ -50,20 +50,20 @@ pub(super) fn nested_list(
     line: u32,
     dialect: Dialect,
     depth: u32,
-) -> Result<List, SyntaxError> {
+) -> Result<CommandList, SyntaxError> {
     let mut lexer = Lexer::new(source, line, dialect, depth);
-    let mut grammar = Grammar::new(&mut lexer);
+    let mut grammar = ConstructParser::new(&mut lexer);
     let list = grammar.list(true)?;
     match grammar.take()? {
-        Token::End => Ok(list),
+        ShellToken::End => Ok(list),
         token => grammar.unexpected(&token, None),
     }
 }
 
 /// The parser of one construct: a lexer and the token that was looked at but not taken.
-pub(super) struct Grammar<'l> {
+pub(super) struct ConstructParser<'l> {
     pub(super) lexer: &'l mut Lexer,
-    peeked: Option<Token>,
+    peeked: Option<ShellToken>,
 }
 
 const KEYWORDS: [&str; 15] = [
@@ -73,7 +73,7 @@ const KEYWORDS: [&str; 15] = [
 /// Keywords that end a list.
 const CLOSING: [&str; 8] = ["do", "done", "elif", "else", "esac", "fi", "then", "}"];
 
-impl<'l> Grammar<'l> {
+impl<'l> ConstructParser<'l> {
     fn new(lexer: &'l mut Lexer) -> Self {
         Self {
             lexer,
@@ -81,7 +81,7 @@ impl<'l> Grammar<'l> {
         }
     }
 
-    pub(super) fn peek(&mut self) -> Result<&Token, SyntaxError> {
+    pub(super) fn peek(&mut self) -> Result<&ShellToken, SyntaxError> {
         let token = match self.peeked.take() {
             Some(token) => token,
             None => self.lexer.token()?,
@@ -89,7 +89,7 @@ impl<'l> Grammar<'l> {
         Ok(self.peeked.insert(token))
     }
 
-    pub(super) fn take(&mut self) -> Result<Token, SyntaxError> {
+    pub(super) fn take(&mut self) -> Result<ShellToken, SyntaxError> {
         match self.peeked.take() {
             Some(token) => Ok(token),
             None => self.lexer.token(),
@@ -98,19 +98,19 @@ impl<'l> Grammar<'l> {
 
     pub(super) fn unexpected<T>(
         &self,
-        token: &Token,
+        token: &ShellToken,
         expected: Option<&str>,
     ) -> Result<T, SyntaxError> {
         let token = match token {
-            Token::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.literal() {
                 Some(text) if KEYWORDS.contains(&text) => format!("\"{text}\""),
                 _ => "word".to_owned(),
             },
-            Token::Descriptor(_) => "redirection".to_owned(),
-            Token::Operator(text) if text.starts_with(['<', '>']) => "redirection".to_owned(),
-            Token::Operator(text) => format!("\"{text}\""),
-            Token::Newline => "newline".to_owned(),
-            Token::End => "end of file".to_owned(),
+            ShellToken::Descriptor(_) => "redirection".to_owned(),
+            ShellToken::Operator(text) if text.starts_with(['<', '>']) => "redirection".to_owned(),
+            ShellToken::Operator(text) => format!("\"{text}\""),
+            ShellToken::Newline => "newline".to_owned(),
+            ShellToken::End => "end of file".to_owned(),
         };
         match expected {
             Some(expected) => self
@@ -121,14 +121,14 @@ impl<'l> Grammar<'l> {
     }
 
     pub(super) fn skip_newlines(&mut self) -> Result<(), SyntaxError> {
-        while matches!(self.peek()?, Token::Newline) {
+        while matches!(self.peek()?, ShellToken::Newline) {
             self.take()?;
         }
         Ok(())
     }
 
     pub(super) fn eat_operator(&mut self, operator: &str) -> Result<bool, SyntaxError> {
-        let there = matches!(self.peek()?, Token::Operator(text) if *text == operator);
+        let there = matches!(self.peek()?, ShellToken::Operator(text) if *text == operator);
         if there {
             self.take()?;
         }
@@ -137,13 +137,14 @@ impl<'l> Grammar<'l> {
 
     pub(super) fn expect_operator(&mut self, operator: &str) -> Result<(), SyntaxError> {
         match self.take()? {
-            Token::Operator(text) if text == operator => Ok(()),
+            ShellToken::Operator(text) if text == operator => Ok(()),
             token => self.unexpected(&token, Some(operator)),
         }
     }
 
     pub(super) fn eat_keyword(&mut self, keyword: &str) -> Result<bool, SyntaxError> {
-        let there = matches!(self.peek()?, Token::Word(word) if word.literal() == Some(keyword));
+        let there =
+            matches!(self.peek()?, ShellToken::Word(word) if word.literal() == Some(keyword));
         if there {
             self.take()?;
         }
@@ -152,7 +153,7 @@ impl<'l> Grammar<'l> {
 
     fn expect_keyword(&mut self, keyword: &str) -> Result<(), SyntaxError> {
         match self.take()? {
-            Token::Word(word) if word.literal() == Some(keyword) => Ok(()),
+            ShellToken::Word(word) if word.literal() == Some(keyword) => Ok(()),
             token => self.unexpected(&token, Some(keyword)),
         }
     }
@@ -160,15 +161,15 @@ impl<'l> Grammar<'l> {
     /// Whether the next token cannot begin a command.
     fn at_end_of_list(&mut self) -> Result<bool, SyntaxError> {
         Ok(match self.peek()? {
-            Token::End | Token::Newline => true,
-            Token::Operator(text) => matches!(*text, ")" | ";;"),
-            Token::Word(word) => word.literal().is_some_and(|text| CLOSING.contains(&text)),
-            Token::Descriptor(_) => false,
+            ShellToken::End | ShellToken::Newline => true,
+            ShellToken::Operator(text) => matches!(*text, ")" | ";;"),
+            ShellToken::Word(word) => word.literal().is_some_and(|text| CLOSING.contains(&text)),
+            ShellToken::Descriptor(_) => false,
         })
     }
 
     /// Commands separated by `;`, `&` and, when `many_lines`, newlines.
-    fn list(&mut self, many_lines: bool) -> Result<List, SyntaxError> {
+    fn list(&mut self, many_lines: bool) -> Result<CommandList, SyntaxError> {
         self.lexer.enter()?;
         let mut items = Vec::new();
         loop {
@@ -182,23 +183,23 @@ impl<'l> Grammar<'l> {
             item.background = self.eat_operator("&")?;
             let separated = item.background || self.eat_operator(";")?;
             items.push(item);
-            let newline = matches!(self.peek()?, Token::Newline);
+            let newline = matches!(self.peek()?, ShellToken::Newline);
             if !(separated || many_lines && newline) {
                 break;
             }
         }
         self.lexer.depth -= 1;
-        Ok(List(items))
+        Ok(CommandList(items))
     }
 
     /// A list that must not be empty, up to `keyword`.
-    fn list_until(&mut self, keyword: &str) -> Result<List, SyntaxError> {
+    fn list_until(&mut self, keyword: &str) -> Result<CommandList, SyntaxError> {
         let list = self.body()?;
         self.expect_keyword(keyword)?;
         Ok(list)
     }
 
-    fn body(&mut self) -> Result<List, SyntaxError> {
+    fn body(&mut self) -> Result<CommandList, SyntaxError> {
         let list = self.list(true)?;
         if list.0.is_empty() {
             let token = self.take()?;
@@ -207,7 +208,7 @@ impl<'l> Grammar<'l> {
         Ok(list)
     }
 
-    fn and_or(&mut self) -> Result<Item, SyntaxError> {
+    fn and_or(&mut self) -> Result<ListItem, SyntaxError> {
         let first = self.pipeline()?;
         let mut rest = Vec::new();
         loop {
@@ -222,7 +223,7 @@ impl<'l> Grammar<'l> {
             rest.push((connector, self.pipeline()?));
         }
         let background = false;
-        Ok(Item {
+        Ok(ListItem {
             first,
             rest,
             background,
@@ -239,7 +240,7 @@ impl<'l> Grammar<'l> {
         Ok(Pipeline { negated, commands })
     }
 
-    fn command(&mut self) -> Result<Command, SyntaxError> {
+    fn command(&mut self) -> Result<ShellCommand, SyntaxError> {
         self.lexer.enter()?;
         self.peek()?;
         let line = self.lexer.line;
@@ -256,7 +257,7 @@ impl<'l> Grammar<'l> {
             }
         }
         self.lexer.depth -= 1;
-        Ok(Command {
+        Ok(ShellCommand {
             line,
             kind,
             redirections,
@@ -265,7 +266,10 @@ impl<'l> Grammar<'l> {
 
     fn compound(&mut self) -> Result<Option<CommandKind>, SyntaxError> {
         let bash = self.lexer.dialect == Dialect::Bash;
-        if bash && matches!(self.peek()?, Token::Operator("(")) && self.lexer.peek() == Some('(') {
+        if bash
+            && matches!(self.peek()?, ShellToken::Operator("("))
+            && self.lexer.peek() == Some('(')
+        {
             self.take()?;
             self.lexer.next();
             return Ok(Some(CommandKind::Arithmetic(self.lexer.arithmetic()?)));
@@ -276,7 +280,7 @@ impl<'l> Grammar<'l> {
             return Ok(Some(CommandKind::Subshell(list)));
         }
         let keyword = match self.peek()? {
-            Token::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.literal() {
                 Some(text) => text.to_owned(),
                 None => return Ok(None),
             },
@@ -351,7 +355,7 @@ impl<'l> Grammar<'l> {
 
     fn plain_word(&mut self) -> Result<String, SyntaxError> {
         match self.take()? {
-            Token::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.literal() {
                 Some(text) => Ok(text.to_owned()),
                 None => self.lexer.error("Bad function name"),
             },
@@ -362,22 +366,22 @@ impl<'l> Grammar<'l> {
     fn for_clause(&mut self) -> Result<CommandKind, SyntaxError> {
         self.take()?;
         let variable = match self.take()? {
-            Token::Word(word) if word.literal().is_some_and(is_name) => {
+            ShellToken::Word(word) if word.literal().is_some_and(is_name) => {
                 word.literal().unwrap_or_default().to_owned()
             }
             _ => return self.lexer.error("Bad for loop variable"),
         };
-        let had_newline = matches!(self.peek()?, Token::Newline);
+        let had_newline = matches!(self.peek()?, ShellToken::Newline);
         self.skip_newlines()?;
         let words = if self.eat_keyword("in")? {
             let mut words = Vec::new();
-            while let Token::Word(_) = self.peek()? {
-                if let Token::Word(word) = self.take()? {
+            while let ShellToken::Word(_) = self.peek()? {
+                if let ShellToken::Word(word) = self.take()? {
                     words.push(word);
                 }
             }
             match self.take()? {
-                Token::Newline | Token::Operator(";") => {}
+                ShellToken::Newline | ShellToken::Operator(";") => {}
                 token => return self.unexpected(&token, None),
             }
             Some(words)
@@ -400,7 +404,7 @@ impl<'l> Grammar<'l> {
     fn case_clause(&mut self) -> Result<CommandKind, SyntaxError> {
         self.take()?;
         let word = match self.take()? {
-            Token::Word(word) => word,
+            ShellToken::Word(word) => word,
             token => return self.unexpected(&token, None),
         };
         self.skip_newlines()?;
@@ -415,7 +419,7 @@ impl<'l> Grammar<'l> {
             let mut patterns = Vec::new();
             loop {
                 match self.take()? {
-                    Token::Word(pattern) => patterns.push(pattern),
+                    ShellToken::Word(pattern) => patterns.push(pattern),
                     token => return self.unexpected(&token, None),
                 }
                 if !self.eat_operator("|")? {
@@ -436,7 +440,7 @@ impl<'l> Grammar<'l> {
     /// A redirection, if one comes next.
     pub(super) fn redirection(&mut self) -> Result<Option<Redirection>, SyntaxError> {
         let descriptor = match self.peek()? {
-            Token::Descriptor(descriptor) => {
+            ShellToken::Descriptor(descriptor) => {
                 let descriptor = *descriptor;
                 self.take()?;
                 Some(descriptor)
@@ -444,19 +448,19 @@ impl<'l> Grammar<'l> {
             _ => None,
         };
         let operator = match self.peek()? {
-            Token::Operator(text) if text.contains(['<', '>']) => *text,
+            ShellToken::Operator(text) if text.contains(['<', '>']) => *text,
             _ => return Ok(None),
         };
         self.take()?;
         let word = match self.take()? {
-            Token::Word(word) => word,
+            ShellToken::Word(word) => word,
             token => return self.unexpected(&token, None),
         };
         let kind = self.redirection_kind(operator, word);
         Ok(Some(Redirection { descriptor, kind }))
     }
 
-    fn redirection_kind(&mut self, operator: &str, word: Word) -> RedirectionKind {
+    fn redirection_kind(&mut self, operator: &str, word: ShellWord) -> RedirectionKind {
         match operator {
             "<" => RedirectionKind::Read(word),
             ">>" => RedirectionKind::Append(word),

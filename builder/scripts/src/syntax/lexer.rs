@@ -1,6 +1,6 @@
 //! Tokens: operators, words, here-documents.
 
-use super::ast::{Part, Word};
+use super::ast::{ShellWord, WordPart};
 use std::cell::OnceCell;
 use std::rc::Rc;
 
@@ -22,8 +22,8 @@ pub(crate) struct SyntaxError {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Token {
-    Word(Word),
+pub(super) enum ShellToken {
+    Word(ShellWord),
     /// Digits directly before `<` or `>`.
     Descriptor(u32),
     Operator(&'static str),
@@ -32,11 +32,11 @@ pub(super) enum Token {
 }
 
 /// A here-document whose body comes after the line.
-struct Pending {
+struct PendingHereDocument {
     delimiter: String,
     quoted: bool,
     strip_tabs: bool,
-    body: Rc<OnceCell<Word>>,
+    body: Rc<OnceCell<ShellWord>>,
 }
 
 /// Reads tokens out of a script.
@@ -47,7 +47,7 @@ pub(super) struct Lexer {
     pub(super) dialect: Dialect,
     /// How deep constructs are nested, over all parsers involved.
     pub(super) depth: u32,
-    pending: Vec<Pending>,
+    pending: Vec<PendingHereDocument>,
 }
 
 /// Longest first.
@@ -147,19 +147,19 @@ impl Lexer {
         }
     }
 
-    pub(super) fn token(&mut self) -> Result<Token, SyntaxError> {
+    pub(super) fn token(&mut self) -> Result<ShellToken, SyntaxError> {
         self.skip_blanks();
         let Some(char) = self.peek() else {
             self.read_documents()?;
-            return Ok(Token::End);
+            return Ok(ShellToken::End);
         };
         if char == '\n' {
             self.next();
             self.read_documents()?;
-            return Ok(Token::Newline);
+            return Ok(ShellToken::Newline);
         }
         if let Some(operator) = self.operator() {
-            return Ok(Token::Operator(operator));
+            return Ok(ShellToken::Operator(operator));
         }
         let start = self.at;
         if char.is_ascii_digit() {
@@ -171,12 +171,12 @@ impl Lexer {
                 self.at += end;
                 let digits = self.text_from(start);
                 if let Ok(descriptor) = digits.parse() {
-                    return Ok(Token::Descriptor(descriptor));
+                    return Ok(ShellToken::Descriptor(descriptor));
                 }
                 self.at = start;
             }
         }
-        self.word().map(Token::Word)
+        self.word().map(ShellToken::Word)
     }
 
     fn operator(&mut self) -> Option<&'static str> {
@@ -196,13 +196,13 @@ impl Lexer {
     /// Notes a here-document; its body follows the current line.
     pub(super) fn expect_document(
         &mut self,
-        delimiter: &Word,
+        delimiter: &ShellWord,
         strip_tabs: bool,
-    ) -> Rc<OnceCell<Word>> {
+    ) -> Rc<OnceCell<ShellWord>> {
         let mut text = String::new();
         let quoted = flatten(&delimiter.0, &mut text);
         let body = Rc::new(OnceCell::new());
-        self.pending.push(Pending {
+        self.pending.push(PendingHereDocument {
             delimiter: text,
             quoted,
             strip_tabs,
@@ -216,10 +216,10 @@ impl Lexer {
             let line = self.line;
             let text = self.document_text(&document);
             let word = if document.quoted {
-                Word(vec![Part::Quoted(text)])
+                ShellWord(vec![WordPart::Quoted(text)])
             } else {
                 let mut inner = Self::new(&text, line, self.dialect, self.depth);
-                Word(vec![Part::Double(inner.document_parts()?)])
+                ShellWord(vec![WordPart::Double(inner.document_parts()?)])
             };
             document.body.set(word).ok();
         }
@@ -227,7 +227,7 @@ impl Lexer {
     }
 
     /// The lines up to the delimiter.
-    fn document_text(&mut self, document: &Pending) -> String {
+    fn document_text(&mut self, document: &PendingHereDocument) -> String {
         let mut text = String::new();
         while self.peek().is_some() {
             let mut line = String::new();
@@ -257,28 +257,28 @@ impl Lexer {
 }
 
 /// The text of a here-document's delimiter, and whether any of it is quoted.
-fn flatten(parts: &[Part], text: &mut String) -> bool {
+fn flatten(parts: &[WordPart], text: &mut String) -> bool {
     let mut quoted = false;
     for part in parts {
         match part {
-            Part::Literal(literal) => text.push_str(literal),
-            Part::Quoted(literal) => {
+            WordPart::Literal(literal) => text.push_str(literal),
+            WordPart::Quoted(literal) => {
                 text.push_str(literal);
                 quoted = true;
             }
-            Part::Double(parts) => {
+            WordPart::Double(parts) => {
                 flatten(parts, text);
                 quoted = true;
             }
-            Part::Tilde(user) => {
+            WordPart::Tilde(user) => {
                 text.push('~');
                 text.push_str(user);
             }
-            Part::Parameter(parameter) => {
+            WordPart::Parameter(parameter) => {
                 text.push('$');
                 text.push_str(&parameter.name);
             }
-            Part::Substitution(_) | Part::Arithmetic(_) => text.push('$'),
+            WordPart::Substitution(_) | WordPart::Arithmetic(_) => text.push('$'),
         }
     }
     quoted

@@ -14,5 +14,5 @@ mod tests;
 mod tilde;
 mod words;
 
-pub(crate) use grammar::Parser;
+pub(crate) use grammar::ScriptParser;
 pub(crate) use lexer::{Dialect, SyntaxError};

@@ -1,15 +1,17 @@
 //! Simple commands, assignments and the start of function definitions (POSIX 2.9.1, 2.9.5).
 
-use super::ast::{Assignment, CommandKind, Part, Redirection, Value, Word, is_name};
-use super::grammar::Grammar;
-use super::lexer::{Dialect, SyntaxError, Token};
+use super::ast::{
+    AssignedValue, Assignment, CommandKind, Redirection, ShellWord, WordPart, is_name,
+};
+use super::grammar::ConstructParser;
+use super::lexer::{Dialect, ShellToken, SyntaxError};
 use super::tilde::with_tilde;
 
-impl Grammar<'_> {
+impl ConstructParser<'_> {
     /// A simple command with its redirections, or a function.
     pub(super) fn simple(&mut self) -> Result<(CommandKind, Vec<Redirection>), SyntaxError> {
         let mut assignments = Vec::new();
-        let mut words: Vec<Word> = Vec::new();
+        let mut words: Vec<ShellWord> = Vec::new();
         let mut redirections = Vec::new();
         loop {
             if let Some(redirection) = self.redirection()? {
@@ -17,13 +19,13 @@ impl Grammar<'_> {
                 continue;
             }
             match self.peek()? {
-                Token::Word(_) => {}
-                Token::Operator("(") if words.len() == 1 && assignments.is_empty() => {
+                ShellToken::Word(_) => {}
+                ShellToken::Operator("(") if words.len() == 1 && assignments.is_empty() => {
                     return self.named_function(&words).map(|kind| (kind, redirections));
                 }
                 _ => break,
             }
-            let Token::Word(word) = self.take()? else {
+            let ShellToken::Word(word) = self.take()? else {
                 break;
             };
             match assignment(&word) {
@@ -40,10 +42,10 @@ impl Grammar<'_> {
         Ok((CommandKind::Simple { assignments, words }, redirections))
     }
 
-    fn named_function(&mut self, words: &[Word]) -> Result<CommandKind, SyntaxError> {
+    fn named_function(&mut self, words: &[ShellWord]) -> Result<CommandKind, SyntaxError> {
         self.expect_operator("(")?;
         self.expect_operator(")")?;
-        match words.first().and_then(Word::literal) {
+        match words.first().and_then(ShellWord::literal) {
             Some(name) => self.function(name.to_owned()),
             None => self.lexer.error("Bad function name"),
         }
@@ -51,29 +53,30 @@ impl Grammar<'_> {
 
     /// Reads the rest of bash's `NAME=(words)`.
     fn with_array(&mut self, mut assignment: Assignment) -> Result<Assignment, SyntaxError> {
-        let is_empty = matches!(&assignment.value, Value::Scalar(word) if word.0.is_empty());
+        let is_empty =
+            matches!(&assignment.value, AssignedValue::Scalar(word) if word.0.is_empty());
         if self.lexer.dialect == Dialect::Bash && is_empty && self.lexer.peek() == Some('(') {
             self.expect_operator("(")?;
             let mut values = Vec::new();
             loop {
                 match self.take()? {
-                    Token::Word(word) => values.push(word),
-                    Token::Newline => {}
-                    Token::Operator(")") => break,
+                    ShellToken::Word(word) => values.push(word),
+                    ShellToken::Newline => {}
+                    ShellToken::Operator(")") => break,
                     token => return self.unexpected(&token, Some(")")),
                 }
             }
-            assignment.value = Value::Array(values);
+            assignment.value = AssignedValue::Array(values);
         }
         Ok(assignment)
     }
 
     /// An argument of `export`, `readonly` or `local` that looks like an assignment has
     /// tilde-prefixes where an assignment has them.
-    fn declaration_argument(&self, words: &[Word], word: Word) -> Word {
+    fn declaration_argument(&self, words: &[ShellWord], word: ShellWord) -> ShellWord {
         let declares = words
             .first()
-            .and_then(Word::literal)
+            .and_then(ShellWord::literal)
             .is_some_and(|name| matches!(name, "export" | "readonly" | "local"));
         match (declares, assignment(&word)) {
             (
@@ -81,12 +84,12 @@ impl Grammar<'_> {
                 Some(Assignment {
                     name,
                     append: false,
-                    value: Value::Scalar(value),
+                    value: AssignedValue::Scalar(value),
                 }),
             ) => {
-                let mut parts = vec![Part::Literal(format!("{name}="))];
+                let mut parts = vec![WordPart::Literal(format!("{name}="))];
                 parts.extend(value.0);
-                Word(parts)
+                ShellWord(parts)
             }
             _ => word,
         }
@@ -94,9 +97,9 @@ impl Grammar<'_> {
 }
 
 /// The assignment that a word is, if it is one.
-fn assignment(word: &Word) -> Option<Assignment> {
+fn assignment(word: &ShellWord) -> Option<Assignment> {
     let (first, rest) = word.0.split_first()?;
-    let Part::Literal(text) = first else {
+    let WordPart::Literal(text) = first else {
         return None;
     };
     let (name, value) = text.split_once('=')?;
@@ -109,12 +112,12 @@ fn assignment(word: &Word) -> Option<Assignment> {
     }
     let mut parts = Vec::new();
     if !value.is_empty() {
-        parts.push(Part::Literal(value.to_owned()));
+        parts.push(WordPart::Literal(value.to_owned()));
     }
     parts.extend(rest.iter().cloned());
     Some(Assignment {
         name: name.to_owned(),
         append,
-        value: Value::Scalar(Word(with_tilde(parts, true))),
+        value: AssignedValue::Scalar(ShellWord(with_tilde(parts, true))),
     })
 }

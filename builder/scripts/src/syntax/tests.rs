@@ -1,8 +1,8 @@
-use super::ast::{CommandKind, Operation, Part};
-use super::{Dialect, Parser};
+use super::ast::{CommandKind, Operation, WordPart};
+use super::{Dialect, ScriptParser};
 
 fn parse(source: &str) -> Result<usize, String> {
-    let mut parser = Parser::new(source, 1, Dialect::Posix);
+    let mut parser = ScriptParser::new(source, 1, Dialect::Posix);
     let mut count = 0;
     while parser
         .next_command()
@@ -49,7 +49,7 @@ fn errors_are_worded_like_dashs() {
 
 #[test]
 fn parameters_keep_their_operation() {
-    let mut parser = Parser::new("echo ${#x} ${#} ${x##*/}", 1, Dialect::Posix);
+    let mut parser = ScriptParser::new("echo ${#x} ${#} ${x##*/}", 1, Dialect::Posix);
     let list = parser.next_command().unwrap().unwrap();
     let CommandKind::Simple { words, .. } = &list.0[0].first.commands[0].kind else {
         panic!("{list:?}")
@@ -57,7 +57,7 @@ fn parameters_keep_their_operation() {
     let operations: Vec<_> = words[1..]
         .iter()
         .map(|word| match &word.0[0] {
-            Part::Parameter(parameter) => (&parameter.name[..], &parameter.operation),
+            WordPart::Parameter(parameter) => (&parameter.name[..], &parameter.operation),
             part => panic!("{part:?}"),
         })
         .collect();

@@ -1,19 +1,19 @@
 //! Tilde-prefixes (POSIX 2.6.1).
 
-use super::ast::Part;
+use super::ast::WordPart;
 
 /// Takes tilde-prefixes out of literals: at the start, and in an assignment after each colon.
-pub(super) fn with_tilde(parts: Vec<Part>, assignment: bool) -> Vec<Part> {
+pub(super) fn with_tilde(parts: Vec<WordPart>, assignment: bool) -> Vec<WordPart> {
     if !parts
         .iter()
-        .any(|part| matches!(part, Part::Literal(text) if text.contains('~')))
+        .any(|part| matches!(part, WordPart::Literal(text) if text.contains('~')))
     {
         return parts;
     }
     let count = parts.len();
     let mut result = Vec::with_capacity(count + 1);
     for (position, part) in parts.into_iter().enumerate() {
-        let Part::Literal(text) = part else {
+        let WordPart::Literal(text) = part else {
             result.push(part);
             continue;
         };
@@ -27,9 +27,9 @@ pub(super) fn with_tilde(parts: Vec<Part>, assignment: bool) -> Vec<Part> {
                 if end.is_some() || last {
                     let end = end.unwrap_or(rest.len());
                     if !plain.is_empty() {
-                        result.push(Part::Literal(std::mem::take(&mut plain)));
+                        result.push(WordPart::Literal(std::mem::take(&mut plain)));
                     }
-                    result.push(Part::Tilde(rest[1..end].to_owned()));
+                    result.push(WordPart::Tilde(rest[1..end].to_owned()));
                     rest = &rest[end..];
                     may_begin = false;
                     continue;
@@ -40,7 +40,7 @@ pub(super) fn with_tilde(parts: Vec<Part>, assignment: bool) -> Vec<Part> {
             rest = &rest[char.len_utf8()..];
         }
         if !plain.is_empty() {
-            result.push(Part::Literal(plain));
+            result.push(WordPart::Literal(plain));
         }
     }
     result

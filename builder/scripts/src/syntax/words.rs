@@ -1,6 +1,6 @@
 //! Words: quotes and expansions (POSIX 2.2, 2.6).
 
-use super::ast::{Fallback, Operation, Parameter, Part, Word, is_name_char};
+use super::ast::{Fallback, Operation, Parameter, ShellWord, WordPart, is_name_char};
 use super::grammar::{list_in_parentheses, nested_list};
 use super::lexer::{Dialect, Lexer, SyntaxError};
 use super::tilde::with_tilde;
@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 /// Where a run of parts ends, and what is special in it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Context {
+enum WordContext {
     /// A word: ends at blanks and operators.
     Word,
     /// The word of `${x-word}`: ends at `}`.
@@ -31,7 +31,7 @@ enum Context {
     Document,
 }
 
-impl Context {
+impl WordContext {
     const fn is_double(self) -> bool {
         matches!(
             self,
@@ -42,64 +42,64 @@ impl Context {
 
 /// Collects parts; adjacent literals are joined.
 #[derive(Default)]
-struct Parts(Vec<Part>);
+struct WordBuilder(Vec<WordPart>);
 
-impl Parts {
+impl WordBuilder {
     fn literal(&mut self, char: char) {
-        if let Some(Part::Literal(text)) = self.0.last_mut() {
+        if let Some(WordPart::Literal(text)) = self.0.last_mut() {
             text.push(char);
         } else {
-            self.0.push(Part::Literal(char.to_string()));
+            self.0.push(WordPart::Literal(char.to_string()));
         }
     }
 
     fn quoted(&mut self, char: char) {
-        if let Some(Part::Quoted(text)) = self.0.last_mut() {
+        if let Some(WordPart::Quoted(text)) = self.0.last_mut() {
             text.push(char);
         } else {
-            self.0.push(Part::Quoted(char.to_string()));
+            self.0.push(WordPart::Quoted(char.to_string()));
         }
     }
 }
 
 impl Lexer {
     /// A word, up to the next blank or operator.
-    pub(super) fn word(&mut self) -> Result<Word, SyntaxError> {
-        let parts = self.parts(Context::Word)?;
-        Ok(Word(with_tilde(parts, false)))
+    pub(super) fn word(&mut self) -> Result<ShellWord, SyntaxError> {
+        let parts = self.parts(WordContext::Word)?;
+        Ok(ShellWord(with_tilde(parts, false)))
     }
 
     /// The whole text as the body of a here-document.
-    pub(super) fn document_parts(&mut self) -> Result<Vec<Part>, SyntaxError> {
-        self.parts(Context::Document)
+    pub(super) fn document_parts(&mut self) -> Result<Vec<WordPart>, SyntaxError> {
+        self.parts(WordContext::Document)
     }
 
     /// The regular expression on the right of bash's `=~`.
-    pub(super) fn expression(&mut self) -> Result<Word, SyntaxError> {
+    pub(super) fn expression(&mut self) -> Result<ShellWord, SyntaxError> {
         while self.eat(" ") {}
-        self.parts(Context::Expression).map(Word)
+        self.parts(WordContext::Expression).map(ShellWord)
     }
 
     /// The text up to `))`, which is consumed.
-    pub(super) fn arithmetic(&mut self) -> Result<Word, SyntaxError> {
-        let parts = self.parts(Context::Arithmetic)?;
+    pub(super) fn arithmetic(&mut self) -> Result<ShellWord, SyntaxError> {
+        let parts = self.parts(WordContext::Arithmetic)?;
         match self.eat("))") {
-            true => Ok(Word(parts)),
+            true => Ok(ShellWord(parts)),
             false => self.error("Missing '))'"),
         }
     }
 
-    fn parts(&mut self, context: Context) -> Result<Vec<Part>, SyntaxError> {
+    fn parts(&mut self, context: WordContext) -> Result<Vec<WordPart>, SyntaxError> {
         self.enter()?;
-        let mut parts = Parts::default();
+        let mut parts = WordBuilder::default();
         let mut parentheses = 0_u32;
         loop {
             self.skip_continuations();
             let Some(char) = self.peek() else {
                 match context {
-                    Context::Word | Context::Expression | Context::Document => break,
-                    Context::Double => return self.error("Unterminated quoted string"),
-                    Context::Arithmetic => return self.error("Missing '))'"),
+                    WordContext::Word | WordContext::Expression | WordContext::Document => break,
+                    WordContext::Double => return self.error("Unterminated quoted string"),
+                    WordContext::Arithmetic => return self.error("Missing '))'"),
                     _ => return self.error("Missing '}'"),
                 }
             };
@@ -109,7 +109,7 @@ impl Lexer {
             match char {
                 '\\' => self.backslash(context, &mut parts),
                 '\'' if !context.is_double() => self.single_quotes(&mut parts)?,
-                '"' if !matches!(context, Context::Document | Context::Arithmetic) => {
+                '"' if !matches!(context, WordContext::Document | WordContext::Arithmetic) => {
                     self.double_quotes(&mut parts)?;
                 }
                 '$' => self.dollar(context, &mut parts)?,
@@ -118,7 +118,7 @@ impl Lexer {
                     parts.0.push(part);
                 }
                 _ => {
-                    if context == Context::Arithmetic {
+                    if context == WordContext::Arithmetic {
                         match char {
                             '(' => parentheses += 1,
                             ')' => parentheses = parentheses.saturating_sub(1),
@@ -134,33 +134,33 @@ impl Lexer {
         Ok(parts.0)
     }
 
-    fn ends(&self, context: Context, char: char) -> bool {
+    fn ends(&self, context: WordContext, char: char) -> bool {
         match context {
-            Context::Word => matches!(
+            WordContext::Word => matches!(
                 char,
                 ' ' | '\t' | '\n' | ';' | '&' | '|' | '(' | ')' | '<' | '>'
             ),
-            Context::Expression => matches!(char, ' ' | '\t' | '\n'),
-            Context::Braces | Context::DoubleBraces => char == '}',
-            Context::Slash => char == '/' || char == '}',
-            Context::Colon => char == ':' || char == '}',
-            Context::Index => char == ']',
-            Context::Double => char == '"',
-            Context::Arithmetic => char == ')' && self.peek_at(1) == Some(')'),
-            Context::Document => false,
+            WordContext::Expression => matches!(char, ' ' | '\t' | '\n'),
+            WordContext::Braces | WordContext::DoubleBraces => char == '}',
+            WordContext::Slash => char == '/' || char == '}',
+            WordContext::Colon => char == ':' || char == '}',
+            WordContext::Index => char == ']',
+            WordContext::Double => char == '"',
+            WordContext::Arithmetic => char == ')' && self.peek_at(1) == Some(')'),
+            WordContext::Document => false,
         }
     }
 
-    fn backslash(&mut self, context: Context, parts: &mut Parts) {
+    fn backslash(&mut self, context: WordContext, parts: &mut WordBuilder) {
         self.next();
         let Some(char) = self.peek() else {
             parts.quoted('\\');
             return;
         };
         let escapes = match context {
-            Context::Document | Context::Arithmetic => matches!(char, '$' | '`' | '\\'),
-            Context::DoubleBraces => matches!(char, '$' | '`' | '\\' | '"' | '}'),
-            Context::Double => matches!(char, '$' | '`' | '\\' | '"'),
+            WordContext::Document | WordContext::Arithmetic => matches!(char, '$' | '`' | '\\'),
+            WordContext::DoubleBraces => matches!(char, '$' | '`' | '\\' | '"' | '}'),
+            WordContext::Double => matches!(char, '$' | '`' | '\\' | '"'),
             _ => true,
         };
         if !escapes {
@@ -171,31 +171,31 @@ impl Lexer {
         parts.quoted(char);
     }
 
-    fn single_quotes(&mut self, parts: &mut Parts) -> Result<(), SyntaxError> {
+    fn single_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
         self.next();
         let start = self.at;
         while self.peek().is_some_and(|char| char != '\'') {
             self.next();
         }
-        parts.0.push(Part::Quoted(self.text_from(start)));
+        parts.0.push(WordPart::Quoted(self.text_from(start)));
         match self.next() {
             Some(_) => Ok(()),
             None => self.error("Unterminated quoted string"),
         }
     }
 
-    fn double_quotes(&mut self, parts: &mut Parts) -> Result<(), SyntaxError> {
+    fn double_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
         self.next();
-        let inner = self.parts(Context::Double)?;
-        parts.0.push(Part::Double(inner));
+        let inner = self.parts(WordContext::Double)?;
+        parts.0.push(WordPart::Double(inner));
         self.next();
         Ok(())
     }
 
-    fn dollar(&mut self, context: Context, parts: &mut Parts) -> Result<(), SyntaxError> {
+    fn dollar(&mut self, context: WordContext, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
         if self.dialect == Dialect::Bash && !context.is_double() && self.looking_at("$'") {
             self.eat("$'");
-            parts.0.push(Part::Quoted(self.ansi_quotes()?));
+            parts.0.push(WordPart::Quoted(self.ansi_quotes()?));
             return Ok(());
         }
         self.next();
@@ -230,11 +230,11 @@ impl Lexer {
     }
 
     /// `$((`: arithmetic, or when its parentheses do not close so, a subshell in a substitution.
-    fn arithmetic_or_subshell(&mut self) -> Result<Part, SyntaxError> {
+    fn arithmetic_or_subshell(&mut self) -> Result<WordPart, SyntaxError> {
         let (at, line, depth) = (self.at, self.line, self.depth);
         self.eat("((");
         match self.arithmetic() {
-            Ok(word) => Ok(Part::Arithmetic(word)),
+            Ok(word) => Ok(WordPart::Arithmetic(word)),
             Err(error) => {
                 (self.at, self.line, self.depth) = (at, line, depth);
                 self.substitution().map_err(|_| error)
@@ -243,15 +243,15 @@ impl Lexer {
     }
 
     /// `(commands)`.
-    fn substitution(&mut self) -> Result<Part, SyntaxError> {
+    fn substitution(&mut self) -> Result<WordPart, SyntaxError> {
         self.next();
         self.enter()?;
         let list = list_in_parentheses(self)?;
         self.depth -= 1;
-        Ok(Part::Substitution(Rc::new(list)))
+        Ok(WordPart::Substitution(Rc::new(list)))
     }
 
-    fn backquotes(&mut self, context: Context) -> Result<Part, SyntaxError> {
+    fn backquotes(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
         self.next();
         let line = self.line;
         let mut text = String::new();
@@ -279,11 +279,11 @@ impl Lexer {
         self.enter()?;
         let list = nested_list(&text, line, self.dialect, self.depth)?;
         self.depth -= 1;
-        Ok(Part::Substitution(Rc::new(list)))
+        Ok(WordPart::Substitution(Rc::new(list)))
     }
 
     /// `{...}` after a dollar.
-    fn braces(&mut self, context: Context) -> Result<Part, SyntaxError> {
+    fn braces(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
         self.next();
         self.skip_continuations();
         // ${#x} is a length; ${#}, ${#-word} and their like are about the parameter `#`.
@@ -313,7 +313,7 @@ impl Lexer {
         };
         let mut index = None;
         if self.dialect == Dialect::Bash && self.eat("[") {
-            index = Some(Word(self.parts(Context::Index)?));
+            index = Some(ShellWord(self.parts(WordContext::Index)?));
             self.eat("]");
         }
         self.skip_continuations();
@@ -330,7 +330,7 @@ impl Lexer {
         if !self.eat("}") {
             return self.bad_braces();
         }
-        Ok(Part::Parameter(Box::new(Parameter {
+        Ok(WordPart::Parameter(Box::new(Parameter {
             name,
             index,
             operation,
@@ -338,17 +338,17 @@ impl Lexer {
     }
 
     /// Braces with something else in them: an error, but only when the word is expanded.
-    fn bad_braces(&mut self) -> Result<Part, SyntaxError> {
-        self.parts(Context::Braces)?;
+    fn bad_braces(&mut self) -> Result<WordPart, SyntaxError> {
+        self.parts(WordContext::Braces)?;
         self.eat("}");
-        Ok(Part::Parameter(Box::new(Parameter {
+        Ok(WordPart::Parameter(Box::new(Parameter {
             name: String::new(),
             index: None,
             operation: Operation::Bad,
         })))
     }
 
-    fn operation(&mut self, context: Context) -> Result<Operation, SyntaxError> {
+    fn operation(&mut self, context: WordContext) -> Result<Operation, SyntaxError> {
         let colon = self.eat(":");
         let Some(char) = self.peek() else {
             return self.error("Missing '}'");
@@ -363,12 +363,12 @@ impl Lexer {
         if let Some(kind) = fallback {
             self.next();
             let inner = match context.is_double() {
-                true => Context::DoubleBraces,
-                false => Context::Braces,
+                true => WordContext::DoubleBraces,
+                false => WordContext::Braces,
             };
             let parts = self.parts(inner)?;
-            let word = Word(match inner {
-                Context::DoubleBraces => parts,
+            let word = ShellWord(match inner {
+                WordContext::DoubleBraces => parts,
                 _ => with_tilde(parts, false),
             });
             return Ok(Operation::Fallback { kind, colon, word });
@@ -378,9 +378,9 @@ impl Lexer {
             if !bash {
                 return Ok(Operation::Bad);
             }
-            let offset = Word(self.parts(Context::Colon)?);
+            let offset = ShellWord(self.parts(WordContext::Colon)?);
             let length = match self.eat(":") {
-                true => Some(Word(self.parts(Context::Braces)?)),
+                true => Some(ShellWord(self.parts(WordContext::Braces)?)),
                 false => None,
             };
             return Ok(Operation::Substring { offset, length });
@@ -389,7 +389,7 @@ impl Lexer {
             '#' | '%' => {
                 self.next();
                 let longest = self.eat(&char.to_string());
-                let pattern = Word(with_tilde(self.parts(Context::Braces)?, false));
+                let pattern = ShellWord(with_tilde(self.parts(WordContext::Braces)?, false));
                 let suffix = char == '%';
                 Ok(Operation::Remove {
                     suffix,
@@ -400,10 +400,10 @@ impl Lexer {
             '/' if bash => {
                 self.next();
                 let all = self.eat("/");
-                let pattern = Word(self.parts(Context::Slash)?);
+                let pattern = ShellWord(self.parts(WordContext::Slash)?);
                 let text = match self.eat("/") {
-                    true => Word(self.parts(Context::Braces)?),
-                    false => Word::default(),
+                    true => ShellWord(self.parts(WordContext::Braces)?),
+                    false => ShellWord::default(),
                 };
                 Ok(Operation::Replace { all, pattern, text })
             }
@@ -440,8 +440,8 @@ impl Lexer {
     }
 }
 
-fn plain(name: String) -> Part {
-    Part::Parameter(Box::new(Parameter {
+fn plain(name: String) -> WordPart {
+    WordPart::Parameter(Box::new(Parameter {
         name,
         index: None,
         operation: Operation::Plain,

@@ -1,14 +1,14 @@
 //! cmp(1), diff(1), md5sum(1) and its like, cksum(1) without its tables.
 
 use super::lines::each_file;
-use super::options::{Grammar, Options, Takes};
-use crate::{FileError, InterpretError, Invocation, Status, decode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, FileError, InterpretError, Invocation, decode};
 use bytes::Bytes;
 use md5::Digest as _;
 
 /// Compares two files byte by byte.
-pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "s",
         long: &[
             ("quiet", 's', Takes::Nothing),
@@ -16,7 +16,7 @@ pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let [first, second] = options.operands.as_slice() else {
         return Err(call.unknown_argument("other than two files"));
     };
@@ -25,7 +25,7 @@ pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         (one, two) => return missing(call, &options, [(first, one), (second, two)]),
     };
     if one == two {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     if !options.has("s") {
         let at = one.iter().zip(&two).position(|(one, two)| one != two);
@@ -42,14 +42,14 @@ pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         };
         call.print(&text)?;
     }
-    Ok(Status::FAILURE)
+    Ok(CommandStatus::FAILURE)
 }
 
 fn missing(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     files: [(&String, Result<Bytes, FileError>); 2],
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     for (name, content) in files {
         if let Err(error) = content
             && !options.has("s")
@@ -57,13 +57,13 @@ fn missing(
             call.complain(format!("{name}: {error}"))?;
         }
     }
-    Ok(Status::USAGE)
+    Ok(CommandStatus::USAGE)
 }
 
 /// Tells whether files differ. What differs line by line is not worked out: a script that wants
 /// to read it is told so.
-pub(super) fn diff(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "abBNqsU:uwZ",
         long: &[
             ("brief", 'q', Takes::Nothing),
@@ -74,7 +74,7 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let [first, second] = options.operands.as_slice() else {
         return Err(call.unknown_argument("other than two files"));
     };
@@ -99,7 +99,7 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         if options.has("s") {
             call.print(&format!("Files {first} and {second} are identical\n"))?;
         }
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     if options.has("q") {
         call.print(&format!("Files {first} and {second} differ\n"))?;
@@ -111,12 +111,12 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     {
         return Err(call.unknown_argument("the lines in which files differ"));
     }
-    Ok(Status::FAILURE)
+    Ok(CommandStatus::FAILURE)
 }
 
 /// md5sum, sha1sum, sha224sum, sha256sum, sha384sum, sha512sum, by the name it is called by.
-pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bctwz",
         long: &[
             ("binary", 'b', Takes::Nothing),
@@ -129,7 +129,7 @@ pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let name = call.name.to_owned();
     if options.has("c") {
         return check(call, &options, &name);
@@ -143,9 +143,9 @@ pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
 
 fn check(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     name: &str,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let mut good = true;
     let status = each_file(call, &options.operands, |call, _, content| {
         for line in decode(&content).lines() {
@@ -167,7 +167,7 @@ fn check(
         Ok(())
     })?;
     Ok(if status.success() {
-        Status::of(good)
+        CommandStatus::of(good)
     } else {
         status
     })

@@ -1,23 +1,23 @@
 //! cp(1), mv(1), install(1).
 
 use super::create::make_parents;
-use super::mode::Change;
-use super::options::{Grammar, Options, Takes};
+use super::mode::ModeChange;
+use super::options::{OptionGrammar, ParsedOptions, Takes};
 use super::ownership::owner_of;
-use crate::{FileError, Follow, InterpretError, Invocation, Status};
+use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind, Meta};
 
 /// A copy to be made.
 struct Copying<'o> {
-    options: &'o Options,
+    options: &'o ParsedOptions,
     /// Owner, mode and time of the original.
     preserve: bool,
     recursive: bool,
 }
 
 /// Copies files and directories.
-pub(super) fn cp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn cp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "abdfHilLnpPrRsS:t:TuvxZ",
         long: &[
             ("archive", 'a', Takes::Nothing),
@@ -43,7 +43,7 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     for letter in "bNSA".chars() {
         if options.has(&letter.to_string()) {
             return Err(call.unknown_argument(&format!("-{letter}")));
@@ -62,9 +62,9 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 /// Calls `act` with each source and where it goes.
 fn each_pair(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     mut act: impl FnMut(&mut Invocation<'_>, &str, &str) -> Result<bool, InterpretError>,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let mut sources = options.operands.clone();
     let target = match options.value('t') {
         Some(target) => target.to_owned(),
@@ -74,11 +74,11 @@ fn each_pair(
                 call.complain(format!(
                     "missing destination file operand after '{operand}'"
                 ))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
             None => {
                 call.complain("missing file operand")?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
@@ -86,7 +86,7 @@ fn each_pair(
     let into = !options.has("T") && call.world.files.is_directory(&absolute);
     if !into && (sources.len() > 1 || options.has("t")) {
         call.complain(format!("target '{target}': {}", FileError::NotDirectory))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     let mut good = true;
     for source in sources {
@@ -108,7 +108,7 @@ fn each_pair(
         };
         good &= act(call, &source, &to)?;
     }
-    Ok(Status::of(good))
+    Ok(CommandStatus::of(good))
 }
 
 impl Copying<'_> {
@@ -265,8 +265,8 @@ impl Copying<'_> {
 }
 
 /// Moves files and directories.
-pub(super) fn mv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn mv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bfinS:t:TuvZ",
         long: &[
             ("backup", 'b', Takes::Maybe),
@@ -281,7 +281,7 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("bS") {
         return Err(call.unknown_argument("--backup"));
     }
@@ -308,8 +308,8 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 }
 
 /// Copies files with given modes and owners, and makes directories.
-pub(super) fn install(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn install(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cCdDg:m:o:pt:TvZ",
         long: &[
             ("compare", 'C', Takes::Nothing),
@@ -324,12 +324,12 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let is_directory = options.has("d");
     let text = options.value('m').unwrap_or("0755").to_owned();
-    let Some(mode) = Change::parse(&text).map(|change| change.apply(0, is_directory, 0)) else {
+    let Some(mode) = ModeChange::parse(&text).map(|change| change.apply(0, is_directory, 0)) else {
         call.complain(format!("invalid mode '{text}'"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let owner = format!(
         "{}:{}",
@@ -340,7 +340,7 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
     );
     let Some((user, group)) = owner_of(call, &owner) else {
         call.complain(format!("invalid user: '{owner}'"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let finish = |meta: &mut Meta| {
         meta.mode = mode;
@@ -354,10 +354,10 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
                 .and_then(|()| call.world.files.change(&path, Follow::Yes, finish));
             if let Err(error) = made {
                 call.complain(format!("cannot create directory '{operand}': {error}"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         }
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     if options.has("D")
         && let Some(target) = options

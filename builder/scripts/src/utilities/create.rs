@@ -1,12 +1,12 @@
 //! mkdir(1), touch(1), mktemp(1), truncate(1).
 
-use super::mode::Change;
-use super::options::{Grammar, Options, Takes};
-use crate::{Follow, InterpretError, Invocation, Status};
+use super::mode::ModeChange;
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::Epoch;
 
-pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "m:pvZ",
         long: &[
             ("context", 'Z', Takes::Maybe),
@@ -16,19 +16,19 @@ pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let plain = 0o777 & !call.process.umask;
     let mode = match options.value('m') {
         None => plain,
-        Some(text) => match Change::parse(text) {
+        Some(text) => match ModeChange::parse(text) {
             Some(change) => change.apply(0o777, true, call.process.umask),
             None => {
                 call.complain(format!("invalid mode '{text}'"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
         let path = call.process.absolute(operand);
@@ -38,7 +38,7 @@ pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         };
         if let Err(error) = made {
             call.complain(format!("cannot create directory '{operand}': {error}"))?;
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
         }
     }
     Ok(status)
@@ -64,8 +64,8 @@ pub(super) fn make_parents(
 }
 
 /// Makes empty files, or dates what is there.
-pub(super) fn touch(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn touch(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "acd:fhmr:t:",
         long: &[
             ("date", 'd', Takes::Value),
@@ -76,7 +76,7 @@ pub(super) fn touch(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut time = call.world.now;
     if let Some(file) = options.value('r') {
         let path = call.process.absolute(file);
@@ -84,7 +84,7 @@ pub(super) fn touch(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
             Ok(entry) => time = entry.meta.mtime,
             Err(error) => {
                 call.complain(format!("failed to get attributes of '{file}': {error}"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         }
     }
@@ -99,12 +99,12 @@ pub(super) fn touch(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         };
     }
     let time = stamp.unwrap_or(time);
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
         if let Err(error) = touch_one(call, operand, time, &options) {
             call.complain(format!("cannot touch '{operand}': {error}"))?;
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
         }
     }
     Ok(status)
@@ -114,7 +114,7 @@ fn touch_one(
     call: &mut Invocation<'_>,
     operand: &str,
     time: Epoch,
-    options: &Options,
+    options: &ParsedOptions,
 ) -> Result<(), crate::FileError> {
     let path = call.process.absolute(operand);
     let follow = if options.has("h") {
@@ -136,8 +136,8 @@ fn touch_one(
 
 /// Makes a file or directory of a new name. The name is the first that is free: there is no
 /// chance in an image, and nobody else to guess it.
-pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "dp:qtuV",
         long: &[
             ("directory", 'd', Takes::Nothing),
@@ -148,7 +148,7 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let template = options
         .operands
         .first()
@@ -170,7 +170,7 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<Status, InterpretError
     let suffix = options.value('s').unwrap_or_default();
     let Some((start, end)) = places(&name) else {
         call.complain(format!("too few X's in template '{template}'"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let mut number = 0_usize;
     loop {
@@ -197,14 +197,14 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         match made {
             Ok(()) => {
                 call.print(&format!("{candidate}\n"))?;
-                return Ok(Status::SUCCESS);
+                return Ok(CommandStatus::SUCCESS);
             }
             Err(crate::FileError::Exists) => {}
             Err(error) => {
                 call.complain(format!(
                     "failed to create file via template '{name}': {error}"
                 ))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         }
     }
@@ -218,8 +218,8 @@ fn places(name: &str) -> Option<(usize, usize)> {
 }
 
 /// Cuts or extends files with `-s`.
-pub(super) fn truncate(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn truncate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cs:",
         long: &[
             ("no-create", 'c', Takes::Nothing),
@@ -228,7 +228,7 @@ pub(super) fn truncate(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         anywhere: true,
     };
     const LARGEST: usize = 1 << 26;
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let size = options.value('s').unwrap_or_default().to_owned();
     let Some(size) = size.parse::<usize>().ok().filter(|size| *size <= LARGEST) else {
         return Err(call.unknown_argument(&size));
@@ -240,8 +240,8 @@ pub(super) fn truncate(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         let mode = 0o666 & !call.process.umask;
         if let Err(error) = call.world.files.write(&path, content, mode) {
             call.complain(format!("cannot open '{operand}' for writing: {error}"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

@@ -1,7 +1,7 @@
 //! date(1): the one instant there is, in UTC.
 
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation};
 use imgbuild_base::Epoch;
 
 const DAYS: [&str; 7] = [
@@ -29,8 +29,8 @@ const MONTHS: [&str; 12] = [
 ];
 
 /// Writes the instant of the build, or the one given with `-d`, under a format.
-pub(super) fn date(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "d:I::r:Ru",
         long: &[
             ("date", 'd', Takes::Value),
@@ -43,7 +43,7 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut time = call.world.now;
     if let Some(file) = options.value('r') {
         let path = call.process.absolute(file);
@@ -51,7 +51,7 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             Ok(entry) => time = entry.meta.mtime,
             Err(error) => {
                 call.complain(format!("{file}: {error}"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         }
     }
@@ -77,11 +77,11 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         Some(text) => call.print(&format!("{text}\n"))?,
         None => return Err(call.unknown_argument(format)),
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// An instant as fields of the calendar.
-struct Calendar {
+struct DateFields {
     year: u64,
     month: usize,
     day: u64,
@@ -93,7 +93,7 @@ struct Calendar {
 }
 
 /// The calendar of an instant; the algorithm counts from 0000-03-01, so that leap days come last.
-fn calendar(time: Epoch) -> Calendar {
+fn calendar(time: Epoch) -> DateFields {
     let seconds = time.seconds();
     let days = seconds / 86_400;
     let shifted = days + 719_468;
@@ -110,7 +110,7 @@ fn calendar(time: Epoch) -> Calendar {
     };
     let year = year_of_era + era * 400 + u64::from(month <= 2);
     let january = days_to(year, 1, 1);
-    Calendar {
+    DateFields {
         year,
         month: usize::try_from(month).unwrap_or(1),
         day,

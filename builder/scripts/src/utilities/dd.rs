@@ -1,12 +1,12 @@
 //! dd(1) between files of the tree.
 
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
 /// Bytes in a block when nothing else is said.
 const BLOCK: usize = 512;
 
 /// `dd [if=FILE] [of=FILE] [bs=N] [count=N] [skip=N] [seek=N] [conv=notrunc]`.
-pub(super) fn dd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let (mut input, mut output) = ("-".to_owned(), None);
     let (mut block, mut count, mut skip, mut seek) = (BLOCK, None, 0, 0);
     let mut truncate = true;
@@ -44,7 +44,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             Ok(content) => content,
             Err(error) => {
                 call.complain(format!("failed to open '{input}': {error}"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
@@ -53,7 +53,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     let part = rest.slice(..wanted.unwrap_or(rest.len()).min(rest.len()));
     let Some(output) = output else {
         call.write(&part)?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     };
     let at = seek.saturating_mul(block);
     call.charge(at.saturating_add(part.len()))?;
@@ -69,10 +69,10 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         Ok(None) => {}
         Err(error) => {
             call.complain(format!("failed to open '{output}': {error}"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// A number with one of dd's units.

@@ -1,11 +1,11 @@
 //! getopt(1) of util-linux: options of a script, in order and quoted for its shell.
 
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 use std::fmt::Write as _;
 
 /// Whether an option has a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Value {
+enum ValueRule {
     None,
     Needed,
     Optional,
@@ -13,7 +13,7 @@ enum Value {
 
 /// What a script says about itself, in getopt's own options.
 #[derive(Debug, Default)]
-struct Own {
+struct GetoptSettings {
     short: Option<String>,
     long: Vec<String>,
     unquoted: bool,
@@ -21,7 +21,7 @@ struct Own {
     parameters: Vec<String>,
 }
 
-impl Own {
+impl GetoptSettings {
     fn read(arguments: &[String]) -> Result<Self, String> {
         let mut own = Self::default();
         let mut words = arguments.iter().cloned();
@@ -69,7 +69,7 @@ impl Own {
         Ok(own)
     }
 
-    fn of_letter(&self, letter: char) -> Option<Value> {
+    fn of_letter(&self, letter: char) -> Option<ValueRule> {
         let letters = self.short.as_deref().unwrap_or_default();
         let letters = letters.trim_start_matches(['+', '-']);
         let at = letters.find(letter).filter(|_| letter != ':')?;
@@ -78,12 +78,12 @@ impl Own {
     }
 
     /// A long option by its name or the beginning of one only.
-    fn of_name(&self, given: &str) -> Option<(&str, Value)> {
+    fn of_name(&self, given: &str) -> Option<(&str, ValueRule)> {
         let all = self.long.iter().map(|entry| {
             let name = entry.trim_end_matches(':');
             (name, value(&entry[name.len()..]))
         });
-        let all: Vec<(&str, Value)> = all.filter(|(name, _)| name.starts_with(given)).collect();
+        let all: Vec<(&str, ValueRule)> = all.filter(|(name, _)| name.starts_with(given)).collect();
         match all[..] {
             [only] => Some(only),
             _ => all.into_iter().find(|(name, _)| *name == given),
@@ -92,16 +92,16 @@ impl Own {
 }
 
 /// What the colons behind an option's name say.
-fn value(colons: &str) -> Value {
+fn value(colons: &str) -> ValueRule {
     match colons.as_bytes() {
-        [b':', b':', ..] => Value::Optional,
-        [b':', ..] => Value::Needed,
-        _ => Value::None,
+        [b':', b':', ..] => ValueRule::Optional,
+        [b':', ..] => ValueRule::Needed,
+        _ => ValueRule::None,
     }
 }
 
 /// The line for `eval set --`, and what is wrong with the parameters.
-fn parse(own: &Own) -> (String, Vec<String>) {
+fn parse(own: &GetoptSettings) -> (String, Vec<String>) {
     let (mut line, mut operands, mut wrong) = (String::new(), Vec::new(), Vec::new());
     let quoted = |text: &str| match own.unquoted {
         true => text.to_owned(),
@@ -127,14 +127,14 @@ fn parse(own: &Own) -> (String, Vec<String>) {
             };
             match own.of_name(given) {
                 None => wrong.push(format!("unrecognized option '--{given}'")),
-                Some((name, Value::None)) if attached.is_some() => {
+                Some((name, ValueRule::None)) if attached.is_some() => {
                     wrong.push(format!("option '--{name}' doesn't allow an argument"));
                 }
-                Some((name, Value::None)) => put(&format!("--{name}"), None),
-                Some((name, Value::Optional)) => {
+                Some((name, ValueRule::None)) => put(&format!("--{name}"), None),
+                Some((name, ValueRule::Optional)) => {
                     put(&format!("--{name}"), Some(attached.unwrap_or_default()));
                 }
-                Some((name, Value::Needed)) => {
+                Some((name, ValueRule::Needed)) => {
                     match attached.or_else(|| words.next().map(String::as_str)) {
                         Some(value) => put(&format!("--{name}"), Some(value)),
                         None => wrong.push(format!("option '--{name}' requires an argument")),
@@ -148,14 +148,14 @@ fn parse(own: &Own) -> (String, Vec<String>) {
                 let attached = (!rest.is_empty()).then_some(rest);
                 match own.of_letter(letter) {
                     None => wrong.push(format!("invalid option -- '{letter}'")),
-                    Some(Value::None) => {
+                    Some(ValueRule::None) => {
                         put(&format!("-{letter}"), None);
                         continue;
                     }
-                    Some(Value::Optional) => {
+                    Some(ValueRule::Optional) => {
                         put(&format!("-{letter}"), Some(rest));
                     }
-                    Some(Value::Needed) => {
+                    Some(ValueRule::Needed) => {
                         match attached.or_else(|| words.next().map(String::as_str)) {
                             Some(value) => put(&format!("-{letter}"), Some(value)),
                             None => {
@@ -188,11 +188,11 @@ fn parse(own: &Own) -> (String, Vec<String>) {
     (line, wrong)
 }
 
-pub(super) fn getopt(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn getopt(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if matches!(call.arguments, [only] if only == "-T" || only == "--test") {
-        return Ok(Status(4));
+        return Ok(CommandStatus(4));
     }
-    let own = match Own::read(call.arguments) {
+    let own = match GetoptSettings::read(call.arguments) {
         Ok(own) => own,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
@@ -203,7 +203,7 @@ pub(super) fn getopt(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         }
     }
     call.print(&format!("{line}\n"))?;
-    Ok(Status::of(wrong.is_empty()))
+    Ok(CommandStatus::of(wrong.is_empty()))
 }
 
 #[cfg(test)]
@@ -259,7 +259,7 @@ mod tests {
                 .output()
                 .unwrap();
             let arguments: Vec<String> = arguments.iter().map(|&word| word.to_owned()).collect();
-            let (line, wrong) = parse(&Own::read(&arguments).unwrap());
+            let (line, wrong) = parse(&GetoptSettings::read(&arguments).unwrap());
             assert_eq!(format!("{line}\n").as_bytes(), real.stdout, "{arguments:?}");
             assert_eq!(wrong.is_empty(), real.status.success(), "{arguments:?}");
         }

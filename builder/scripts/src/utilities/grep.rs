@@ -1,14 +1,14 @@
 //! grep(1), egrep, fgrep.
 
 use super::lines::{chomp, lines};
-use super::options::{Grammar, Options, Takes};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
 use super::regexes::{Syntax, compile};
-use crate::{Follow, InterpretError, Invocation, Status, decode};
+use crate::{CommandStatus, Follow, InterpretError, Invocation, decode};
 use fancy_regex::Regex;
 use imgbuild_base::Kind;
 use std::fmt::Write;
 
-const GRAMMAR: Grammar = Grammar {
+const GRAMMAR: OptionGrammar = OptionGrammar {
     short: "A:B:C:aEe:Ff:GhHiIlLm:noPqrRsUvwxyzc",
     long: &[
         ("after-context", 'A', Takes::Value),
@@ -44,8 +44,8 @@ const GRAMMAR: Grammar = Grammar {
 };
 
 /// Shows lines that match.
-pub(super) fn grep(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let mut options = Options::read(call, &GRAMMAR)?;
+pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("PzU") {
         return Err(call.unknown_argument("-P, -z or -U"));
     }
@@ -60,14 +60,14 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             }
             Err(error) => {
                 call.complain(format!("{file}: {error}"))?;
-                return Ok(Status::USAGE);
+                return Ok(CommandStatus::USAGE);
             }
         }
     }
     if !options.has("ef") {
         if options.operands.is_empty() {
             call.complain("no pattern")?;
-            return Ok(Status::USAGE);
+            return Ok(CommandStatus::USAGE);
         }
         let text = options.operands.remove(0);
         patterns.extend(text.split('\n').map(str::to_owned));
@@ -76,13 +76,17 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         Ok(regexes) => regexes,
         Err(error) => {
             call.complain(error)?;
-            return Ok(Status::USAGE);
+            return Ok(CommandStatus::USAGE);
         }
     };
     search(call, &options, &regexes)
 }
 
-fn compile_all(patterns: &[String], options: &Options, name: &str) -> Result<Vec<Regex>, String> {
+fn compile_all(
+    patterns: &[String],
+    options: &ParsedOptions,
+    name: &str,
+) -> Result<Vec<Regex>, String> {
     let kind = options.last_of("EFG").unwrap_or(match name {
         "egrep" => 'E',
         "fgrep" => 'F',
@@ -123,9 +127,9 @@ fn compile_all(patterns: &[String], options: &Options, name: &str) -> Result<Vec
 
 fn search(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     regexes: &[Regex],
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let recursive = options.has("rR");
     let mut operands = options.operands.clone();
     if operands.is_empty() {
@@ -163,13 +167,13 @@ fn search(
             }
         }
         if any && options.has("q") {
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
     }
     Ok(if failed {
-        Status::USAGE
+        CommandStatus::USAGE
     } else {
-        Status::of(any)
+        CommandStatus::of(any)
     })
 }
 
@@ -198,7 +202,7 @@ fn add_below(
 /// Whether a file has a selected line; shows what the options ask for.
 fn search_file(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     regexes: &[Regex],
     file: &str,
     content: &[u8],
@@ -342,7 +346,7 @@ fn pieces<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
 
 fn show(
     to: &mut String,
-    options: &Options,
+    options: &ParsedOptions,
     name: Option<&str>,
     number: usize,
     line: &str,

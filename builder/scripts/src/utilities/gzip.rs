@@ -1,7 +1,7 @@
 //! gzip(1) and gunzip(1); `zcat` and their other relatives are scripts that call them.
 
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::read::{GzEncoder, MultiGzDecoder};
@@ -11,8 +11,8 @@ use std::io::Read;
 const STEP: usize = 1 << 16;
 
 /// Compresses, or decompresses with `-d` and as `gunzip`.
-pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "123456789cdfknqS:tv",
         long: &[
             ("best", '9', Takes::Nothing),
@@ -28,10 +28,10 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let unpacks = options.has("dt") || call.name == "gunzip";
     let suffix = options.value('S').unwrap_or(".gz").to_owned();
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     let own_input = ["-".to_owned()];
     let files = match options.operands.as_slice() {
         [] => &own_input,
@@ -42,13 +42,13 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             Ok(content) => content,
             Err(error) => {
                 call.complain(format!("{file}: {error}"))?;
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
                 continue;
             }
         };
         let Some(changed) = convert(call, &content, unpacks)? else {
             call.complain(format!("{file}: not in gzip format"))?;
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
             continue;
         };
         if options.has("t") {
@@ -64,7 +64,7 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         };
         let Some(target) = target else {
             call.complain(format!("{file}: unknown suffix -- ignored"))?;
-            status = Status::USAGE;
+            status = CommandStatus::USAGE;
             continue;
         };
         let (from, to) = (call.process.absolute(file), call.process.absolute(&target));
@@ -77,7 +77,7 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             Ok(()) => drop(files.unlink(&from)),
             Err(error) => {
                 call.complain(format!("{target}: {error}"))?;
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
             }
         }
     }

@@ -1,7 +1,7 @@
 //! cat(1), tac(1), tee(1), head(1), tail(1), wc(1), cut(1), uniq(1), paste(1).
 
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status, decode, encode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use bytes::Bytes;
 
 /// Reads each file (its input when there is none) and calls `act` with name and content; what
@@ -10,21 +10,21 @@ pub(super) fn each_file(
     call: &mut Invocation<'_>,
     operands: &[String],
     mut act: impl FnMut(&mut Invocation<'_>, &str, Bytes) -> Result<(), InterpretError>,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let own_input = ["-".to_owned()];
     let operands = if operands.is_empty() {
         &own_input
     } else {
         operands
     };
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in operands {
         call.step(1)?;
         match call.read(operand)? {
             Ok(content) => act(call, operand, content)?,
             Err(error) => {
                 call.complain(format!("{operand}: {error}"))?;
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
             }
         }
     }
@@ -42,8 +42,8 @@ pub(super) fn chomp(line: &[u8]) -> &[u8] {
 }
 
 /// Writes files one after another.
-pub(super) fn cat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "nsu",
         long: &[
             ("number", 'n', Takes::Nothing),
@@ -51,7 +51,7 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut number = 0;
     let mut blank = false;
     each_file(call, &options.operands, |call, _, content| {
@@ -75,7 +75,7 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 }
 
 /// Writes the lines of files, the last one first.
-pub(super) fn tac(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn tac(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let operands = call.arguments.to_vec();
     each_file(call, &operands, |call, _, content| {
         let reversed: Vec<u8> = lines(&content).rev().flatten().copied().collect();
@@ -84,16 +84,16 @@ pub(super) fn tac(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 }
 
 /// Writes its input to files and to its output.
-pub(super) fn tee(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn tee(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "aip",
         long: &[("append", 'a', Takes::Nothing)],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let input = call.input()?;
     call.write(&input)?;
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
         let mut content = match options.has("a") {
@@ -104,21 +104,25 @@ pub(super) fn tee(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         let mode = 0o666 & !call.process.umask;
         if let Err(error) = call.world.files.write(&path, content, mode) {
             call.complain(format!("{operand}: {error}"))?;
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
         }
     }
     Ok(status)
 }
 
 /// How much of a file `head` and `tail` show.
-struct Part {
+struct Portion {
     count: usize,
     /// `+N` of tail, `-N` of head: counted from the other end.
     other_end: bool,
     bytes: bool,
 }
 
-fn part(call: &Invocation<'_>, options: &Options, sign: char) -> Result<Part, InterpretError> {
+fn part(
+    call: &Invocation<'_>,
+    options: &ParsedOptions,
+    sign: char,
+) -> Result<Portion, InterpretError> {
     let bytes = options.last_of("cn") == Some('c');
     let text = options.value(if bytes { 'c' } else { 'n' }).unwrap_or("10");
     let (text, other_end) = match text.strip_prefix(sign) {
@@ -130,7 +134,7 @@ fn part(call: &Invocation<'_>, options: &Options, sign: char) -> Result<Part, In
         None => (text, 1),
     };
     match digits.parse::<usize>() {
-        Ok(count) => Ok(Part {
+        Ok(count) => Ok(Portion {
             count: count.saturating_mul(factor),
             other_end,
             bytes,
@@ -139,7 +143,7 @@ fn part(call: &Invocation<'_>, options: &Options, sign: char) -> Result<Part, In
     }
 }
 
-const ENDS: Grammar = Grammar {
+const ENDS: OptionGrammar = OptionGrammar {
     short: "c:n:qvz",
     long: &[
         ("bytes", 'c', Takes::Value),
@@ -165,7 +169,7 @@ fn modern(arguments: &[String]) -> Vec<String> {
 }
 
 /// The beginning of files.
-pub(super) fn head(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '-', |content, part| {
         let pieces = pieces(content, part.bytes);
         let count = match part.other_end {
@@ -177,7 +181,7 @@ pub(super) fn head(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
 }
 
 /// The end of files.
-pub(super) fn tail(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn tail(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '+', |content, part| {
         let pieces = pieces(content, part.bytes);
         let skipped = match part.other_end {
@@ -206,10 +210,10 @@ fn offset(content: &[u8], count: usize, bytes: bool) -> usize {
 fn ends(
     call: &mut Invocation<'_>,
     sign: char,
-    range: impl Fn(&[u8], &Part) -> (usize, usize),
-) -> Result<Status, InterpretError> {
+    range: impl Fn(&[u8], &Portion) -> (usize, usize),
+) -> Result<CommandStatus, InterpretError> {
     let arguments = modern(call.arguments);
-    let options = Options::read_from(call, &arguments, &ENDS)?;
+    let options = ParsedOptions::read_from(call, &arguments, &ENDS)?;
     let part = part(call, &options, sign)?;
     let titled = (options.operands.len() > 1 && !options.has("q")) || options.has("v");
     let mut first = true;
@@ -225,8 +229,8 @@ fn ends(
 }
 
 /// Counts lines, words and bytes.
-pub(super) fn wc(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "clLmw",
         long: &[
             ("bytes", 'c', Takes::Nothing),
@@ -237,7 +241,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut rows: Vec<(Vec<usize>, String)> = Vec::new();
     let mut size = 0;
     let status = each_file(call, &options.operands, |_, name, content| {
@@ -273,7 +277,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     Ok(status)
 }
 
-fn counts(content: &[u8], options: &Options) -> Vec<usize> {
+fn counts(content: &[u8], options: &ParsedOptions) -> Vec<usize> {
     let text = decode(content);
     let all = !options.has("clLmw");
     let mut row = Vec::new();
@@ -301,8 +305,8 @@ fn counts(content: &[u8], options: &Options) -> Vec<usize> {
 }
 
 /// Columns or fields of lines.
-pub(super) fn cut(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "b:c:d:f:ns",
         long: &[
             ("bytes", 'b', Takes::Value),
@@ -315,13 +319,13 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let list = ['b', 'c', 'f']
         .into_iter()
         .find_map(|letter| options.value(letter));
     let Some(ranges) = list.and_then(ranges) else {
         call.complain("you must specify a list of bytes, characters, or fields")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let wanted = |place: usize| {
         let inside = ranges
@@ -387,8 +391,8 @@ fn ranges(list: &str) -> Option<Vec<(usize, usize)>> {
 }
 
 /// Lines that differ from the one before.
-pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cdDf:is:uw:",
         long: &[
             ("count", 'c', Takes::Nothing),
@@ -400,7 +404,7 @@ pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("Dfsw") || options.operands.len() > 1 {
         return Err(call.unknown_argument(call.arguments.join(" ").as_str()));
     }
@@ -433,8 +437,8 @@ pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
 }
 
 /// Lines side by side.
-pub(super) fn paste(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "d:s",
         long: &[
             ("delimiters", 'd', Takes::Value),
@@ -442,7 +446,7 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut delimiters = String::new();
     let text = options.value('d').unwrap_or("\t");
     super::escapes::expand(text, super::escapes::Escape::Format, &mut delimiters);

@@ -1,12 +1,12 @@
 //! ln(1), link(1), readlink(1), realpath(1), dirname(1), basename(1).
 
-use super::options::{Grammar, Options, Takes};
-use crate::{FileError, Follow, InterpretError, Invocation, Status};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::Kind;
 
 /// Makes links. A hard link becomes a second file of the same content.
-pub(super) fn ln(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bfiLnPrsS:t:Tv",
         long: &[
             ("backup", 'b', Takes::Maybe),
@@ -21,7 +21,7 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("bS") {
         return Err(call.unknown_argument("--backup"));
     }
@@ -33,7 +33,7 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             Some(target) => target,
             None => {
                 call.complain("missing file operand")?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
@@ -48,9 +48,9 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         && !(options.has("n") && is_link);
     if !into && sources.len() > 1 {
         call.complain(format!("target '{target}': {}", FileError::NotDirectory))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for source in sources {
         call.step(1)?;
         let name = source
@@ -64,7 +64,7 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         };
         if let Err(error) = link_one(call, &source, &to, &options) {
             call.complain(format!("failed to create link '{to}': {error}"))?;
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
         }
     }
     Ok(status)
@@ -74,7 +74,7 @@ fn link_one(
     call: &mut Invocation<'_>,
     source: &str,
     to: &str,
-    options: &Options,
+    options: &ParsedOptions,
 ) -> Result<(), FileError> {
     let path = call.process.absolute(to);
     let old = call.world.files.stat(&path, Follow::No).ok();
@@ -112,7 +112,7 @@ fn link_one(
 }
 
 /// `link FILE NAME`.
-pub(super) fn link(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn link(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ln(call)
 }
 
@@ -139,8 +139,8 @@ fn relative(path: &str, from: &str) -> String {
 }
 
 /// Shows the target of links, or with `-f`, `-e`, `-m` the path without any.
-pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "efmnqsvz",
         long: &[
             ("canonicalize", 'f', Takes::Nothing),
@@ -152,13 +152,13 @@ pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let end = match (options.has("z"), options.has("n")) {
         (true, _) => "\0",
         (false, true) => "",
         (false, false) => "\n",
     };
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
         let answer = match options.last_of("efm") {
@@ -180,7 +180,7 @@ pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
                 if options.has("v") {
                     call.complain(format!("{operand}: {error}"))?;
                 }
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
             }
         }
     }
@@ -227,8 +227,8 @@ fn canonical(call: &mut Invocation<'_>, path: &str, letter: char) -> Result<Stri
 }
 
 /// Shows paths without links.
-pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "eELmPqsz",
         long: &[
             ("canonicalize-existing", 'e', Takes::Nothing),
@@ -241,7 +241,7 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("s") {
         return Err(call.unknown_argument("--no-symlinks"));
     }
@@ -250,7 +250,7 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         Some(base) => canonical(call, &call.process.absolute(base), 'm').ok(),
         None => None,
     };
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
         match canonical(call, &path, letter) {
@@ -262,7 +262,7 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
                 call.print(&format!("{path}{end}"))?;
             }
             Err(error) => {
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
                 if !options.has("q") {
                     call.complain(format!("{operand}: {error}"))?;
                 }
@@ -273,13 +273,13 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
 }
 
 /// Paths without their last component.
-pub(super) fn dirname(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn dirname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "z",
         long: &[("zero", 'z', Takes::Nothing)],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let end = if options.has("z") { "\0" } else { "\n" };
     for path in &options.operands {
         let trimmed = path.trim_end_matches('/');
@@ -291,12 +291,12 @@ pub(super) fn dirname(call: &mut Invocation<'_>) -> Result<Status, InterpretErro
         };
         call.print(&format!("{text}{end}"))?;
     }
-    Ok(Status::of(!options.operands.is_empty()))
+    Ok(CommandStatus::of(!options.operands.is_empty()))
 }
 
 /// The last component of paths, without a suffix.
-pub(super) fn basename(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn basename(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "as:z",
         long: &[
             ("multiple", 'a', Takes::Nothing),
@@ -305,7 +305,7 @@ pub(super) fn basename(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         ],
         anywhere: false,
     };
-    let mut options = Options::read(call, &GRAMMAR)?;
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut suffix = options.value('s').unwrap_or_default().to_owned();
     if !options.has("as") && options.operands.len() == 2 {
         suffix = options.operands.pop().unwrap_or_default();
@@ -324,5 +324,5 @@ pub(super) fn basename(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         };
         call.print(&format!("{name}{end}"))?;
     }
-    Ok(Status::of(!options.operands.is_empty()))
+    Ok(CommandStatus::of(!options.operands.is_empty()))
 }

@@ -1,13 +1,13 @@
 //! ls(1), stat(1), du(1).
 
 use super::accounts;
-use super::options::{Grammar, Options, Takes};
-use crate::{Follow, InterpretError, Invocation, Status};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind};
 
 /// Lists directories, one name a line.
-pub(super) fn ls(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn ls(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "1aAbBcdFhHlLnNpqrRstUvw:X",
         long: &[
             ("all", 'a', Takes::Nothing),
@@ -18,7 +18,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let mut options = Options::read(call, &GRAMMAR)?;
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     let long = options.has("ln") && !options.has("d");
     if options.has("RsFcX") {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
@@ -29,7 +29,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     let mut operands = options.operands.clone();
     operands.sort_unstable();
     let (mut files, mut directories) = (Vec::new(), Vec::new());
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in operands {
         let path = call.process.absolute(&operand);
         match call.world.files.stat(&path, Follow::No) {
@@ -39,7 +39,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             Ok(_) => files.push(operand),
             Err(error) => {
                 call.complain(format!("cannot access '{operand}': {error}"))?;
-                status = Status::USAGE;
+                status = CommandStatus::USAGE;
             }
         }
     }
@@ -71,7 +71,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 
 fn show(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     mut names: Vec<String>,
 ) -> Result<(), InterpretError> {
     if options.has("r") {
@@ -97,8 +97,8 @@ fn show(
 }
 
 /// Shows what is known of files, under a format.
-pub(super) fn stat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn stat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "c:L",
         long: &[
             ("dereference", 'L', Takes::Nothing),
@@ -107,7 +107,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut format = String::new();
     match (options.value('c'), options.value('p')) {
         (Some(text), _) => format = format!("{text}\n"),
@@ -121,7 +121,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     } else {
         Follow::No
     };
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
         match call.world.files.stat(&path, follow) {
@@ -131,7 +131,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             }
             Err(error) => {
                 call.complain(format!("cannot statx '{operand}': {error}"))?;
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
             }
         }
     }

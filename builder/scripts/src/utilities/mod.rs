@@ -34,10 +34,10 @@ mod system;
 pub(crate) mod test;
 mod tr;
 
-use crate::{Presence, Registry, Run};
+use crate::{CommandFn, Presence, Registry};
 
 /// Every command of this module by its name.
-const COMMANDS: &[(&str, Run)] = &[
+const COMMANDS: &[(&str, CommandFn)] = &[
     ("[", test::run),
     ("arch", system::arch),
     ("awk", awk::awk),

@@ -2,7 +2,7 @@
 
 /// A change of permission bits.
 #[derive(Clone, Debug)]
-pub(crate) enum Change {
+pub(crate) enum ModeChange {
     Octal {
         bits: u16,
         digits: usize,
@@ -16,16 +16,16 @@ pub(crate) enum Change {
 pub(crate) struct Clause {
     /// A mask over all twelve bits; `None` is `a` less the umask.
     who: Option<u16>,
-    actions: Vec<Action>,
+    actions: Vec<ModeAction>,
 }
 
 #[derive(Clone, Debug)]
-struct Action {
+struct ModeAction {
     operator: char,
     letters: String,
 }
 
-impl Change {
+impl ModeChange {
     /// Reads an octal or symbolic mode.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if !text.is_empty() && text.chars().all(|char| char.is_digit(8)) {
@@ -111,10 +111,10 @@ fn clause(text: &str) -> Option<Clause> {
         };
         who = Some(who.unwrap_or(0) | bits);
     }
-    let mut actions: Vec<Action> = Vec::new();
+    let mut actions: Vec<ModeAction> = Vec::new();
     for char in text[start..].chars() {
         match char {
-            '+' | '-' | '=' => actions.push(Action {
+            '+' | '-' | '=' => actions.push(ModeAction {
                 operator: char,
                 letters: String::new(),
             }),
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     fn after(text: &str, bits: u16, is_directory: bool) -> u16 {
-        Change::parse(text)
+        ModeChange::parse(text)
             .unwrap()
             .apply(bits, is_directory, 0o022)
     }
@@ -151,7 +151,7 @@ mod tests {
         assert_eq!(after("00755", 0o2700, true), 0o755);
         assert_eq!(after("+t", 0o755, true), 0o1755);
         assert_eq!(after("g+s", 0o755, true), 0o2755);
-        assert!(Change::parse("u+q").is_none());
-        assert!(Change::parse("999").is_none());
+        assert!(ModeChange::parse("u+q").is_none());
+        assert!(ModeChange::parse("999").is_none());
     }
 }

@@ -1,9 +1,9 @@
 //! seq(1), expr(1).
 
 use super::regexes::{Syntax, compile};
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
-pub(super) fn seq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments;
     let mut separator = "\n".to_owned();
     let mut padded = false;
@@ -52,16 +52,16 @@ pub(super) fn seq(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         text.push('\n');
     }
     call.print(&text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Evaluates an expression. 0 and the empty text are failure.
-pub(super) fn expr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn expr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words = match call.arguments {
         [first, rest @ ..] if first == "--" => rest,
         all => all,
     };
-    let mut expression = Expression {
+    let mut expression = ExprParser {
         words,
         at: 0,
         depth: 0,
@@ -75,16 +75,16 @@ pub(super) fn expr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     match value {
         Ok(value) => {
             call.print(&format!("{value}\n"))?;
-            Ok(Status::of(is_true(&value)))
+            Ok(CommandStatus::of(is_true(&value)))
         }
         Err(message) => {
             call.complain(message)?;
-            Ok(Status::USAGE)
+            Ok(CommandStatus::USAGE)
         }
     }
 }
 
-struct Expression<'w> {
+struct ExprParser<'w> {
     words: &'w [String],
     at: usize,
     depth: u32,
@@ -105,7 +105,7 @@ const LEVELS: [&[&str]; 6] = [
     &[":"],
 ];
 
-impl Expression<'_> {
+impl ExprParser<'_> {
     fn level(&mut self, level: usize) -> Result<String, String> {
         let Some(operators) = LEVELS.get(level) else {
             return self.primary();

@@ -14,7 +14,7 @@ pub(super) enum Takes {
 
 /// Which options a command has.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Grammar {
+pub(super) struct OptionGrammar {
     /// Letters; a colon after one says that it takes a value, two that the value must follow
     /// directly.
     pub(super) short: &'static str,
@@ -26,17 +26,20 @@ pub(super) struct Grammar {
 
 /// Options and operands as they were given.
 #[derive(Debug, Default)]
-pub(super) struct Options {
+pub(super) struct ParsedOptions {
     given: Vec<(char, Option<String>)>,
     pub(super) operands: Vec<String>,
 }
 
-impl Options {
+impl ParsedOptions {
     /// Reads the arguments of a call.
     ///
     /// # Errors
     /// [`InterpretError`] when there is an option that `grammar` does not have.
-    pub(super) fn read(call: &Invocation<'_>, grammar: &Grammar) -> Result<Self, InterpretError> {
+    pub(super) fn read(
+        call: &Invocation<'_>,
+        grammar: &OptionGrammar,
+    ) -> Result<Self, InterpretError> {
         Self::read_from(call, call.arguments, grammar)
     }
 
@@ -44,7 +47,7 @@ impl Options {
     pub(super) fn read_from(
         call: &Invocation<'_>,
         arguments: &[String],
-        grammar: &Grammar,
+        grammar: &OptionGrammar,
     ) -> Result<Self, InterpretError> {
         let mut options = Self::default();
         let mut words = arguments.iter();
@@ -127,7 +130,7 @@ impl Options {
     }
 }
 
-impl Grammar {
+impl OptionGrammar {
     /// How many colons follow a letter, if it is an option.
     fn short(&self, letter: char) -> Option<usize> {
         if letter == ':' {

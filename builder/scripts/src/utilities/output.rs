@@ -1,18 +1,18 @@
 //! true(1), false(1), echo(1), printf(1), yes(1).
 
 use super::escapes::{Escape, expand};
-use crate::{InterpretError, Invocation, Status};
+use crate::{CommandStatus, InterpretError, Invocation};
 
-pub(super) fn succeed(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::SUCCESS)
+pub(super) fn succeed(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
 }
 
-pub(super) fn fail(_: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    Ok(Status::FAILURE)
+pub(super) fn fail(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::FAILURE)
 }
 
 /// Writes its arguments as dash's builtin does: only `-n` is an option, escapes are always read.
-pub(super) fn echo(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn echo(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let (newline, words) = match call.arguments.split_first() {
         Some((first, rest)) if first == "-n" => (false, rest),
         _ => (true, call.arguments),
@@ -21,12 +21,12 @@ pub(super) fn echo(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
     if expand(&words.join(" "), Escape::Echo, &mut text) && newline {
         text.push('\n');
     }
-    Ok(Status::of(call.try_print(&text)?.is_ok()))
+    Ok(CommandStatus::of(call.try_print(&text)?.is_ok()))
 }
 
 /// Writes a line again and again. Readers here take only the beginning: all of it can
 /// never be there.
-pub(super) fn yes(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn yes(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let line = match call.arguments {
         [] => "y\n".to_owned(),
         words => words.join(" ") + "\n",
@@ -34,26 +34,26 @@ pub(super) fn yes(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
     const ENOUGH: usize = 1 << 16;
     let text = line.repeat(ENOUGH / line.len() + 1);
     call.print(&text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Writes its arguments under a format.
-pub(super) fn printf(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn printf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let arguments = match call.arguments {
         [first, rest @ ..] if first == "--" => rest,
         all => all,
     };
     let Some((format, arguments)) = arguments.split_first() else {
         call.complain("usage: printf format [arg ...]")?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     };
-    let mut printer = super::printf::Printer::new(arguments);
+    let mut printer = super::printf::FormatPrinter::new(arguments);
     loop {
         call.step(1)?;
         let more = printer.print(format);
         let written = call.try_print(&printer.take())?;
         if written.is_err() {
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
         if !more {
             break;
@@ -62,5 +62,5 @@ pub(super) fn printf(call: &mut Invocation<'_>) -> Result<Status, InterpretError
     for message in printer.complaints() {
         call.complain(message)?;
     }
-    Ok(Status::of(printer.complaints().is_empty()))
+    Ok(CommandStatus::of(printer.complaints().is_empty()))
 }

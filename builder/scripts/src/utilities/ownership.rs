@@ -1,12 +1,12 @@
 //! chmod(1), chown(1), chgrp(1).
 
 use super::accounts;
-use super::mode::Change;
-use super::options::{Grammar, Options, Takes};
-use crate::{FileError, Follow, InterpretError, Invocation, Status};
+use super::mode::ModeChange;
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::{Kind, Meta};
 
-const GRAMMAR: Grammar = Grammar {
+const GRAMMAR: OptionGrammar = OptionGrammar {
     short: "cfhHLPRv",
     long: &[
         ("changes", 'c', Takes::Nothing),
@@ -25,7 +25,7 @@ const GRAMMAR: Grammar = Grammar {
 };
 
 /// Changes permission bits. Links met while recursing are left alone.
-pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     // A mode such as -x or -rw looks like an option.
     let symbolic = |word: &&String| {
         word.len() > 1
@@ -39,28 +39,28 @@ pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         .filter(|word| mode_like.as_ref() != Some(*word))
         .cloned()
         .collect();
-    let mut options = Options::read_from(call, &rest, &GRAMMAR)?;
+    let mut options = ParsedOptions::read_from(call, &rest, &GRAMMAR)?;
     let change = match (options.value('r').map(str::to_owned), mode_like) {
         (Some(file), _) => {
             let path = call.process.absolute(&file);
             match call.world.files.stat(&path, Follow::Yes) {
-                Ok(entry) => Some(Change::Octal {
+                Ok(entry) => Some(ModeChange::Octal {
                     bits: entry.meta.mode,
                     digits: 5,
                 }),
                 Err(error) => {
                     call.complain(format!("cannot access '{file}': {error}"))?;
-                    return Ok(Status::FAILURE);
+                    return Ok(CommandStatus::FAILURE);
                 }
             }
         }
-        (None, Some(mode)) => Change::parse(&mode),
+        (None, Some(mode)) => ModeChange::parse(&mode),
         (None, None) if options.operands.is_empty() => None,
-        (None, None) => Change::parse(&options.operands.remove(0)),
+        (None, None) => ModeChange::parse(&options.operands.remove(0)),
     };
     let Some(change) = change else {
         call.complain("invalid mode")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let umask = call.process.umask;
     change_all(call, &options, Follow::Yes, |meta, is_directory| {
@@ -70,19 +70,19 @@ pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
 
 /// Changes owner and group. A change clears setuid, setgid and capabilities of files, as the
 /// kernel does.
-pub(super) fn chown(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let mut options = Options::read(call, &GRAMMAR)?;
+pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("F") {
         return Err(call.unknown_argument("--from"));
     }
     let (user, group) = match options.value('r').map(str::to_owned) {
         Some(file) => match reference(call, &file)? {
             Some(ids) => ids,
-            None => return Ok(Status::FAILURE),
+            None => return Ok(CommandStatus::FAILURE),
         },
         None if options.operands.is_empty() => {
             call.complain("missing operand")?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
         None => {
             let owner = options.operands.remove(0);
@@ -90,7 +90,7 @@ pub(super) fn chown(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
                 Some(ids) => ids,
                 None => {
                     call.complain(format!("invalid user: '{owner}'"))?;
-                    return Ok(Status::FAILURE);
+                    return Ok(CommandStatus::FAILURE);
                 }
             }
         }
@@ -98,16 +98,16 @@ pub(super) fn chown(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     set_owner(call, &options, user, group)
 }
 
-pub(super) fn chgrp(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    let mut options = Options::read(call, &GRAMMAR)?;
+pub(super) fn chgrp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     let group = match options.value('r').map(str::to_owned) {
         Some(file) => match reference(call, &file)? {
             Some((_, group)) => group,
-            None => return Ok(Status::FAILURE),
+            None => return Ok(CommandStatus::FAILURE),
         },
         None if options.operands.is_empty() => {
             call.complain("missing operand")?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
         None => {
             let name = options.operands.remove(0);
@@ -115,7 +115,7 @@ pub(super) fn chgrp(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
                 Some(group) => Some(group),
                 None => {
                     call.complain(format!("invalid group: '{name}'"))?;
-                    return Ok(Status::FAILURE);
+                    return Ok(CommandStatus::FAILURE);
                 }
             }
         }
@@ -161,10 +161,10 @@ pub(super) fn owner_of(call: &mut Invocation<'_>, owner: &str) -> Option<Ids> {
 
 fn set_owner(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     user: Option<u32>,
     group: Option<u32>,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let follow = if options.has("h") {
         Follow::No
     } else {
@@ -183,16 +183,16 @@ fn set_owner(
 
 fn change_all(
     call: &mut Invocation<'_>,
-    options: &Options,
+    options: &ParsedOptions,
     follow: Follow,
     change: impl Fn(&mut Meta, bool),
-) -> Result<Status, InterpretError> {
-    let mut status = Status::SUCCESS;
+) -> Result<CommandStatus, InterpretError> {
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
         let path = call.process.absolute(operand);
         if let Err(error) = change_one(call, &path, follow, options.has("R"), &change)? {
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
             if !options.has("f") {
                 call.complain(format!("cannot access '{operand}': {error}"))?;
             }

@@ -4,7 +4,7 @@ use super::escapes::{Escape, expand};
 use crate::{decode, encode};
 
 /// Applies a format to arguments, again as long as there are some.
-pub(super) struct Printer<'a> {
+pub(super) struct FormatPrinter<'a> {
     arguments: &'a [String],
     used: usize,
     text: String,
@@ -26,7 +26,7 @@ struct Flags {
 /// Wider fields are cut to this.
 const WIDEST: usize = 1 << 16;
 
-impl<'a> Printer<'a> {
+impl<'a> FormatPrinter<'a> {
     pub(super) const fn new(arguments: &'a [String]) -> Self {
         Self {
             arguments,

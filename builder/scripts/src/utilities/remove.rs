@@ -1,12 +1,12 @@
 //! rm(1), rmdir(1), unlink(1).
 
-use super::options::{Grammar, Options, Takes};
-use crate::{FileError, Follow, InterpretError, Invocation, Status};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::Kind;
 
 /// Removes files, and directories with `-r`.
-pub(super) fn rm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn rm(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "dfiIrRv",
         long: &[
             ("dir", 'd', Takes::Nothing),
@@ -20,13 +20,13 @@ pub(super) fn rm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let (force, recursive) = (options.has("f"), options.has("rR"));
     if options.operands.is_empty() && !force {
         call.complain("missing operand")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
         let path = call.process.absolute(operand);
@@ -53,15 +53,15 @@ pub(super) fn rm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             Err(FileError::NotFound | FileError::NotDirectory) if force => {}
             Err(error) => {
                 call.complain(format!("cannot remove '{operand}': {error}"))?;
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
             }
         }
     }
     Ok(status)
 }
 
-pub(super) fn rmdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn rmdir(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "pv",
         long: &[
             ("ignore-fail-on-non-empty", 'i', Takes::Nothing),
@@ -70,8 +70,8 @@ pub(super) fn rmdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
-    let mut status = Status::SUCCESS;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let mut target = operand.trim_end_matches('/');
         loop {
@@ -82,7 +82,7 @@ pub(super) fn rmdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
                 Err(FileError::NotEmpty) if options.has("i") => break,
                 Err(error) => {
                     call.complain(format!("failed to remove '{target}': {error}"))?;
-                    status = Status::FAILURE;
+                    status = CommandStatus::FAILURE;
                     break;
                 }
             }
@@ -95,17 +95,17 @@ pub(super) fn rmdir(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     Ok(status)
 }
 
-pub(super) fn unlink(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn unlink(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let [operand] = call.arguments else {
         call.complain("one operand expected")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let path = call.process.absolute(operand);
     match call.world.files.unlink(&path) {
-        Ok(()) => Ok(Status::SUCCESS),
+        Ok(()) => Ok(CommandStatus::SUCCESS),
         Err(error) => {
             call.complain(format!("cannot unlink '{operand}': {error}"))?;
-            Ok(Status::FAILURE)
+            Ok(CommandStatus::FAILURE)
         }
     }
 }

@@ -1,14 +1,14 @@
 //! fold(1) and base64(1).
 
 use super::lines::{chomp, each_file, lines};
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status, decode, encode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// Breaks lines at a width, with `-s` behind the last blank that still fits.
-pub(super) fn fold(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn fold(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bsw:",
         long: &[
             ("bytes", 'b', Takes::Nothing),
@@ -17,11 +17,11 @@ pub(super) fn fold(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let width = options.value('w').unwrap_or("80");
     let Some(width) = width.parse().ok().filter(|width| *width > 0) else {
         call.complain(format!("invalid number of columns: '{width}'"))?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let at_blanks = options.has("s");
     each_file(call, &options.operands, |call, _, content| {
@@ -56,8 +56,8 @@ fn folded_line(line: &str, width: usize, at_blanks: bool) -> String {
 }
 
 /// Encodes, or decodes with `-d`.
-pub(super) fn base64(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn base64(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "diw:",
         long: &[
             ("decode", 'd', Takes::Nothing),
@@ -66,7 +66,7 @@ pub(super) fn base64(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let wrap = options.value('w').unwrap_or("76").parse().unwrap_or(76);
     let mut good = true;
     let status = each_file(call, &options.operands, |call, _, content| {
@@ -92,5 +92,5 @@ pub(super) fn base64(call: &mut Invocation<'_>) -> Result<Status, InterpretError
             }
         }
     })?;
-    Ok(if good { status } else { Status::FAILURE })
+    Ok(if good { status } else { CommandStatus::FAILURE })
 }

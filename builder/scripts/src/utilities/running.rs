@@ -1,13 +1,13 @@
 //! Commands that call commands: env(1), xargs(1), nice(1), nohup(1), timeout(1), run-parts(8),
 //! which(1).
 
-use super::options::{Grammar, Options, Takes};
-use crate::{Follow, InterpretError, Invocation, Status, Stream, decode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, Follow, InterpretError, Invocation, Stream, decode};
 use imgbuild_base::Kind;
 
 /// Calls a command with other variables, or shows them.
-pub(super) fn env(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn env(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "0iu:C:",
         long: &[
             ("chdir", 'C', Takes::Value),
@@ -17,7 +17,7 @@ pub(super) fn env(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: false,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut child = call.process.child();
     if let Some(directory) = options.value('C') {
         child.directory = child.absolute(directory);
@@ -49,13 +49,13 @@ pub(super) fn env(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         });
         let text: String = lines.collect();
         call.print(&text)?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     call.launcher.launch(call.world, &mut child, operands)
 }
 
 /// `printenv NAME...`.
-pub(super) fn printenv(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn printenv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments.is_empty() {
         return env(call);
     }
@@ -67,7 +67,7 @@ pub(super) fn printenv(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
             None => good = false,
         }
     }
-    Ok(Status::of(good))
+    Ok(CommandStatus::of(good))
 }
 
 /// Calls the rest of its arguments after as many as `count`, which only say how.
@@ -75,7 +75,7 @@ fn launch_after(
     call: &mut Invocation<'_>,
     with_value: &str,
     operands: usize,
-) -> Result<Status, InterpretError> {
+) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments;
     while let Some(first) = words.first().filter(|word| word.starts_with('-')) {
         words = &words[1..];
@@ -86,29 +86,29 @@ fn launch_after(
     }
     let words = words.get(operands..).unwrap_or_default();
     match words.is_empty() {
-        true => Ok(Status::SUCCESS),
+        true => Ok(CommandStatus::SUCCESS),
         false => call.launch(words),
     }
 }
 
 /// Calls a command; there are no priorities.
-pub(super) fn nice(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn nice(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "ncp", 0)
 }
 
 /// Calls a command; there are no signals and no sessions.
-pub(super) fn nohup(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn nohup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "", 0)
 }
 
 /// Calls a command; no time passes.
-pub(super) fn timeout(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn timeout(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "ks", 1)
 }
 
 /// Calls a command with the words of its input as arguments.
-pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "0a:d:E:I:i::L:l::n:P:prs:tx",
         long: &[
             ("delimiter", 'd', Takes::Value),
@@ -122,7 +122,7 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: false,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("aEp") {
         return Err(call.unknown_argument("-a, -E or -p"));
     }
@@ -154,7 +154,7 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
             Some(words) => words,
             None => {
                 call.complain("unmatched quote")?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         },
     };
@@ -195,20 +195,20 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     };
     // The commands do not read what xargs reads.
     let outer = call.process.streams.set(0, Stream::null());
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for words in calls {
         call.step(1)?;
         match call.launch(&words) {
-            Ok(Status(0)) => {}
-            Ok(Status(code @ (126 | 127))) => {
-                status = Status(code);
+            Ok(CommandStatus(0)) => {}
+            Ok(CommandStatus(code @ (126 | 127))) => {
+                status = CommandStatus(code);
                 break;
             }
-            Ok(Status(255)) => {
-                status = Status(124);
+            Ok(CommandStatus(255)) => {
+                status = CommandStatus(124);
                 break;
             }
-            Ok(_) => status = Status(123),
+            Ok(_) => status = CommandStatus(123),
             Err(stop) => return Err(stop),
         }
     }
@@ -245,8 +245,8 @@ fn split_words(text: &str) -> Option<Vec<String>> {
 }
 
 /// Calls the programs of a directory in the order of their names.
-pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "a:u:v",
         long: &[
             ("arg", 'a', Takes::Value),
@@ -260,21 +260,21 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let Some(directory) = options.operands.first().cloned() else {
         call.complain("missing operand")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let path = call.process.absolute(&directory);
     let names = match call.world.files.list(&path) {
         Ok(names) => names,
         Err(error) => {
             call.complain(format!("failed to open directory {directory}: {error}"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     };
     let plain = |char: char| char.is_ascii_alphanumeric() || matches!(char, '_' | '-');
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for name in names.into_iter().filter(|name| name.chars().all(plain)) {
         call.step(1)?;
         let program = format!("{directory}/{name}");
@@ -294,7 +294,7 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
             let mut words = vec![program];
             words.extend(options.values('a').map(str::to_owned));
             if !call.launch(&words)?.success() {
-                status = Status::FAILURE;
+                status = CommandStatus::FAILURE;
                 if options.has("e") {
                     break;
                 }
@@ -305,7 +305,7 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<Status, InterpretEr
 }
 
 /// Shows the path of commands.
-pub(super) fn which(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn which(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut good = true;
     let names: Vec<&String> = call
         .arguments
@@ -320,5 +320,5 @@ pub(super) fn which(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
             None => good = false,
         }
     }
-    Ok(Status::of(good && !names.is_empty()))
+    Ok(CommandStatus::of(good && !names.is_empty()))
 }

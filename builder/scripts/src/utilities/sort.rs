@@ -1,13 +1,13 @@
 //! sort(1), comm(1), tsort(1).
 
 use super::lines::{chomp, each_file, lines};
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status, decode, encode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::cmp::Ordering;
 
 /// How two keys are compared.
 #[derive(Clone, Copy, Default)]
-struct Order {
+struct SortOrder {
     numeric: bool,
     version: bool,
     fold: bool,
@@ -16,15 +16,15 @@ struct Order {
 }
 
 /// `-k FROM[,TO]`, counted from 1; a character of 0 is the end of the field.
-struct Key {
+struct SortKey {
     from: (usize, usize),
     to: Option<(usize, usize)>,
-    order: Option<Order>,
+    order: Option<SortOrder>,
 }
 
 /// Sorts lines by their bytes, or as the options say.
-pub(super) fn sort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bcCfk:mno:rsS:t:T:uVz",
         long: &[
             ("check", 'c', Takes::Maybe),
@@ -42,8 +42,8 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
-    let global = Order {
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
+    let global = SortOrder {
         numeric: options.has("n"),
         version: options.has("V"),
         fold: options.has("f"),
@@ -68,7 +68,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         call.step((all.len() - before) / 8)
     })?;
     if !status.success() {
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     let by_key = |one: &String, two: &String| {
         if keys.is_empty() {
@@ -97,7 +97,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             Ordering::Equal => !options.has("u"),
             Ordering::Greater => false,
         });
-        return Ok(Status::of(sorted));
+        return Ok(CommandStatus::of(sorted));
     }
     all.sort_by(full);
     if options.has("u") {
@@ -119,15 +119,15 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
                 .write(&path, encode(&text).into_owned(), mode)
             {
                 call.complain(format!("{file}: {error}"))?;
-                return Ok(Status::USAGE);
+                return Ok(CommandStatus::USAGE);
             }
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
-fn key(text: &str) -> Option<Key> {
-    let mut order = Order::default();
+fn key(text: &str) -> Option<SortKey> {
+    let mut order = SortOrder::default();
     let mut ordered = false;
     let mut position = |text: &str| -> Option<(usize, usize)> {
         let end = text
@@ -154,14 +154,14 @@ fn key(text: &str) -> Option<Key> {
         None => (position(text)?, None),
     };
     let from = (from.0, from.1.max(1));
-    Some(Key {
+    Some(SortKey {
         from,
         to,
         order: ordered.then_some(order),
     })
 }
 
-impl Key {
+impl SortKey {
     /// The part of a line that is compared.
     fn part<'l>(&self, line: &'l str, separator: Option<char>) -> &'l str {
         let fields = fields(line, separator);
@@ -214,7 +214,7 @@ fn fields(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
     fields
 }
 
-fn compare(one: &str, two: &str, order: Order) -> Ordering {
+fn compare(one: &str, two: &str, order: SortOrder) -> Ordering {
     let (one, two) = match order.blanks {
         true => (
             one.trim_start_matches([' ', '\t']),
@@ -279,13 +279,13 @@ fn version(one: &str, two: &str) -> Ordering {
 }
 
 /// Lines only in one of two sorted files, only in the other, in both.
-pub(super) fn comm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn comm(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "123",
         long: &[],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut files = Vec::new();
     let status = each_file(call, &options.operands, |_, _, content| {
         files.push(
@@ -296,7 +296,7 @@ pub(super) fn comm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         Ok(())
     })?;
     let (Some(two), Some(one), true) = (files.pop(), files.pop(), status.success()) else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let (mut left, mut right) = (one.iter().peekable(), two.iter().peekable());
     let mut output = Vec::new();
@@ -327,11 +327,11 @@ pub(super) fn comm(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
         output.push(b'\n');
     }
     call.write(&output)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Names in an order in which every pair of the input stands.
-pub(super) fn tsort(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn tsort(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let operands = call.arguments.to_vec();
     let mut words: Vec<String> = Vec::new();
     let status = each_file(call, &operands, |_, _, content| {
@@ -339,7 +339,7 @@ pub(super) fn tsort(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         Ok(())
     })?;
     if !status.success() || words.len() % 2 == 1 {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     let mut left: Vec<&String> = Vec::new();
     for word in &words {
@@ -357,12 +357,12 @@ pub(super) fn tsort(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         });
         let Some(at) = ready else {
             call.complain("input contains a loop")?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         };
         done.push(left.remove(at));
     }
     for name in done {
         call.print(&format!("{name}\n"))?;
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

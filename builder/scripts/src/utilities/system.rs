@@ -2,8 +2,8 @@
 //! target's architecture, with nothing running.
 
 use super::accounts;
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status, decode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation, decode};
 use imgbuild_base::Arch;
 
 fn groups_of(call: &mut Invocation<'_>, name: &str, first: u32) -> Vec<u32> {
@@ -25,7 +25,7 @@ fn groups_of(call: &mut Invocation<'_>, name: &str, first: u32) -> Vec<u32> {
 }
 
 /// `groups [USER]`.
-pub(super) fn groups(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn groups(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let name = call
         .arguments
         .first()
@@ -38,12 +38,12 @@ pub(super) fn groups(call: &mut Invocation<'_>) -> Result<Status, InterpretError
         .map(|id| accounts::group_name(call.world, id).unwrap_or_else(|| id.to_string()))
         .collect();
     call.print(&format!("{}\n", names.join(" ")))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// df(1) `--output=avail`, and its table: scripts ask whether there is space, and a disk is made as large
 /// as the recipe says.
-pub(super) fn df(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn df(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     /// KiB that are free: enough for any package.
     const FREE: u64 = 100 << 20;
     let options = call.arguments.iter().filter(|word| word.starts_with('-'));
@@ -51,7 +51,7 @@ pub(super) fn df(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         match option.as_str() {
             "--output=avail" => {
                 call.print(&format!("    Avail\n{FREE:9}\n"))?;
-                return Ok(Status::SUCCESS);
+                return Ok(CommandStatus::SUCCESS);
             }
             "-P" | "-k" | "-Pk" | "-kP" | "--" => {}
             _ => return Err(call.unknown_argument(option)),
@@ -62,34 +62,34 @@ pub(super) fn df(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         "Filesystem     1024-blocks      Used Available Capacity Mounted on\n\
          /dev/root        {total} {FREE} {FREE}      50% /\n"
     ))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// mountpoint(1): the kernel's own file systems are there while packages are installed, and no other.
-pub(super) fn mountpoint(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn mountpoint(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     /// util-linux' exit status of a directory that is none.
-    const NONE: Status = Status(32);
+    const NONE: CommandStatus = CommandStatus(32);
     const MOUNTED: [&str; 4] = ["/", "/proc", "/sys", "/dev"];
-    const GRAMMAR: Grammar = Grammar {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "q",
         long: &[("quiet", 'q', Takes::Nothing)],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let [path] = &options.operands[..] else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let is_one = MOUNTED.contains(&&*call.process.absolute(path));
     if !options.has("q") {
         let not = if is_one { "" } else { " not" };
         call.print(&format!("{path} is{not} a mountpoint\n"))?;
     }
-    Ok(if is_one { Status::SUCCESS } else { NONE })
+    Ok(if is_one { CommandStatus::SUCCESS } else { NONE })
 }
 
-pub(super) fn whoami(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn whoami(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     call.print("root\n")?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// The kernel of Debian 13. Which one will run is not known while an image is built; scripts ask
@@ -97,8 +97,8 @@ pub(super) fn whoami(call: &mut Invocation<'_>) -> Result<Status, InterpretError
 const KERNEL: &str = "6.12.0";
 
 /// Linux and the target's machine.
-pub(super) fn uname(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "amnoprsv",
         long: &[
             ("all", 'a', Takes::Nothing),
@@ -111,7 +111,7 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
         ],
         anywhere: true,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let machine = machine(call.world.arch);
     let host = host_name(call);
     let all = [
@@ -132,7 +132,7 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<Status, InterpretError>
     });
     let words: Vec<&str> = wanted.map(|(_, word)| *word).collect();
     call.print(&format!("{}\n", words.join(" ")))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 const fn machine(arch: Arch) -> &'static str {
@@ -144,10 +144,10 @@ const fn machine(arch: Arch) -> &'static str {
 }
 
 /// `arch`.
-pub(super) fn arch(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn arch(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let machine = machine(call.world.arch);
     call.print(&format!("{machine}\n"))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn host_name(call: &mut Invocation<'_>) -> String {
@@ -161,7 +161,7 @@ fn host_name(call: &mut Invocation<'_>) -> String {
 }
 
 /// The name in `/etc/hostname`. A machine without a name has no full one either.
-pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let name = host_name(call);
     let asks_resolver = matches!(
         call.arguments.first().map(String::as_str),
@@ -169,7 +169,7 @@ pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
     );
     if asks_resolver && !call.world.files.exists("/etc/hostname") {
         call.complain("Name or service not known")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     }
     let text = match call.arguments.first().map(String::as_str) {
         None | Some("-f" | "--fqdn" | "--long") => name,
@@ -181,19 +181,19 @@ pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<Status, InterpretErr
         Some(argument) => return Err(call.unknown_argument(argument)),
     };
     call.print(&format!("{text}\n"))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// `tty`: there is none.
-pub(super) fn tty(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn tty(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if !call.arguments.iter().any(|word| word == "-s") {
         call.print("not a tty\n")?;
     }
-    Ok(Status::FAILURE)
+    Ok(CommandStatus::FAILURE)
 }
 
 /// `nproc`: the result must be the same everywhere.
-pub(super) fn nproc(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn nproc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     call.print("1\n")?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

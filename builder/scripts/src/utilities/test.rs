@@ -1,25 +1,25 @@
 //! test(1): conditions on files, texts and numbers.
 
-use crate::{Follow, InterpretError, Invocation, Process, Status, World};
+use crate::{CommandStatus, Follow, InterpretError, Invocation, Process, World};
 use imgbuild_base::{Entry, Kind};
 
 /// `test` and `[`.
-pub(super) fn run(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn run(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut operands = call.arguments;
     if call.name == "[" {
         match operands.split_last() {
             Some((last, rest)) if last == "]" => operands = rest,
             _ => {
                 call.complain("missing ]")?;
-                return Ok(Status::USAGE);
+                return Ok(CommandStatus::USAGE);
             }
         }
     }
     match evaluate(call.world, call.process, operands) {
-        Ok(holds) => Ok(Status::of(holds)),
+        Ok(holds) => Ok(CommandStatus::of(holds)),
         Err(message) => {
             call.complain(message)?;
-            Ok(Status::USAGE)
+            Ok(CommandStatus::USAGE)
         }
     }
 }
@@ -30,7 +30,7 @@ pub(crate) fn evaluate(
     process: &Process,
     operands: &[String],
 ) -> Result<bool, String> {
-    let mut test = Test {
+    let mut test = TestEvaluator {
         world,
         process,
         operands,
@@ -58,7 +58,7 @@ pub(crate) fn evaluate(
     }
 }
 
-struct Test<'a> {
+struct TestEvaluator<'a> {
     world: &'a mut World,
     process: &'a Process,
     operands: &'a [String],
@@ -94,7 +94,7 @@ fn is_unary(operator: &str) -> bool {
         && chars.next().is_none()
 }
 
-impl Test<'_> {
+impl TestEvaluator<'_> {
     fn or(&mut self) -> Result<bool, String> {
         let mut holds = self.and()?;
         while self.eat("-o") {

@@ -1,11 +1,11 @@
 //! tr(1).
 
-use super::options::{Grammar, Options, Takes};
-use crate::{InterpretError, Invocation, Status, decode};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, InterpretError, Invocation, decode};
 
 /// Replaces, removes or squeezes characters.
-pub(super) fn tr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cCdst",
         long: &[
             ("complement", 'c', Takes::Nothing),
@@ -15,12 +15,12 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: false,
     };
-    let options = Options::read(call, &GRAMMAR)?;
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut sets = options.operands.iter().map(|text| set(text));
     let (first, second) = (sets.next().flatten(), sets.next().flatten());
     let Some(first) = first else {
         call.complain("missing or unknown operand")?;
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let complement = options.has("cC");
     let inside = |char: char| first.contains(&char) != complement;
@@ -65,7 +65,7 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         output.push(result);
     }
     call.print(&output)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// The characters of a set, in order: escapes, ranges, classes, `[x*n]`.

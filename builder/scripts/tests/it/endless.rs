@@ -2,12 +2,12 @@
 
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_scripts::{
-    Budget, Call, InterpretError, Interpreter, Limits, Outcome, Registry, Script, World, debian,
-    utilities,
+    Budget, Call, InterpretError, Interpreter, Registry, Script, ScriptLimits, ScriptOutcome,
+    World, debian, utilities,
 };
 
 /// A fraction of what scripts may use, so that the test is short.
-const LIMITS: Limits = Limits {
+const LIMITS: ScriptLimits = ScriptLimits {
     steps: 200_000,
     bytes: 16 << 20,
     depth: 100,
@@ -52,7 +52,11 @@ const ENDLESS: [(&str, &str); 14] = [
     ),
 ];
 
-fn run(interpreter: &Interpreter, tree: Tree, script: &str) -> Result<Outcome, InterpretError> {
+fn run(
+    interpreter: &Interpreter,
+    tree: Tree,
+    script: &str,
+) -> Result<ScriptOutcome, InterpretError> {
     let mut world = World::new(tree, Epoch::ZERO, Arch::Amd64);
     world.budget = Budget::new(LIMITS);
     let call = Call {

@@ -3,7 +3,7 @@
 use crate::common::{fresh, key, policy, read, result};
 use imgbuild_base::{Digest, Events};
 use imgbuild_store::{
-    Coverage, GcPolicy, Output, RootContent, RootOwner, StepKey, StepKind, Store, StoreError,
+    Coverage, GcPolicy, RootContent, RootOwner, StepKey, StepKind, StepOutput, Store, StoreError,
 };
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -138,13 +138,16 @@ fn gc_keeps_roots_and_what_is_young() {
         store.gc(&forgetting("prod", false)).unwrap().kept_objects,
         0
     );
-    assert_eq!(store.du().unwrap(), imgbuild_store::Usage::default());
+    assert_eq!(
+        store.du().unwrap(),
+        imgbuild_store::StoreContents::default()
+    );
 }
 
 #[test]
 fn gc_by_size_drops_the_oldest_and_what_only_they_need() {
     let (_directory, store) = fresh();
-    let shared = Output::from(&store.put(b"shared").unwrap());
+    let shared = StepOutput::from(&store.put(b"shared").unwrap());
     let steps = ["1st", "2nd", "3rd"].map(|what| {
         let step = key("a", what);
         let mut given = result(&store, what, what.as_bytes());

@@ -2,7 +2,7 @@
 
 use imgbuild_base::{Digest, Event, Events};
 use imgbuild_store::{
-    Expected, GcPolicy, Output, StepKey, StepKind, StepResult, Store, VerifiedObject,
+    ExpectedObject, GcPolicy, StepKey, StepKind, StepOutput, StepResult, Store, VerifiedObject,
 };
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub(crate) fn key(kind: &str, what: &str) -> StepKey {
 }
 
 pub(crate) fn result(store: &Store, what: &str, content: &[u8]) -> StepResult {
-    let output = Output::from(&store.put(content).unwrap());
+    let output = StepOutput::from(&store.put(content).unwrap());
     StepResult {
         what: what.to_owned(),
         outputs: [("out".to_owned(), output)].into(),
@@ -28,8 +28,8 @@ pub(crate) fn result(store: &Store, what: &str, content: &[u8]) -> StepResult {
     }
 }
 
-pub(crate) fn expected(digest: Digest) -> Expected<'static> {
-    Expected {
+pub(crate) fn expected(digest: Digest) -> ExpectedObject<'static> {
+    ExpectedObject {
         digest,
         len: None,
         what: "a test",

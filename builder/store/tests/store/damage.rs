@@ -2,7 +2,7 @@
 
 use crate::common::{expected, fresh, hearing, key, object_path, read, replace, result};
 use imgbuild_base::{Digest, Events};
-use imgbuild_store::{CorruptObject, Expected, Realised, Store, StoreError};
+use imgbuild_store::{CorruptObject, ExpectedObject, Realised, Store, StoreError};
 use std::path::Path;
 
 /// A name, and how an object is damaged in that way.
@@ -86,7 +86,7 @@ fn writing_an_object_again_replaces_a_damaged_one() {
 fn lengths_are_seen_without_reading() {
     let (_directory, store, warnings) = hearing();
     let digest = store.put(b"content").unwrap().digest();
-    let of_len = |len| Expected {
+    let of_len = |len| ExpectedObject {
         len: Some(len),
         ..expected(digest)
     };

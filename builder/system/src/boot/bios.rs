@@ -6,7 +6,7 @@
 use super::partition::FIRST_START;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_formats::gpt;
-use imgbuild_formats::grub::{self, Files, GrubError, Loader, LoaderFeatures};
+use imgbuild_formats::grub::{self, GrubError, GrubFiles, GrubLoader, LoaderFeatures};
 
 /// The sector from which GRUB's core lies: the first that a GPT leaves.
 pub const CORE_SECTOR: u64 = gpt::FIRST_USABLE;
@@ -45,8 +45,8 @@ pub enum BiosError {
 }
 
 /// GRUB, which is the same for all images of its package.
-pub(super) fn loader(folder: &Tree) -> Result<Loader, BiosError> {
-    let files: Files<'_> = folder
+pub(super) fn loader(folder: &Tree) -> Result<GrubLoader, BiosError> {
+    let files: GrubFiles<'_> = folder
         .iter()
         .filter_map(|(path, entry)| match &entry.kind {
             Kind::File(body) => Some((path.as_str(), body.bytes().as_ref())),

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// What the boot files depend on in addition to the base.
 #[derive(Clone, Copy, Debug)]
-pub struct Options<'a> {
+pub struct BootOptions<'a> {
     pub board: Board,
     pub arch: Arch,
     /// The time of every file.
@@ -25,7 +25,7 @@ pub struct Options<'a> {
 }
 
 /// The board's command line with the additional words, on one line.
-pub(super) fn command_line(options: &Options<'_>, file: &str) -> Result<String, OverlayError> {
+pub(super) fn command_line(options: &BootOptions<'_>, file: &str) -> Result<String, OverlayError> {
     let text = options.overlays.text(file)?;
     let own = text.split_whitespace().map(str::to_owned);
     let words: Vec<String> = own.chain(options.command_line.iter().cloned()).collect();

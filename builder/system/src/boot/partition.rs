@@ -21,12 +21,12 @@ pub const VM_COMMAND_LINE: &str = "loader/cmdline.txt";
 /// Not on any disk: signing replaces it, the kernel and the initramfs by one file.
 pub(super) const STUB: &str = "linux.efi.stub";
 
-pub(super) struct Files {
+pub(super) struct BootPartition {
     pub(super) tree: Tree,
     pub(super) epoch: Epoch,
 }
 
-impl Files {
+impl BootPartition {
     pub(super) fn put(&mut self, path: &str, bytes: impl Into<Bytes>) {
         if let Ok(path) = TreePath::new(path) {
             self.tree

@@ -5,9 +5,9 @@
 //! length within the first sector: replacing them switches to another system atomically.
 
 use super::error::BootError;
-use super::options::{Options, command_line};
-use super::partition::{FIRST_START, Files, INITRAMFS, KERNEL, PI_COMMAND_LINE};
-use crate::Base;
+use super::options::{BootOptions, command_line};
+use super::partition::{BootPartition, FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE};
+use crate::BaseSystem;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_recipe::values::ConfigLine;
 
@@ -42,9 +42,9 @@ fn own_lines(lines: &[ConfigLine]) -> String {
 
 /// Adds the overlays that the recipe's lines load: the user's own, or Debian's.
 fn put_device_trees(
-    files: &mut Files,
-    base: &Base,
-    options: &Options<'_>,
+    files: &mut BootPartition,
+    base: &BaseSystem,
+    options: &BootOptions<'_>,
 ) -> Result<(), BootError> {
     for name in options.config.iter().filter_map(ConfigLine::overlay) {
         let path = format!("{OVERLAYS}/{name}.dtbo");
@@ -66,11 +66,11 @@ fn put_device_trees(
 
 /// The files of the boot partition.
 pub(super) fn files(
-    base: &Base,
-    options: &Options<'_>,
+    base: &BaseSystem,
+    options: &BootOptions<'_>,
     initramfs: Vec<u8>,
 ) -> Result<Tree, BootError> {
-    let mut files = Files {
+    let mut files = BootPartition {
         tree: Tree::new(),
         epoch: options.epoch,
     };

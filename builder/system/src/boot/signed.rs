@@ -4,7 +4,7 @@
 //! The firmware verifies systemd-boot and the unified kernel image. The command line in that image has the root
 //! hashes of the shared layers, and the digest of the certificate that signs nodes' own layers.
 
-use super::partition::{Files, INITRAMFS, KERNEL, STUB, VM_COMMAND_LINE};
+use super::partition::{BootPartition, INITRAMFS, KERNEL, STUB, VM_COMMAND_LINE};
 use super::uefi::{FIRST_ENTRY, KernelFiles, entry};
 use imgbuild_base::{AnyError, Epoch, Failure, Hasher, Tree};
 use imgbuild_formats::efi_variable::{KeyVariable, SignatureList, VariableUpdate};
@@ -50,7 +50,7 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
     ];
     let unified = EfiProgram::parse(file(STUB)?).and_then(|stub| stub.with_sections(&sections));
 
-    let mut files = Files {
+    let mut files = BootPartition {
         tree: Tree::new(),
         epoch: unsigned
             .at(KERNEL)

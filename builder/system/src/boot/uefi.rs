@@ -6,8 +6,8 @@
 //! vouches for the initramfs and the layers.
 
 use super::error::BootError;
-use super::partition::{Files, INITRAMFS, KERNEL, STUB};
-use crate::Base;
+use super::partition::{BootPartition, INITRAMFS, KERNEL, STUB};
+use crate::BaseSystem;
 use imgbuild_base::Arch;
 
 /// The entry of what the image came with.
@@ -50,7 +50,11 @@ pub(super) fn first_entry(command_line: &str) -> String {
 }
 
 /// Puts the boot loader where firmware looks for it (UEFI 3.5.1.1).
-pub(super) fn put_programs(files: &mut Files, base: &Base, arch: Arch) -> Result<(), BootError> {
+pub(super) fn put_programs(
+    files: &mut BootPartition,
+    base: &BaseSystem,
+    arch: Arch,
+) -> Result<(), BootError> {
     // Shim starts what has GRUB's name next to it.
     let (first, second) = match arch {
         Arch::Amd64 => ("EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/grubx64.efi"),

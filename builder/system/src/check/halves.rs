@@ -1,12 +1,12 @@
 //! What a recipe's own units name, and the node does not have: the unit that a timer starts, a file of
 //! variables, a directory, a program.
 
-use super::own::Own;
+use super::own::NodeFiles;
 use crate::resolve::resolve;
 use crate::units;
 use imgbuild_base::{Kind, Meta, Tree, TreePath};
 use imgbuild_recipe::NodeMistake;
-use imgbuild_systemd::{ADMIN_DIR, Calendar, NameParts, UnitFile, program};
+use imgbuild_systemd::{ADMIN_DIR, CalendarSpec, NameParts, UnitFile, program};
 
 /// Where things may come while the node runs: the state partition and what is empty at every boot.
 const CHANGING: [&str; 4] = ["/var", "/run", "/tmp", "/home"];
@@ -23,7 +23,7 @@ const MADE: [(&str, &str); 5] = [
 /// Where programs are that are named without a directory.
 const SEARCHED: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
 
-pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     let mut found = Vec::new();
     for (path, unit) in own_units(own.layer) {
         let Some(settings) = units::settings(&own.whole, &unit) else {
@@ -59,7 +59,7 @@ pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
             }
         }
         for time in settings.values("Timer", "OnCalendar") {
-            let zone = Calendar::parse(time).and_then(|time| time.zone().map(str::to_owned));
+            let zone = CalendarSpec::parse(time).and_then(|time| time.zone().map(str::to_owned));
             if let Some(zone) = zone
                 && resolve(&own.whole, &format!("/usr/share/zoneinfo/{zone}")).is_none()
             {
@@ -130,7 +130,7 @@ fn other_half(unit: &str, settings: &UnitFile) -> Option<String> {
     (!other.contains('%')).then_some(other)
 }
 
-fn of_service(own: &Own<'_>, unit: &str, settings: &UnitFile) -> Vec<(String, String)> {
+fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let is_changing = |path: &str| CHANGING.iter().any(|dir| path.starts_with(dir));
     for file in settings.values("Service", "EnvironmentFile") {

@@ -1,6 +1,6 @@
 //! What a recipe's own files want of the kernel: modules, file systems and network devices.
 
-use super::own::Own;
+use super::own::NodeFiles;
 use crate::resolve::resolve;
 use imgbuild_base::{Kind, Tree, TreePath};
 use imgbuild_recipe::NodeMistake;
@@ -8,10 +8,10 @@ use imgbuild_systemd::UnitFile;
 use std::collections::BTreeSet;
 
 /// A program and its package.
-type Program = (&'static str, &'static str);
+type PackagedProgram = (&'static str, &'static str);
 
 /// File systems that Debian's kernels have as modules, and the program that mounts some of them.
-const FILE_SYSTEMS: [(&str, &str, Option<Program>); 14] = [
+const FILE_SYSTEMS: [(&str, &str, Option<PackagedProgram>); 14] = [
     ("btrfs", "btrfs", None),
     ("ceph", "ceph", Some(("usr/sbin/mount.ceph", "ceph-common"))),
     ("cifs", "cifs", Some(("usr/sbin/mount.cifs", "cifs-utils"))),
@@ -54,7 +54,7 @@ const DEVICES: [(&str, &str); 22] = [
     ("wireguard", "wireguard"),
 ];
 
-pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     let mut found = Vec::new();
     let mut modules: Option<BTreeSet<String>> = None;
     for (path, entry) in own.layer.iter() {
@@ -70,7 +70,7 @@ pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
                 instead,
             });
         };
-        for Wanted {
+        for NeededModule {
             what,
             module,
             program,
@@ -98,17 +98,17 @@ pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
     found
 }
 
-struct Wanted {
+struct NeededModule {
     what: String,
     module: String,
     program: Option<(&'static str, &'static str)>,
 }
 
-fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<Wanted> {
+fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
     let of_file_system = |name: &str| {
         let mut known = FILE_SYSTEMS.iter();
         let (_, module, program) = known.find(|(known, ..)| *known == name)?;
-        Some(Wanted {
+        Some(NeededModule {
             what: format!("a file system of type {name}"),
             module: (*module).to_owned(),
             program: *program,
@@ -120,7 +120,7 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<Wanted> {
         let lines = text.lines().map(str::trim);
         let names = lines.filter(|line| !line.is_empty() && !line.starts_with(['#', ';']));
         return names
-            .map(|name| Wanted {
+            .map(|name| NeededModule {
                 what: path.absolute(),
                 module: name.replace('-', "_"),
                 program: None,
@@ -149,7 +149,7 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<Wanted> {
         let mut known = DEVICES.iter();
         let known = known.find(|(known, _)| *known == kind);
         return known
-            .map(|(_, module)| Wanted {
+            .map(|(_, module)| NeededModule {
                 what: format!("a network device of kind {kind}"),
                 module: (*module).to_owned(),
                 program: None,

@@ -13,7 +13,7 @@ mod programs;
 mod readers;
 
 pub use finding::{CheckError, Finding};
-pub use own::Own;
+pub use own::NodeFiles;
 
 use crate::units;
 use imgbuild_base::{Arch, Tree, TreePath};
@@ -38,7 +38,7 @@ pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
     }
 }
 
-impl Own<'_> {
+impl NodeFiles<'_> {
     /// What the files of the layer want of the node and do not find there, each by its file.
     #[must_use]
     pub fn mistakes(&self) -> Vec<NodeMistake> {

@@ -4,12 +4,12 @@ use imgbuild_base::{Epoch, Meta, Tree, TreePath};
 
 /// What a node will contain, with the layer that is its own.
 #[derive(Debug)]
-pub struct Own<'a> {
+pub struct NodeFiles<'a> {
     pub(super) whole: Tree,
     pub(super) layer: &'a Tree,
 }
 
-impl<'a> Own<'a> {
+impl<'a> NodeFiles<'a> {
     /// Lays a node's own layer over those below it. `programs` are those of layers between the two.
     #[must_use]
     pub fn new(below: &Tree, programs: &[TreePath], layer: &'a Tree) -> Self {

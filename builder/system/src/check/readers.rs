@@ -1,6 +1,6 @@
 //! Files that nothing on the node reads, because the program that would is not there.
 
-use super::own::Own;
+use super::own::NodeFiles;
 use crate::resolve::resolve;
 use imgbuild_base::Kind;
 use imgbuild_recipe::NodeMistake;
@@ -62,7 +62,7 @@ const READERS: [(&str, &[&str], &str); 16] = [
     ),
 ];
 
-pub(super) fn check(own: &Own<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     let mut found = Vec::new();
     for (path, entry) in own.layer.iter() {
         if !matches!(entry.kind, Kind::File(_)) {

@@ -2,7 +2,7 @@
 
 use crate::OverlayError;
 use crate::kmod::SelectError;
-use crate::kmod::index::IndexError;
+use crate::kmod::index::ModuleIndexError;
 use crate::units::UnitsError;
 use imgbuild_scripts::install::InstallError;
 
@@ -24,7 +24,7 @@ pub enum ComposeError {
     #[error(transparent)]
     Modules(#[from] SelectError),
     #[error(transparent)]
-    Index(#[from] IndexError),
+    Index(#[from] ModuleIndexError),
 }
 
 impl ComposeError {

@@ -2,7 +2,7 @@
 
 use super::error::ComposeError;
 use super::request::BaseRequest;
-use crate::kmod::{self, Modules, ModulesOfPackages, Wanted};
+use crate::kmod::{self, Modules, ModulesOfPackages, WantedModule};
 use crate::packages::Feature;
 use crate::resolve::resolve;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ const MODULES: &str = "usr/lib/modules";
 /// The kernel and what belongs to it, taken out of the packages: it lives on the boot
 /// partition, not in a layer.
 #[derive(Clone, Debug)]
-pub struct Kernel {
+pub struct InstalledKernel {
     /// Its version, as in `usr/lib/modules/VERSION`.
     pub version: String,
     /// The kernel itself, `vmlinuz`.
@@ -70,7 +70,7 @@ fn take_images(tree: &mut Tree) -> BTreeMap<String, (Bytes, Epoch)> {
 pub(super) fn take_kernel(
     tree: &mut Tree,
     request: &BaseRequest<'_>,
-) -> Result<Kernel, ComposeError> {
+) -> Result<InstalledKernel, ComposeError> {
     let missing = |what| ComposeError::Missing {
         what,
         hint: "a linux-image package must be among them",
@@ -99,14 +99,14 @@ pub(super) fn take_kernel(
     }
 
     let mut wanted = kmod::wanted(request.overlays, request.board, request.features)?;
-    wanted.extend(request.modules.iter().map(Wanted::of_recipe));
+    wanted.extend(request.modules.iter().map(WantedModule::of_recipe));
     let of_packages = ModulesOfPackages::new(request.overlays, &request.choices.named)?;
     wanted.extend(of_packages.of(tree, &version));
     if request.all_modules {
         wanted.extend(kmod::of_servers(tree, &version, request.overlays)?);
     }
     let modules = kmod::select(tree, &version, &wanted)?;
-    Ok(Kernel {
+    Ok(InstalledKernel {
         version,
         image,
         time,
@@ -175,7 +175,7 @@ pub(super) fn take_efi_programs(
 /// Leaves only the selected modules and puts the indexes that the kernel's package lacks.
 pub(super) fn put_modules(
     tree: &mut Tree,
-    kernel: &Kernel,
+    kernel: &InstalledKernel,
     epoch: Epoch,
 ) -> Result<(), ComposeError> {
     let dir = format!("{MODULES}/{}", kernel.version);

@@ -1,7 +1,7 @@
-use super::index::{self, Entries, IndexError};
+use super::index::{self, IndexEntries, ModuleIndexError};
 use super::module::key_values;
 use super::select::soft_dependencies;
-use super::{Module, Modules, canonical};
+use super::{KernelModule, Modules, canonical};
 use imgbuild_base::Tree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -13,7 +13,7 @@ pub fn depmod(
     tree: &Tree,
     version: &str,
     modules: &Modules,
-) -> Result<Vec<(&'static str, Vec<u8>)>, IndexError> {
+) -> Result<Vec<(&'static str, Vec<u8>)>, ModuleIndexError> {
     let dir = format!("usr/lib/modules/{version}");
     let list = |name: &str| {
         tree.file(&format!("{dir}/{name}"))
@@ -21,7 +21,7 @@ pub fn depmod(
             .unwrap_or_default()
     };
     let ranks = ranks(&String::from_utf8_lossy(&list("modules.order")));
-    let mut sorted: Vec<(u32, &Module)> = modules
+    let mut sorted: Vec<(u32, &KernelModule)> = modules
         .all
         .iter()
         .map(|module| {
@@ -34,15 +34,15 @@ pub fn depmod(
     sorted.sort_by(|(a, x), (b, y)| (a, &x.file).cmp(&(b, &y.file)));
 
     let places = modules.all.iter().enumerate();
-    let places: Places<'_> = places
+    let places: ModulePositions<'_> = places
         .map(|(at, module)| (module.name.as_str(), at))
         .collect();
     let mut dep = String::new();
-    let mut dep_index = Entries::new();
+    let mut dep_index = IndexEntries::new();
     let mut alias = "# Aliases of modules, from the modules themselves.\n".to_owned();
-    let mut alias_index = Entries::new();
+    let mut alias_index = IndexEntries::new();
     let mut symbols = "# Symbols that modules offer.\n".to_owned();
-    let mut symbol_index = Entries::new();
+    let mut symbol_index = IndexEntries::new();
     let mut softdep = "# Modules that modules wish to be loaded before or after them.\n".to_owned();
     let mut devname = "# Device nodes that load a module when they are opened.\n".to_owned();
     for (rank, module) in &sorted {
@@ -74,11 +74,11 @@ pub fn depmod(
         }
     }
 
-    let mut built_in = Entries::new();
+    let mut built_in = IndexEntries::new();
     for name in super::select::built_in(tree, &dir) {
         add(&mut built_in, name, 0, String::new());
     }
-    let mut built_in_alias = Entries::new();
+    let mut built_in_alias = IndexEntries::new();
     for (key, text) in key_values(&list("modules.builtin.modinfo")) {
         if let Some((name, "alias")) = key.split_once('.') {
             add(&mut built_in_alias, normalised(&text), 0, canonical(name));
@@ -109,7 +109,7 @@ pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
             continue;
         };
         let mut needs = Vec::new();
-        let before = |module: &Module| {
+        let before = |module: &KernelModule| {
             module
                 .depends()
                 .chain(soft_dependencies(module))
@@ -136,7 +136,7 @@ pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
     [("modules.dep", dep), ("modules.alias", alias)]
 }
 
-fn add(index: &mut Entries, key: String, priority: u32, value: String) {
+fn add(index: &mut IndexEntries, key: String, priority: u32, value: String) {
     let values = index.entry(key).or_default();
     if !values.iter().any(|(_, found)| *found == value) {
         values.push((priority, value));
@@ -153,10 +153,14 @@ fn ranks(order: &str) -> BTreeMap<String, u32> {
 }
 
 /// Where modules are in [`Modules::all`], by their names.
-type Places<'a> = BTreeMap<&'a str, usize>;
+type ModulePositions<'a> = BTreeMap<&'a str, usize>;
 
 /// Everything a module needs, each before what it needs itself: kmod loads from the end.
-fn needs<'a>(modules: &'a Modules, places: &Places<'_>, module: &Module) -> Vec<&'a Module> {
+fn needs<'a>(
+    modules: &'a Modules,
+    places: &ModulePositions<'_>,
+    module: &KernelModule,
+) -> Vec<&'a KernelModule> {
     let mut wanted = BTreeSet::new();
     let mut open: Vec<String> = module.depends().collect();
     while let Some(name) = open.pop() {
@@ -185,7 +189,7 @@ fn normalised(alias: &str) -> String {
 
 /// The line of `modules.devname`: a module whose aliases name both a device file and its
 /// numbers.
-fn device(module: &Module) -> Option<String> {
+fn device(module: &KernelModule) -> Option<String> {
     let mut node = None;
     let mut numbers = None;
     for alias in module.values("alias") {

@@ -22,11 +22,11 @@ const CHILDREN: u32 = 0x2000_0000;
 const OFFSET: u32 = 0x0FFF_FFFF;
 
 /// Values by key; each value has a priority, lower ones are found first.
-pub type Entries = BTreeMap<String, Vec<(u32, String)>>;
+pub type IndexEntries = BTreeMap<String, Vec<(u32, String)>>;
 
 /// The index would not fit in the 256 MiB that references can reach, or a text has a NUL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum IndexError {
+pub enum ModuleIndexError {
     #[error("a module index of more than 256 MiB cannot be written")]
     TooLarge,
     #[error("{0:?} cannot stand in a module index: it is not ASCII without NUL")]
@@ -34,7 +34,7 @@ pub enum IndexError {
 }
 
 /// Writes the index.
-pub fn write(entries: &Entries) -> Result<Vec<u8>, IndexError> {
+pub fn write(entries: &IndexEntries) -> Result<Vec<u8>, ModuleIndexError> {
     let mut out = Vec::new();
     out.extend(MAGIC.to_be_bytes());
     out.extend(VERSION.to_be_bytes());
@@ -43,7 +43,7 @@ pub fn write(entries: &Entries) -> Result<Vec<u8>, IndexError> {
     for (key, values) in entries {
         for text in std::iter::once(key).chain(values.iter().map(|(_, text)| text)) {
             if !text.bytes().all(|byte| (1..=0x7F).contains(&byte)) {
-                return Err(IndexError::Text(text.clone()));
+                return Err(ModuleIndexError::Text(text.clone()));
             }
         }
         let mut values: Vec<&(u32, String)> = values.iter().collect();
@@ -55,11 +55,11 @@ pub fn write(entries: &Entries) -> Result<Vec<u8>, IndexError> {
     Ok(out)
 }
 
-type Item<'a> = (&'a [u8], Vec<&'a (u32, String)>);
+type IndexItem<'a> = (&'a [u8], Vec<&'a (u32, String)>);
 
 /// Writes the node for `items`, which agree in their first `depth` bytes, and returns the
 /// reference to it.
-fn node(out: &mut Vec<u8>, items: &[Item<'_>], depth: usize) -> Result<u32, IndexError> {
+fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32, ModuleIndexError> {
     // Sorted: what first and last share, all share.
     let shared = match items {
         [] => depth,
@@ -80,9 +80,9 @@ fn node(out: &mut Vec<u8>, items: &[Item<'_>], depth: usize) -> Result<u32, Inde
         children.push((group[0].0[shared], node(out, group, shared + 1)?));
     }
 
-    let offset = u32::try_from(out.len()).map_err(|_| IndexError::TooLarge)?;
+    let offset = u32::try_from(out.len()).map_err(|_| ModuleIndexError::TooLarge)?;
     if offset > OFFSET {
-        return Err(IndexError::TooLarge);
+        return Err(ModuleIndexError::TooLarge);
     }
     let mut flags = 0;
     if !prefix.is_empty() {
@@ -102,7 +102,7 @@ fn node(out: &mut Vec<u8>, items: &[Item<'_>], depth: usize) -> Result<u32, Inde
     }
     if !values.is_empty() {
         flags |= VALUES;
-        let count = u32::try_from(values.len()).map_err(|_| IndexError::TooLarge)?;
+        let count = u32::try_from(values.len()).map_err(|_| ModuleIndexError::TooLarge)?;
         out.extend(count.to_be_bytes());
         for (priority, text) in values {
             out.extend(priority.to_be_bytes());
@@ -120,7 +120,7 @@ const EXPANSION: usize = 64;
 
 /// Reads an index; `None` when it is malformed, or larger than [`EXPANSION`] allows.
 #[must_use]
-pub fn read(bytes: &[u8]) -> Option<Entries> {
+pub fn read(bytes: &[u8]) -> Option<IndexEntries> {
     let number = |at: usize| {
         Some(u32::from_be_bytes(
             bytes.get(at..at.checked_add(4)?)?.try_into().ok()?,
@@ -129,7 +129,7 @@ pub fn read(bytes: &[u8]) -> Option<Entries> {
     if number(0)? != MAGIC || number(4)? >> 16 != VERSION >> 16 {
         return None;
     }
-    let mut entries = Entries::new();
+    let mut entries = IndexEntries::new();
     let mut left = bytes.len().saturating_mul(EXPANSION);
     let mut open = vec![(number(8)?, Vec::new())];
     while let Some((reference, mut key)) = open.pop() {
@@ -182,7 +182,7 @@ mod tests {
     #[test]
     fn the_layout_is_as_described() {
         let value = |text: &str| vec![(7, text.to_owned())];
-        let entries = Entries::from([("ab".into(), value("x")), ("ac".into(), value("y"))]);
+        let entries = IndexEntries::from([("ab".into(), value("x")), ("ac".into(), value("y"))]);
         let bytes = write(&entries).unwrap();
         let mut expected = Vec::new();
         expected.extend([0xB0, 0x07, 0xF4, 0x57, 0, 2, 0, 1]);
@@ -211,8 +211,8 @@ mod tests {
 
     #[test]
     fn refuses_what_cannot_be_a_text() {
-        let entries = Entries::from([("a\0".into(), Vec::new())]);
-        assert_eq!(write(&entries), Err(IndexError::Text("a\0".into())));
+        let entries = IndexEntries::from([("a\0".into(), Vec::new())]);
+        assert_eq!(write(&entries), Err(ModuleIndexError::Text("a\0".into())));
     }
 
     proptest! {

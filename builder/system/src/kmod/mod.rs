@@ -16,9 +16,11 @@ mod select;
 mod tests;
 
 pub use depmod::{depmod, for_busybox};
-pub use module::{Module, ModuleError};
+pub use module::{KernelModule, ModuleError};
 pub use packages::ModulesOfPackages;
-pub use select::{Modules, Origin, SelectError, Stage, Wanted, of_servers, select, wanted};
+pub use select::{
+    LoadStage, ModuleRequester, Modules, SelectError, WantedModule, of_servers, select, wanted,
+};
 
 /// The name under which modules are compared: hyphens are underscores, as the kernel has it.
 #[must_use]

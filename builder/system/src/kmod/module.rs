@@ -12,7 +12,7 @@ const LARGEST: ByteSize = ByteSize::mib(128);
 
 /// A kernel module that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Module {
+pub struct KernelModule {
     /// Its canonical name: `virtio_net`.
     pub name: String,
     /// Where it lies below `usr/lib/modules/VERSION`: `kernel/drivers/net/virtio_net.ko.xz`.
@@ -47,7 +47,7 @@ pub(super) fn name_of(path: &TreePath) -> Option<String> {
     Some(canonical(stem))
 }
 
-impl Module {
+impl KernelModule {
     /// Reads the module `file` (its place below `usr/lib/modules/VERSION`).
     pub fn read(file: &str, bytes: &Bytes) -> Result<Self, ModuleError> {
         let name = TreePath::new(file)
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn exported_symbols_are_read() {
-        let module = Module::read("kernel/a-b.ko", &elf_with_symbols("x", 2)).unwrap();
+        let module = KernelModule::read("kernel/a-b.ko", &elf_with_symbols("x", 2)).unwrap();
         assert_eq!(
             (module.name.as_str(), module.exports),
             ("a_b", vec!["x".to_owned()])
@@ -210,7 +210,7 @@ mod tests {
     fn one_long_name_of_many_symbols_is_refused() {
         // 120 MB of names in a file of 108 kB.
         let elf = elf_with_symbols(&"x".repeat(60_000), 2_000);
-        let error = Module::read("a.ko", &elf).unwrap_err();
+        let error = KernelModule::read("a.ko", &elf).unwrap_err();
         assert!(matches!(error, ModuleError::Names { .. }), "{error}");
     }
 
@@ -219,7 +219,7 @@ mod tests {
         let zeros = io::repeat(0).take(LARGEST.get() + 1);
         let bomb: Bytes = zstd::encode_all(zeros, 1).unwrap().into();
         assert!(bomb.len() < 50_000, "{}", bomb.len());
-        let error = Module::read("a.ko.zst", &bomb).unwrap_err();
+        let error = KernelModule::read("a.ko.zst", &bomb).unwrap_err();
         assert!(matches!(error, ModuleError::TooLarge { .. }), "{error}");
     }
 }

@@ -1,6 +1,6 @@
 //! Modules that packages need to do their work: `overlays/base/package-modules.txt`.
 
-use super::Wanted;
+use super::WantedModule;
 use super::module::name_of;
 use crate::{OverlayError, Overlays};
 use globset::{Glob, GlobSet, GlobSetBuilder};
@@ -67,7 +67,7 @@ impl ModulesOfPackages {
 
     /// Those of a kernel that match.
     #[must_use]
-    pub fn of(&self, tree: &Tree, version: &str) -> Vec<Wanted> {
+    pub fn of(&self, tree: &Tree, version: &str) -> Vec<WantedModule> {
         let Ok(dir) = TreePath::new(&format!("usr/lib/modules/{version}/kernel")) else {
             return Vec::new();
         };
@@ -79,7 +79,7 @@ impl ModulesOfPackages {
             let name = name_of(path)?;
             matches(path, &name).then_some(name)
         });
-        wanted.map(Wanted::of_package).collect()
+        wanted.map(WantedModule::of_package).collect()
     }
 }
 

@@ -1,5 +1,5 @@
 use super::module::name_of;
-use super::{Module, ModuleError, canonical};
+use super::{KernelModule, ModuleError, canonical};
 use crate::packages::Feature;
 use crate::prune::{Keep, PruneOptions};
 use crate::{Board, OverlayError, Overlays};
@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A module that an image is to hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct WantedModule {
     pub name: String,
     /// When it is loaded.
-    pub stage: Stage,
+    pub stage: LoadStage,
     /// Whether a kernel may lack it.
     pub optional: bool,
-    pub origin: Origin,
+    pub origin: ModuleRequester,
 }
 
 /// When a module is loaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub enum LoadStage {
     /// By the initramfs, on every machine.
     Early,
     /// By the initramfs, on machines with its hardware.
@@ -32,7 +32,7 @@ pub enum Stage {
 
 /// What asks for a module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum ModuleRequester {
     Board,
     /// `kernel.modules` of the recipe.
     Recipe,
@@ -42,12 +42,12 @@ pub enum Origin {
     Servers,
 }
 
-impl Wanted {
+impl WantedModule {
     /// One for the running system that a kernel may lack.
-    fn spare(name: String, origin: Origin) -> Self {
+    fn spare(name: String, origin: ModuleRequester) -> Self {
         Self {
             name,
-            stage: Stage::Late,
+            stage: LoadStage::Late,
             optional: true,
             origin,
         }
@@ -57,13 +57,13 @@ impl Wanted {
     pub fn of_recipe(name: &ModuleName) -> Self {
         Self {
             optional: false,
-            ..Self::spare(canonical(name.as_str()), Origin::Recipe)
+            ..Self::spare(canonical(name.as_str()), ModuleRequester::Recipe)
         }
     }
 
     /// One that a package needs.
     pub(super) fn of_package(name: String) -> Self {
-        Self::spare(name, Origin::Packages)
+        Self::spare(name, ModuleRequester::Packages)
     }
 }
 
@@ -77,7 +77,7 @@ pub fn wanted(
     overlays: &Overlays,
     board: Board,
     features: &BTreeSet<Feature>,
-) -> Result<Vec<Wanted>, OverlayError> {
+) -> Result<Vec<WantedModule>, OverlayError> {
     let file = match board {
         Board::Vm => "vm/modules.txt",
         Board::RaspberryPi => "pi/modules.txt",
@@ -93,9 +93,9 @@ pub fn wanted(
             words.truncate(words.len() - 2);
         }
         let stage = match words.first() {
-            Some(&"early") => Some(Stage::Early),
-            Some(&"found") => Some(Stage::Found),
-            Some(&"late") => Some(Stage::Late),
+            Some(&"early") => Some(LoadStage::Early),
+            Some(&"found") => Some(LoadStage::Found),
+            Some(&"late") => Some(LoadStage::Late),
             _ => None,
         };
         let (stage, name, optional) = match (stage, &words[..]) {
@@ -114,11 +114,11 @@ pub fn wanted(
             }
         };
         if wished {
-            list.push(Wanted {
+            list.push(WantedModule {
                 name: canonical(name),
                 stage,
                 optional,
-                origin: Origin::Board,
+                origin: ModuleRequester::Board,
             });
         }
     }
@@ -133,7 +133,7 @@ pub fn of_servers(
     tree: &Tree,
     version: &str,
     overlays: &Overlays,
-) -> Result<Vec<Wanted>, OverlayError> {
+) -> Result<Vec<WantedModule>, OverlayError> {
     let keep = Keep::of_base(overlays, PruneOptions::default())?;
     let keep = keep.judge()?;
     let dir = format!("usr/lib/modules/{version}/kernel");
@@ -141,7 +141,7 @@ pub fn of_servers(
     let modules = modules.filter(|path| path.is_within(&dir) && keep.stays(path));
     let names = modules.filter_map(name_of);
     Ok(names
-        .map(|name| Wanted::spare(name, Origin::Servers))
+        .map(|name| WantedModule::spare(name, ModuleRequester::Servers))
         .collect())
 }
 
@@ -169,7 +169,7 @@ pub enum SelectError {
 #[derive(Clone, Debug, Default)]
 pub struct Modules {
     /// All of them. Only those of the initramfs have their ELF files.
-    pub all: Vec<Module>,
+    pub all: Vec<KernelModule>,
     /// Names of those that every machine loads at once, in the order in which to load them.
     pub early: Vec<String>,
     /// Names of further ones in the initramfs, for hardware that a machine may have.
@@ -179,7 +179,7 @@ pub struct Modules {
 impl Modules {
     /// The module with that canonical name.
     #[must_use]
-    pub fn get(&self, name: &str) -> Option<&Module> {
+    pub fn get(&self, name: &str) -> Option<&KernelModule> {
         self.all.iter().find(|module| module.name == name)
     }
 }
@@ -193,7 +193,7 @@ struct Shipped<'a> {
 }
 
 /// Modules that were read, by canonical name.
-type Read = BTreeMap<String, Module>;
+type Read = BTreeMap<String, KernelModule>;
 
 impl<'a> Shipped<'a> {
     fn new(tree: &'a Tree, version: &str) -> Self {
@@ -230,12 +230,12 @@ impl<'a> Shipped<'a> {
         let mut wave: BTreeSet<String> = names.filter(|name| is_new(read, name)).collect();
         while !wave.is_empty() {
             let paths = wave.par_iter().filter_map(|name| self.files.get(name));
-            let modules: Vec<Module> = paths
+            let modules: Vec<KernelModule> = paths
                 .map(|path| {
                     let file = path.as_str()[self.dir.len() + 1..].to_owned();
                     let empty = bytes::Bytes::new();
                     let bytes = self.tree.file(path.as_str()).unwrap_or(&empty);
-                    let mut module = Module::read(&file, bytes)?;
+                    let mut module = KernelModule::read(&file, bytes)?;
                     if !whole {
                         module.elf = bytes::Bytes::new();
                     }
@@ -269,16 +269,16 @@ impl<'a> Shipped<'a> {
 ///
 /// # Errors
 /// [`SelectError`]: all that is missing at once.
-pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, SelectError> {
+pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Modules, SelectError> {
     let shipped = Shipped::new(tree, version);
-    let absent = |of: Origin| -> Vec<String> {
+    let absent = |of: ModuleRequester| -> Vec<String> {
         let absent = wanted
             .iter()
             .filter(|want| want.origin == of && !want.optional && !shipped.has(&want.name));
         let names: BTreeSet<String> = absent.map(|want| want.name.clone()).collect();
         names.into_iter().collect()
     };
-    let unknown = absent(Origin::Recipe);
+    let unknown = absent(ModuleRequester::Recipe);
     if !unknown.is_empty() {
         return Err(SelectError::Unknown {
             version: version.to_owned(),
@@ -286,20 +286,23 @@ pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, 
         });
     }
 
-    let names = |chosen: fn(&Wanted) -> bool| {
+    let names = |chosen: fn(&WantedModule) -> bool| {
         let chosen = wanted.iter().filter(move |want| chosen(want));
         chosen.map(|want| want.name.clone())
     };
     let mut read = Read::new();
-    shipped.read(&mut read, names(|want| want.stage != Stage::Late), true)?;
+    shipped.read(&mut read, names(|want| want.stage != LoadStage::Late), true)?;
     shipped.read(
         &mut read,
-        names(|want| want.origin != Origin::Servers),
+        names(|want| want.origin != ModuleRequester::Servers),
         false,
     )?;
     let lacking = shipped.lacking(&read).into_iter();
     let lacking = lacking.map(|(need, module)| format!("{need} (needed by {module})"));
-    let missing: BTreeSet<String> = absent(Origin::Board).into_iter().chain(lacking).collect();
+    let missing: BTreeSet<String> = absent(ModuleRequester::Board)
+        .into_iter()
+        .chain(lacking)
+        .collect();
     if !missing.is_empty() {
         return Err(SelectError::Missing {
             version: version.to_owned(),
@@ -308,7 +311,7 @@ pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, 
     }
     shipped.read(
         &mut read,
-        names(|want| want.origin == Origin::Servers),
+        names(|want| want.origin == ModuleRequester::Servers),
         false,
     )?;
     // What needs a module of a kind that no server has is of that kind, too.
@@ -321,12 +324,12 @@ pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, 
         gone = left.map(|module| module.name.clone()).collect();
     }
 
-    let mut order = Order::new(&read);
-    for want in wanted.iter().filter(|want| want.stage == Stage::Early) {
+    let mut order = LoadOrder::new(&read);
+    for want in wanted.iter().filter(|want| want.stage == LoadStage::Early) {
         order.add(&want.name);
     }
     let early = order.names.clone();
-    for want in wanted.iter().filter(|want| want.stage == Stage::Found) {
+    for want in wanted.iter().filter(|want| want.stage == LoadStage::Found) {
         order.add(&want.name);
     }
     let found = order.names[early.len()..].to_vec();
@@ -339,13 +342,13 @@ pub fn select(tree: &Tree, version: &str, wanted: &[Wanted]) -> Result<Modules, 
 }
 
 /// Modules, each after its dependencies, hard and soft.
-struct Order<'a> {
+struct LoadOrder<'a> {
     modules: &'a Read,
     seen: BTreeSet<String>,
     names: Vec<String>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> LoadOrder<'a> {
     fn new(modules: &'a Read) -> Self {
         Self {
             modules,
@@ -370,7 +373,7 @@ impl<'a> Order<'a> {
 }
 
 /// Modules to be loaded before this one where they exist (`softdep=pre: a b post: c`).
-pub(super) fn soft_dependencies(module: &Module) -> impl Iterator<Item = String> {
+pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = String> {
     module.values("softdep").flat_map(|text| {
         let pre = text.split("post:").next().unwrap_or("");
         let names = pre.split("pre:").nth(1).unwrap_or("");

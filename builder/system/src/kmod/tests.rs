@@ -9,12 +9,12 @@ use std::process::Command;
 
 const VERSION: &str = "6.12-test";
 
-fn want(name: &str, stage: Stage) -> Wanted {
-    Wanted {
+fn want(name: &str, stage: LoadStage) -> WantedModule {
+    WantedModule {
         name: name.to_owned(),
         stage,
         optional: false,
-        origin: Origin::Board,
+        origin: ModuleRequester::Board,
     }
 }
 
@@ -31,7 +31,7 @@ fn indexed() -> (Tree, Vec<(&'static str, Vec<u8>)>) {
     for (file, bytes) in testing::modules() {
         order.push_str(&format!("kernel/{file}\n"));
         let name = canonical(file.rsplit('/').next().unwrap().trim_end_matches(".ko"));
-        wanted.push(want(&name, Stage::Late));
+        wanted.push(want(&name, LoadStage::Late));
         put(format!("{dir}/kernel/{file}"), bytes);
     }
     put(format!("{dir}/modules.order"), order.into());
@@ -140,11 +140,11 @@ fn modprobe_reads_it() {
 #[test]
 fn all_missing_modules_are_named_at_once() {
     let (tree, _) = indexed();
-    let maybe = Wanted {
+    let maybe = WantedModule {
         optional: true,
-        ..want("maybe", Stage::Early)
+        ..want("maybe", LoadStage::Early)
     };
-    let early = |name| want(name, Stage::Early);
+    let early = |name| want(name, LoadStage::Early);
     let wanted = [early("gone"), early("vfat"), early("lost"), maybe];
     let error = select(&tree, VERSION, &wanted).unwrap_err();
     assert!(
@@ -157,9 +157,9 @@ fn all_missing_modules_are_named_at_once() {
 fn what_comes_early_comes_after_what_it_needs() {
     let (tree, _) = indexed();
     let wanted = [
-        want("virtio_net", Stage::Late),
-        want("virtio_blk", Stage::Found),
-        want("vfat", Stage::Early),
+        want("virtio_net", LoadStage::Late),
+        want("virtio_blk", LoadStage::Found),
+        want("vfat", LoadStage::Early),
     ];
     let modules = select(&tree, VERSION, &wanted).unwrap();
     assert_eq!(modules.early, ["fat", "vfat"]);

@@ -37,10 +37,10 @@ pub(crate) fn mixed_tree() -> Tree {
 
 /// A layer in small blocks, so that files have several.
 pub(crate) fn layer(tree: &Tree) -> Vec<u8> {
-    let options = squashfs::Options {
+    let options = squashfs::SquashOptions {
         block_size: BlockSize::new(4096).unwrap(),
         level: Level::new(19).unwrap(),
-        ..squashfs::Options::new(TIME)
+        ..squashfs::SquashOptions::new(TIME)
     };
     let mut image = Cursor::new(Vec::new());
     squashfs::write(tree, &options, &mut image).unwrap();
@@ -51,7 +51,7 @@ pub(crate) fn layer(tree: &Tree) -> Vec<u8> {
 }
 
 fn volume(tree: &Tree, hidden_sectors: u32) -> fat::FatVolume {
-    let options = fat::Options {
+    let options = fat::VolumeOptions {
         volume_id: 0x1234_ABCD,
         label: "BOOT".parse().unwrap(),
         size: fat::SMALLEST,
@@ -100,10 +100,10 @@ pub(crate) fn disk() -> Vec<u8> {
     SparseDisk::encode(&DiskImage::new(size, extents).unwrap()).unwrap()
 }
 
-fn mbr_table(first: u32, sectors: u32) -> mbr::Table {
-    mbr::Table {
+fn mbr_table(first: u32, sectors: u32) -> mbr::MbrTable {
+    mbr::MbrTable {
         signature: 0x1234_5678,
-        partitions: vec![mbr::Partition {
+        partitions: vec![mbr::MbrPartition {
             active: true,
             kind: mbr::FAT32,
             first,
@@ -122,9 +122,9 @@ pub(crate) fn mbr_disk() -> Vec<u8> {
 /// A disk with nothing but a GPT.
 pub(crate) fn gpt_disk() -> Vec<u8> {
     let size = ByteSize::mib(1);
-    let table = gpt::Table {
+    let table = gpt::GptTable {
         disk: gpt::Guid::from_u128(1),
-        partitions: vec![gpt::Partition {
+        partitions: vec![gpt::GptPartition {
             kind: gpt::Guid::EFI_SYSTEM,
             guid: gpt::Guid::from_u128(2),
             name: "boot".to_owned(),

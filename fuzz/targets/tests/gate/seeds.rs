@@ -5,8 +5,8 @@ use crate::programs;
 use imgbuild_attest::manifest::{
     BootFile, BootRecord, Builder, DiskRecord, ImageRecord, Packing, PartitionRecord,
 };
-use imgbuild_attest::provenance::{Origin, Statement};
-use imgbuild_attest::sbom::{Bom, Content, SbomItem};
+use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
+use imgbuild_attest::sbom::{Bom, ImageContent, SbomItem};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Material, SigningKey, json};
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_debian::deb;
@@ -15,8 +15,8 @@ use imgbuild_formats::pe::EfiProgram;
 use imgbuild_fuzz_targets::archives::ar_member;
 use imgbuild_fuzz_targets::keys::{PUBLIC_KEY, SECRET_KEY};
 use imgbuild_pki::{
-    AltName, Authority, AuthoritySpec, BootKeys, ClusterSecret, KeyKind, KeyLabel, LeafSpec, Usage,
-    Validity,
+    AltName, Authority, AuthoritySpec, BootKeys, CertificateUsage, ClusterSecret, KeyKind,
+    KeyLabel, LeafSpec, Validity,
 };
 use imgbuild_system::boot::signed;
 use imgbuild_system::kmod::index;
@@ -255,7 +255,7 @@ fn keys() -> Vec<(&'static str, Vec<u8>)> {
             AltName::Dns("n1".into()),
             AltName::Ip("10.0.0.1".parse().unwrap()),
         ],
-        usage: Usage::ServerAndClient,
+        usage: CertificateUsage::ServerAndClient,
         kind: KeyKind::P256,
         generation: 1,
         validity: Validity::starting(TIME, 365).unwrap(),
@@ -343,7 +343,7 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         }],
     };
     let material = Material::package("libc6", "2.41-12", "amd64", "trixie", digest);
-    let statement = Statement::new(&Origin {
+    let statement = Statement::new(&ReleaseOrigin {
         name: "home",
         builder: &Builder::this(),
         epoch: TIME,
@@ -354,7 +354,7 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         materials: std::slice::from_ref(&material),
         outputs: &[("etcd-0.img.zst".parse().unwrap(), digest)],
     });
-    let bom = Bom::new(&Content {
+    let bom = Bom::new(&ImageContent {
         name: "home",
         arch: Arch::Amd64,
         epoch: TIME,

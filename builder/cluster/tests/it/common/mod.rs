@@ -3,10 +3,10 @@
 
 use fs_err as fs;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
-use imgbuild_cluster::{Composer, LowerLayers, Owner, Passphrases, Sources};
+use imgbuild_cluster::{Composer, LowerLayers, Owner, Passphrases, RecipeFiles};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Member, Node, Part};
+use imgbuild_recipe::resolved::{ClusterRole, MemberSettings, Node};
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
@@ -35,9 +35,9 @@ pub fn recipe(text: &str) -> Recipe {
 }
 
 /// What a node has as a member, to be changed.
-pub fn member(node: &mut Node) -> &mut Member {
+pub fn member(node: &mut Node) -> &mut MemberSettings {
     match &mut node.part {
-        Part::Member(member) => member,
+        ClusterRole::Member(member) => member,
         other => panic!("{other:?}"),
     }
 }
@@ -154,7 +154,7 @@ pub fn with_passphrases<T>(
 }
 
 /// Files next to the recipe.
-pub fn sources() -> Sources {
+pub fn sources() -> RecipeFiles {
     let files = [
         ("motd", "Hello from a file.\n"),
         (
@@ -164,7 +164,7 @@ pub fn sources() -> Sources {
         ("units/broken.service", "ExecStart=/bin/true\n"),
     ];
     let read = files.map(|(path, text)| (path.parse().unwrap(), text.into()));
-    Sources::new(read.into())
+    RecipeFiles::new(read.into())
 }
 
 /// A base layer with a few users, units and files.

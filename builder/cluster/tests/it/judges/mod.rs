@@ -6,7 +6,7 @@ use crate::common::*;
 use base64::Engine as _;
 use fs_err as fs;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
-use imgbuild_cluster::{CLOCK_FLOOR, ClockError, ComposeError, check_clock, first_start};
+use imgbuild_cluster::{CLOCK_FLOOR, ClockError, ComposeNodeError, check_clock, first_start};
 use imgbuild_recipe::Recipe;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -323,17 +323,17 @@ fn unfit_directories_are_refused() {
     };
     assert!(matches!(
         fails(&|recipe| member(&mut recipe.nodes[0]).etcd.data_dir = "var/my data".parse().unwrap()),
-        ComposeError::Path(_, "the data directory")
+        ComposeNodeError::Path(_, "the data directory")
     ));
     assert!(matches!(
         fails(&|recipe| member(&mut recipe.nodes[0]).etcd.data_dir = "srv/etcd".parse().unwrap()),
-        ComposeError::DataDirectory(_)
+        ComposeNodeError::DataDirectory(_)
     ));
     assert!(matches!(
         fails(
             &|recipe| member(&mut recipe.nodes[0]).etcd.bin_dir = "usr/local/sbin".parse().unwrap()
         ),
-        ComposeError::BinDirectory(_)
+        ComposeNodeError::BinDirectory(_)
     ));
 }
 

@@ -14,7 +14,7 @@ use std::io::Write as _;
 const VERSION: &str = "imgbuild block map 1";
 
 /// A map that is to be there in the end.
-struct Map<'a> {
+struct WantedBlockMap<'a> {
     name: String,
     key: Digest,
     disk: &'a NodeDisk<'a>,
@@ -37,7 +37,7 @@ pub(super) fn write(
         };
         let key = key(disk);
         if out.unchanged(&name, key).is_none() {
-            missing.push(Map { name, key, disk });
+            missing.push(WantedBlockMap { name, key, disk });
         }
     }
     if missing.is_empty() {
@@ -47,7 +47,7 @@ pub(super) fn write(
     timed(&request.events, &step, || write_missing(&missing, out))
 }
 
-fn write_missing(missing: &[Map<'_>], out: &mut OutDir) -> Result<(), AnyError> {
+fn write_missing(missing: &[WantedBlockMap<'_>], out: &mut OutDir) -> Result<(), AnyError> {
     let read: Vec<&NodeDisk<'_>> = missing.iter().map(|map| map.disk).collect();
     for (map, text) in missing.iter().zip(block_maps(&read)?) {
         out.write(&map.name, |mut file| file.write_all(text.as_bytes()))?;

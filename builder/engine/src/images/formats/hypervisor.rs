@@ -13,7 +13,7 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::gpt::Guid;
-use imgbuild_formats::ova::{self, Appliance, Firmware};
+use imgbuild_formats::ova::{self, Appliance, OvfFirmware};
 use imgbuild_formats::vmdk::{self, ContentId};
 use imgbuild_formats::{FileName, gce, qcow2, vhd, vhdx};
 use imgbuild_recipe::resolved::Format;
@@ -22,7 +22,7 @@ use std::io::{self, BufReader, Seek as _, SeekFrom};
 use std::num::{NonZeroU16, NonZeroU32};
 
 /// Why a file was not written in the format of a hypervisor.
-type WriteError = Box<dyn Error + Send + Sync>;
+type HypervisorFormatError = Box<dyn Error + Send + Sync>;
 
 /// Writes whole disks in qcow2, unless they are up to date.
 pub(super) fn qcow2(
@@ -44,7 +44,7 @@ pub(super) fn vmdk(
     let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
         let content = ContentId::derived(disk.digest());
         let name: FileName = request.names.file(&one.node.name, Format::Vmdk).parse()?;
-        Ok::<_, WriteError>(vmdk::write(disk, &name, content, &mut file)?)
+        Ok::<_, HypervisorFormatError>(vmdk::write(disk, &name, content, &mut file)?)
     };
     each(request, Format::Vmdk, "1", disks, out, write)
 }
@@ -89,7 +89,7 @@ pub(super) fn gcp(
     let made = assembly.plan().epoch;
     let write = |one: &NodeDisk<'_>, _: &DiskImage, mut file: &fs_err::File| {
         let disk = one.rounded(gce::rounded)?;
-        Ok::<_, WriteError>(gce::write(&disk, made, &mut file)?)
+        Ok::<_, HypervisorFormatError>(gce::write(&disk, made, &mut file)?)
     };
     each(assembly.request(), Format::Gcp, "1", disks, out, write)
 }
@@ -110,7 +110,7 @@ pub(super) fn ova(
             name: one.node.name.as_str().parse()?,
             cpus: CPUS,
             memory_mib: MEMORY,
-            firmware: Firmware::Efi,
+            firmware: OvfFirmware::Efi,
             disk: disk.digest(),
             made,
         };
@@ -130,7 +130,7 @@ pub(super) fn each<E>(
     write: impl Fn(&NodeDisk<'_>, &DiskImage, &fs_err::File) -> Result<(), E>,
 ) -> Result<Vec<BuiltImage>, AnyError>
 where
-    WriteError: From<E>,
+    HypervisorFormatError: From<E>,
 {
     let targets: Vec<OutputFile<'_>> = disks
         .iter()
@@ -161,7 +161,7 @@ pub(super) fn write_file<E>(
     write: impl FnOnce(&fs_err::File) -> Result<(), E>,
 ) -> Result<Digest, AnyError>
 where
-    WriteError: From<E>,
+    HypervisorFormatError: From<E>,
 {
     let pending = out.begin(name)?;
     write(pending.file()).map_err(|error| {

@@ -4,7 +4,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::layout::Layer;
+use crate::images::layout::LayerFile;
 use crate::images::node_disk::NodeDisk;
 use crate::output::OutDir;
 use crate::realise::SharedLayer;
@@ -19,9 +19,9 @@ pub(super) const DIRECTORY: &str = "layers/";
 const VERSION: &str = "imgbuild layer 1";
 
 /// A layer to be written.
-enum Source<'a> {
+enum LayerSource<'a> {
     Shared(&'a SharedLayer),
-    Own(&'a Layer),
+    Own(&'a LayerFile),
 }
 
 /// Writes the layers, unless they are up to date: the shared ones, then each node's.
@@ -38,20 +38,20 @@ pub(super) fn write(
         key.field(VERSION).field(layer.digest.as_bytes());
         let key = key.finish();
         targets.push(OutputFile::new(out, Format::Layers, None, path(name), key));
-        sources.push(Source::Shared(layer));
+        sources.push(LayerSource::Shared(layer));
     }
     for disk in disks {
         let key = disk.key_of(Format::Layers, VERSION);
         let (node, name) = (Some(disk.node), path(&disk.layer.name));
         targets.push(OutputFile::new(out, Format::Layers, node, name, key));
-        sources.push(Source::Own(&disk.layer));
+        sources.push(LayerSource::Own(&disk.layer));
     }
     let missing = targets.iter().zip(&sources);
     let missing = missing.filter(|(target, _)| target.is_missing());
-    let missing: Vec<(&OutputFile<'_>, Layer)> = missing
+    let missing: Vec<(&OutputFile<'_>, LayerFile)> = missing
         .map(|(target, source)| match source {
-            Source::Shared(layer) => Ok((target, assembly.read(layer)?)),
-            Source::Own(layer) => Ok((target, Layer::clone(layer))),
+            LayerSource::Shared(layer) => Ok((target, assembly.read(layer)?)),
+            LayerSource::Own(layer) => Ok((target, LayerFile::clone(layer))),
         })
         .collect::<Result<_, AnyError>>()?;
     let events = &assembly.request().events;

@@ -23,12 +23,12 @@ const VERSION: &str = "imgbuild os list 1";
 const ICON: &str = "icons/use_custom.png";
 
 #[derive(Serialize)]
-struct List<'a> {
-    os_list: Vec<Item<'a>>,
+struct OsListFile<'a> {
+    os_list: Vec<OsListEntry<'a>>,
 }
 
 #[derive(Serialize)]
-struct Item<'a> {
+struct OsListEntry<'a> {
     name: String,
     description: String,
     icon: &'static str,
@@ -97,7 +97,7 @@ pub(super) fn write(
     let devices = boot.map_or_else(Vec::new, |boot| devices(recipe.image.arch, boot));
     let items = images.iter().zip(disks).zip(raw).zip(&read);
     let os_list = items
-        .map(|(((image, one), raw), disk)| Item {
+        .map(|(((image, one), raw), disk)| OsListEntry {
             name: format!("{} of {}", one.node.name, recipe.cluster.name),
             description: format!("{} at {}", etcd(one.node), one.node.address),
             icon: ICON,
@@ -111,7 +111,7 @@ pub(super) fn write(
             devices: &devices,
         })
         .collect();
-    let text = serde_json::to_vec_pretty(&List { os_list });
+    let text = serde_json::to_vec_pretty(&OsListFile { os_list });
     let mut text = text.map_err(|error| Failure::Other.error(error))?;
     text.push(b'\n');
     out.write(NAME, |mut file| file.write_all(&text))?;

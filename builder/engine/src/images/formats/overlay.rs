@@ -8,7 +8,7 @@ use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::archive;
 use crate::images::assembly::Assembly;
-use crate::images::layout::Layer;
+use crate::images::layout::LayerFile;
 use crate::output::OutDir;
 use crate::plan::StepName;
 use crate::realise::SharedLayer;
@@ -88,7 +88,7 @@ fn unfit(error: io::Error) -> AnyError {
 }
 
 /// The part that archives with this layer share.
-fn etcd_part(etcd: &Layer) -> Result<Vec<u8>, AnyError> {
+fn etcd_part(etcd: &LayerFile) -> Result<Vec<u8>, AnyError> {
     let tree = squashfs::read(etcd.body.bytes());
     let mut tree = tree.map_err(|error| Failure::Storage.error(error))?;
     // On such a machine a unit runs etcd, not a container.

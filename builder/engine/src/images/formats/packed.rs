@@ -3,7 +3,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::node_disk::{NodeDisk, read_disks};
-use crate::output::{OutDir, Pending};
+use crate::output::{OutDir, PendingFile};
 use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
@@ -32,7 +32,7 @@ pub(super) fn write(
         })
         .collect();
     let mut missing: Vec<&NodeDisk<'_>> = Vec::new();
-    let mut files: Vec<Pending> = Vec::new();
+    let mut files: Vec<PendingFile> = Vec::new();
     for (target, one) in targets.iter().zip(disks) {
         if target.is_missing() {
             missing.push(one);
@@ -53,7 +53,7 @@ pub(super) fn write(
     let digests: Vec<Digest> = writers.into_iter().map(|one| one.finish().0).collect();
     files
         .into_par_iter()
-        .map(Pending::keep)
+        .map(PendingFile::keep)
         .collect::<io::Result<()>>()?;
     task.done();
     target::all_done(targets, digests, out)

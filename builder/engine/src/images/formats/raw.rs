@@ -12,7 +12,7 @@ use crate::realise::timing::ran;
 use crate::steps::node;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, ByteSize, Digest};
-use imgbuild_formats::disk::{self, Head};
+use imgbuild_formats::disk::{self, PrefixDigest};
 use imgbuild_recipe::resolved::Format;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -68,7 +68,7 @@ fn write_and_digest(
     images: &[PendingImage<'_>],
     out: &OutDir,
     task: &Task,
-) -> Result<(Vec<Digest>, Option<Head>), AnyError> {
+) -> Result<(Vec<Digest>, Option<PrefixDigest>), AnyError> {
     let next = AtomicUsize::new(0);
     let write = || {
         while let Some((target, disk)) = images.get(next.fetch_add(1, Ordering::Relaxed)) {

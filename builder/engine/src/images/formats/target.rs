@@ -1,6 +1,6 @@
 //! A file that is to be there in the end.
 
-use crate::built::{BuiltImage, Owner};
+use crate::built::{BuiltImage, OwningNode};
 use crate::output::OutDir;
 use crate::plan::StepName;
 use crate::project::request::Request;
@@ -80,7 +80,7 @@ impl<'a> OutputFile<'a> {
         let owner = self.node.map(|node| &node.name);
         let size = out.remember(&self.name, owner, self.key, sha256)?;
         Ok(BuiltImage {
-            owner: self.node.map(|node| Owner {
+            owner: self.node.map(|node| OwningNode {
                 node: node.name.clone(),
                 address: node.address,
             }),

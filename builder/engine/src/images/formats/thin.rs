@@ -24,7 +24,7 @@ pub(super) const BASE: &str = "shared_";
 const VERSION: &str = "deflate, 1";
 
 /// A disk that nodes share, and its file's name.
-struct Base<'a> {
+struct BackingDisk<'a> {
     shared: &'a SharedDisk,
     disk: Disk,
     name: FileName,
@@ -38,7 +38,7 @@ pub(super) fn write(
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
     let shared = assembly.shared_disks().iter();
-    let bases: Vec<Base<'_>> = shared.map(|disk| base(disk)).collect::<Result<_, _>>()?;
+    let bases: Vec<BackingDisk<'_>> = shared.map(|disk| base(disk)).collect::<Result<_, _>>()?;
     let task = request.events.start(
         "writing shared images (qcow2)",
         Some(bases.len() as u64),
@@ -82,11 +82,11 @@ pub(super) fn write(
     Ok(files)
 }
 
-fn base(shared: &SharedDisk) -> Result<Base<'_>, AnyError> {
+fn base(shared: &SharedDisk) -> Result<BackingDisk<'_>, AnyError> {
     let mut key = Hasher::new();
     key.field(VERSION).field(shared.key.as_bytes());
     let name = format!("{BASE}{}.qcow2", key.finish().short()).parse();
-    Ok(Base {
+    Ok(BackingDisk {
         shared,
         disk: shared.without_node()?,
         name: name.map_err(|error: FileNameError| Failure::Other.error(error))?,

@@ -3,7 +3,7 @@
 use super::complete;
 use super::values::age;
 use clap::{Args, Subcommand};
-use imgbuild_cache::Address;
+use imgbuild_cache::CacheAddress;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(crate) struct CacheArgs {
         env = "IMGBUILD_CACHE",
         value_delimiter = ','
     )]
-    pub(crate) cache: Vec<Address>,
+    pub(crate) cache: Vec<CacheAddress>,
 
     /// Trust results signed with this minisign key: the public key, or its file; can be repeated.
     #[arg(

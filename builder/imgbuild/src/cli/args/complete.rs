@@ -4,7 +4,7 @@
 //! The script of `imgbuild completions` calls the program back with the words so far, marked by an
 //! environment variable, so what is offered is always what this program and this directory have.
 
-use super::machine::Machine;
+use super::machine::ImitatedMachine;
 use clap::{ArgMatches, Command};
 use clap_complete::CompleteEnv;
 use clap_complete::engine::{
@@ -65,7 +65,7 @@ pub(super) fn machines() -> ArgValueCompleter {
         let text = current.to_string_lossy();
         let node = text.split_once('=').map(|(node, _)| format!("{node}="));
         let node = node.unwrap_or_default();
-        let named = Machine::names().map(|(name, about)| {
+        let named = ImitatedMachine::names().map(|(name, about)| {
             CompletionCandidate::new(format!("{node}{name}")).help(Some(about.into()))
         });
         beginning_with(current, named)

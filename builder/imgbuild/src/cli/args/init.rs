@@ -1,6 +1,6 @@
 //! Options of `imgbuild init`.
 
-use super::values::{OneOf, number};
+use super::values::{WordParser, number};
 use clap::Args;
 use imgbuild_base::{Arch, ClusterName};
 use imgbuild_recipe::draft::{DraftNode, Source, address, subnet};
@@ -10,17 +10,17 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-const BOARDS: OneOf<Board> = OneOf {
+const BOARDS: WordParser<Board> = WordParser {
     all: &Board::ALL,
     word: Board::as_str,
     other: Board::instead_of,
 };
-const ARCHS: OneOf<Arch> = OneOf {
+const ARCHS: WordParser<Arch> = WordParser {
     all: &Arch::ALL,
     word: Arch::debian,
     other: |_| None,
 };
-const SOURCES: OneOf<Source> = OneOf {
+const SOURCES: WordParser<Source> = WordParser {
     all: &Source::ALL,
     word: Source::as_str,
     other: |_| None,

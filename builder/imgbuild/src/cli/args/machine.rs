@@ -13,12 +13,12 @@ pub(crate) struct MachineChoice {
     /// All nodes for which no other is named, where it is none.
     pub(crate) node: Option<String>,
     /// The machine.
-    pub(crate) machine: Machine,
+    pub(crate) machine: ImitatedMachine,
 }
 
 /// What `run` imitates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Machine {
+pub(crate) enum ImitatedMachine {
     /// What QEMU runs fastest.
     Fast,
     /// QEMU's model of the Pi: the SD card, the board's own devices; slow.
@@ -27,7 +27,7 @@ pub(crate) enum Machine {
     Platform(&'static Profile),
 }
 
-impl Machine {
+impl ImitatedMachine {
     /// All that there are.
     fn all() -> impl Iterator<Item = Self> {
         let platforms = profile::PROFILES.iter().map(Self::Platform);
@@ -86,9 +86,9 @@ impl TypedValueParser for MachineParser {
                 Some((node, name)) => (Some(node.to_owned()), name),
                 None => (None, text.as_str()),
             };
-            let machine = Machine::all().find(|machine| machine.name() == name);
+            let machine = ImitatedMachine::all().find(|machine| machine.name() == name);
             let machine = machine.ok_or_else(|| {
-                let names: Vec<&str> = Machine::names().map(|(name, _)| name).collect();
+                let names: Vec<&str> = ImitatedMachine::names().map(|(name, _)| name).collect();
                 format!("expected one of {}", names.join(", "))
             })?;
             Ok::<_, String>(MachineChoice { node, machine })
@@ -97,7 +97,8 @@ impl TypedValueParser for MachineParser {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        let named = Machine::names().map(|(name, about)| PossibleValue::new(name).help(about));
+        let named =
+            ImitatedMachine::names().map(|(name, about)| PossibleValue::new(name).help(about));
         Some(Box::new(named))
     }
 }

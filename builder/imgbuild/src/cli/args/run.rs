@@ -57,7 +57,7 @@ pub(crate) struct RunArgs {
 
     /// How the nodes reach each other [default: as on the machines' platform, else `flat`].
     #[arg(long, value_enum, value_name = "KIND")]
-    pub(crate) network: Option<Network>,
+    pub(crate) network: Option<NetworkOptions>,
 
     /// QEMU's accelerator; `auto` first tests KVM with a small guest.
     #[arg(long, value_enum, default_value_t = AcceleratorArg::Auto, value_name = "KIND", env = "IMGBUILD_ACCELERATOR")]
@@ -115,7 +115,7 @@ pub(crate) enum FirmwareArg {
 
 /// How nodes reach each other under `run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Network {
+pub(crate) enum NetworkOptions {
     /// On one Ethernet.
     Flat,
     /// Through the gateway only, which delivers by address: as in Google's and Hetzner's private networks.

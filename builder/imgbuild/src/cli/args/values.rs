@@ -39,7 +39,7 @@ pub(super) fn age(text: &str) -> Result<Duration, String> {
 
 /// One of some words.
 #[derive(Clone)]
-pub(super) struct OneOf<T: 'static> {
+pub(super) struct WordParser<T: 'static> {
     /// The values and their words.
     pub(super) all: &'static [T],
     /// The word of a value.
@@ -48,7 +48,7 @@ pub(super) struct OneOf<T: 'static> {
     pub(super) other: fn(&str) -> Option<String>,
 }
 
-impl<T: Copy + Send + Sync + 'static> TypedValueParser for OneOf<T> {
+impl<T: Copy + Send + Sync + 'static> TypedValueParser for WordParser<T> {
     type Value = T;
 
     fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<T, Error> {

@@ -18,7 +18,7 @@ pub(super) fn plan(
     fleet: &Fleet,
     shards: NonZeroUsize,
 ) -> Result<()> {
-    let plan = messages::fleet::Plan {
+    let plan = messages::fleet::FleetPlan {
         parts: Shard::all(shards).map(|shard| part(fleet, shard)).collect(),
         shared: shared(terminal, global, fleet)?,
     };
@@ -31,10 +31,10 @@ pub(super) fn plan(
     Ok(())
 }
 
-fn part(fleet: &Fleet, shard: Shard) -> messages::fleet::Part {
+fn part(fleet: &Fleet, shard: Shard) -> messages::fleet::PlannedShard {
     let own = fleet.part(shard);
     let names = own.iter().map(|project| project.name().to_owned());
-    messages::fleet::Part {
+    messages::fleet::PlannedShard {
         shard: shard.to_string(),
         nodes: own.iter().map(|project| project.recipe.nodes.len()).sum(),
         clusters: names.collect(),
@@ -46,9 +46,9 @@ fn shared(
     terminal: &Terminal,
     global: &GlobalArgs,
     fleet: &Fleet,
-) -> Result<Vec<messages::fleet::Shared>> {
+) -> Result<Vec<messages::fleet::SharedResult>> {
     let history = terminal.history();
-    let mut shared: BTreeMap<StepKey, messages::fleet::Shared> = BTreeMap::new();
+    let mut shared: BTreeMap<StepKey, messages::fleet::SharedResult> = BTreeMap::new();
     for request in request::shared(terminal, &global.resources(), fleet) {
         let request = request?;
         let plan = request.plan()?;
@@ -56,7 +56,7 @@ fn shared(
         let steps = plan.graph.views();
         for step in steps.filter(|step| step.kind().is_shared()) {
             let took = history.last(step.kind().name());
-            let first = || messages::fleet::Shared {
+            let first = || messages::fleet::SharedResult {
                 step: step.name.to_string(),
                 clusters: 0,
                 stored: at_hand.contains(step.key),
@@ -71,12 +71,12 @@ fn shared(
     Ok(shared)
 }
 
-fn part_row(part: &messages::fleet::Part) -> Vec<String> {
+fn part_row(part: &messages::fleet::PlannedShard) -> Vec<String> {
     let clusters = part.clusters.join(" ");
     vec![part.shard.clone(), part.nodes.to_string(), clusters]
 }
 
-fn shared_row(shared: &messages::fleet::Shared) -> Vec<String> {
+fn shared_row(shared: &messages::fleet::SharedResult) -> Vec<String> {
     let took = shared.seconds.map(std::time::Duration::from_secs_f64);
     let state = match (shared.stored, took) {
         (true, _) => "in the store".to_owned(),

@@ -1,12 +1,12 @@
 //! From what was built to the machines that are to run it.
 
-use crate::cli::args::{AcceleratorArg, FirmwareArg, Machine, Network, RunArgs};
+use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
 use imgbuild_base::{Failure, NodeName};
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
-use imgbuild_lab::switch::{Reach, Rules};
-use imgbuild_lab::{self as lab, Accelerator, Emulation, Hardware, Keys};
+use imgbuild_lab::switch::{NetworkRules, Reach};
+use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
 use imgbuild_lab::{LabNode, LabSpec, MachineKind, Unlock};
 use imgbuild_pki::state_key;
 use imgbuild_recipe::Recipe;
@@ -57,13 +57,13 @@ pub(super) fn spec(
 }
 
 /// The machine that the options name for a node: the last that names the node, else the last for all.
-fn choice(args: &RunArgs, node: &NodeName) -> Machine {
+fn choice(args: &RunArgs, node: &NodeName) -> ImitatedMachine {
     let last = |wanted: Option<&str>| {
         let mut choices = args.machine.iter().rev();
         choices.find(|choice| choice.node.as_deref() == wanted)
     };
     let choice = last(Some(node.as_str())).or_else(|| last(None));
-    choice.map_or(Machine::Fast, |choice| choice.machine)
+    choice.map_or(ImitatedMachine::Fast, |choice| choice.machine)
 }
 
 fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKind> {
@@ -71,23 +71,26 @@ fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKi
     let machine = choice(args, node);
     let firmware_or = |usual| match args.firmware {
         None | Some(FirmwareArg::SecureBoot) if recipe.image.secure_boot.is_own() => {
-            lab::Firmware::Uefi(Keys::Own)
+            lab::MachineFirmware::Uefi(FirmwareKeys::Own)
         }
         asked => asked.map_or(usual, firmware),
     };
     let found = match (machine, board) {
-        (Machine::Platform(profile), Board::Vm) if profile.hardware.board.arch() == arch => {
+        (ImitatedMachine::Platform(profile), Board::Vm)
+            if profile.hardware.board.arch() == arch =>
+        {
             Some(MachineKind::Virtual(Hardware {
                 firmware: firmware_or(profile.hardware.firmware),
                 ..profile.hardware
             }))
         }
-        (Machine::Platform(_), _) => None,
-        (Machine::Fast | Machine::Board, Board::Vm) => {
-            MachineKind::for_vm(arch, firmware_or(lab::Firmware::Uefi(Keys::None)))
-        }
-        (Machine::Fast, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Fast),
-        (Machine::Board, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Board),
+        (ImitatedMachine::Platform(_), _) => None,
+        (ImitatedMachine::Fast | ImitatedMachine::Board, Board::Vm) => MachineKind::for_vm(
+            arch,
+            firmware_or(lab::MachineFirmware::Uefi(FirmwareKeys::None)),
+        ),
+        (ImitatedMachine::Fast, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Fast),
+        (ImitatedMachine::Board, Board::RaspberryPi) => MachineKind::for_pi(arch, Emulation::Board),
     };
     found.ok_or_else(|| {
         let image = match board {
@@ -98,39 +101,39 @@ fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKi
             "the machine {} does not fit {node}: its image is for a {image} of {arch}",
             machine.name()
         ));
-        let fitting = Machine::fitting(board, arch).join(", ");
+        let fitting = ImitatedMachine::fitting(board, arch).join(", ");
         error.hint(format!("pass --machine with one of {fitting}"))
     })
 }
 
 /// What the nodes' network lets through: what their platform's does. Nodes on different platforms share
 /// an Ethernet.
-fn rules<'a>(args: &RunArgs, nodes: impl Iterator<Item = &'a NodeName>) -> Rules {
+fn rules<'a>(args: &RunArgs, nodes: impl Iterator<Item = &'a NodeName>) -> NetworkRules {
     let mut all = nodes.map(|node| match choice(args, node) {
-        Machine::Platform(profile) => profile.network,
-        Machine::Fast | Machine::Board => Rules::default(),
+        ImitatedMachine::Platform(profile) => profile.network,
+        ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
     });
     let first = all.next().unwrap_or_default();
     let rules = match all.all(|rules| rules == first) {
         true => first,
-        false => Rules::default(),
+        false => NetworkRules::default(),
     };
     let reach = args.network.map(|network| match network {
-        Network::Flat => Reach::Flat,
-        Network::Routed => Reach::Routed,
-        Network::Alone => Reach::Alone,
+        NetworkOptions::Flat => Reach::Flat,
+        NetworkOptions::Routed => Reach::Routed,
+        NetworkOptions::Alone => Reach::Alone,
     });
-    Rules {
+    NetworkRules {
         reach: reach.unwrap_or(rules.reach),
         ..rules
     }
 }
 
-fn firmware(start: FirmwareArg) -> lab::Firmware {
+fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
     match start {
-        FirmwareArg::Uefi => lab::Firmware::Uefi(Keys::None),
-        FirmwareArg::SecureBoot => lab::Firmware::Uefi(Keys::Microsoft),
-        FirmwareArg::Bios => lab::Firmware::Bios,
+        FirmwareArg::Uefi => lab::MachineFirmware::Uefi(FirmwareKeys::None),
+        FirmwareArg::SecureBoot => lab::MachineFirmware::Uefi(FirmwareKeys::Microsoft),
+        FirmwareArg::Bios => lab::MachineFirmware::Bios,
     }
 }
 
@@ -154,20 +157,22 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
             continue;
         };
         match hardware.firmware {
-            lab::Firmware::Bios if node.image.firmware != Firmware::Hybrid => {
+            lab::MachineFirmware::Bios if node.image.firmware != Firmware::Hybrid => {
                 let text = format!("the image of {} cannot boot from a BIOS", node.name);
                 return Err(Failure::Cluster.error(text).hint(
                     "set image.firmware = \"hybrid\" and lock the recipe again, or leave out --firmware",
                 ));
             }
-            lab::Firmware::Uefi(Keys::Microsoft) if !request.lock.has_secure_boot() => {
+            lab::MachineFirmware::Uefi(FirmwareKeys::Microsoft)
+                if !request.lock.has_secure_boot() =>
+            {
                 let text = "the lock has no boot loader that Secure Boot accepts";
                 return Err(Failure::Cluster.error(text).hint(
                     "images for a `vm` have one once the recipe is locked again with `imgbuild lock`; or leave \
                      out --firmware",
                 ));
             }
-            lab::Firmware::Bios | lab::Firmware::Uefi(_) => {}
+            lab::MachineFirmware::Bios | lab::MachineFirmware::Uefi(_) => {}
         }
     }
     Ok(())

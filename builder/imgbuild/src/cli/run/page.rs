@@ -11,7 +11,7 @@ use crate::messages::run;
 use imgbuild_engine::built::Built;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::access::Credentials;
-use imgbuild_operate::api::Client;
+use imgbuild_operate::api::EtcdClient;
 use imgbuild_operate::survey::Survey;
 use serde::Serialize;
 use serde_json::Value;
@@ -31,17 +31,17 @@ const LONGEST: u64 = 1 << 10;
 
 /// All that the page shows.
 #[derive(Clone, Debug, Default, Serialize)]
-struct State {
-    /// Of each a [`Node`].
+struct PageState {
+    /// Of each a [`NodePanel`].
     nodes: Value,
     /// What `imgbuild status` says; null before the members were asked.
     cluster: Value,
 }
 
 #[derive(Debug, Serialize)]
-struct Node {
+struct NodePanel {
     #[serde(flatten)]
-    node: run::Node,
+    node: run::RunningNode,
     /// When each state began, in seconds since the nodes were started.
     stages: Vec<(String, f64)>,
     /// What it said last on its console.
@@ -50,13 +50,13 @@ struct Node {
 
 /// What is shown, for all who watch.
 #[derive(Default)]
-struct Board {
-    state: Mutex<(u64, State)>,
+struct Dashboard {
+    state: Mutex<(u64, PageState)>,
     changed: Condvar,
 }
 
-impl Board {
-    fn change(&self, change: impl FnOnce(&mut State)) {
+impl Dashboard {
+    fn change(&self, change: impl FnOnce(&mut PageState)) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut state.1);
         state.0 += 1;
@@ -64,7 +64,7 @@ impl Board {
     }
 
     /// The state, once it is another one than `seen`.
-    fn next(&self, seen: u64) -> (u64, State) {
+    fn next(&self, seen: u64) -> (u64, PageState) {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let state = self.changed.wait_while(state, |state| state.0 == seen);
         state.unwrap_or_else(PoisonError::into_inner).clone()
@@ -72,15 +72,15 @@ impl Board {
 }
 
 /// The page of a running lab.
-pub(super) struct Page {
+pub(super) struct LabPage {
     address: String,
     /// Where `--attach` finds the address.
     file: Option<PathBuf>,
-    board: Arc<Board>,
+    board: Arc<Dashboard>,
     stages: BTreeMap<String, Vec<(String, f64)>>,
 }
 
-impl Page {
+impl LabPage {
     /// Serves it until this process ends. What is asked there goes to `commands`. `is_first`: no other
     /// process runs the same images, which `--attach` would mean.
     pub(super) fn serve(
@@ -96,7 +96,7 @@ impl Page {
         if let Some(file) = &file {
             private(file, &address)?;
         }
-        let board: Arc<Board> = Arc::default();
+        let board: Arc<Dashboard> = Arc::default();
         let shown = Arc::clone(&board);
         std::thread::spawn(move || {
             for request in server.incoming_requests() {
@@ -128,19 +128,19 @@ impl Page {
             if stages.last().is_none_or(|(last, _)| *last != state) {
                 stages.push((state.clone(), seconds));
             }
-            Node {
+            NodePanel {
                 stages: stages.clone(),
                 console: actions::console(lab, node.name.as_str()).unwrap_or_default(),
                 node: states::message(node, seconds),
             }
         });
-        let nodes: Vec<Node> = nodes.collect();
+        let nodes: Vec<NodePanel> = nodes.collect();
         let nodes = serde_json::to_value(nodes).unwrap_or_default();
         self.board.change(|state| state.nodes = nodes);
     }
 }
 
-impl Drop for Page {
+impl Drop for LabPage {
     fn drop(&mut self) {
         if let Some(file) = &self.file {
             let _ = fs_err::remove_file(file);
@@ -170,9 +170,9 @@ fn private(path: &std::path::Path, text: &str) -> io::Result<()> {
 }
 
 /// Asks the members how they are for as long as the page is served.
-fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Board>) {
+fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
     let client = Credentials::read(&built.admin).ok();
-    let Some(client) = client.and_then(|credentials| Client::new(&credentials).ok()) else {
+    let Some(client) = client.and_then(|credentials| EtcdClient::new(&credentials).ok()) else {
         return;
     };
     let (addresses, name) = (states::addresses(status), built.name.clone());
@@ -195,7 +195,7 @@ fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Board>) {
 fn answer(
     mut request: Request,
     path: &str,
-    board: &Board,
+    board: &Dashboard,
     commands: &Sender<PendingCommand>,
 ) -> io::Result<()> {
     let wanted = request.url().strip_prefix(path).map(str::to_owned);
@@ -227,7 +227,7 @@ fn answer(
 }
 
 /// Sends the state whenever it changes (server-sent events).
-fn events(request: Request, board: &Board) -> io::Result<()> {
+fn events(request: Request, board: &Dashboard) -> io::Result<()> {
     let mut to = request.into_writer();
     to.write_all(
         b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n\

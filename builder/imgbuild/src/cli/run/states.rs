@@ -46,8 +46,8 @@ pub(super) fn state(node: &NodeStatus) -> String {
 }
 
 /// A node as programs are told of it, so many seconds after the start.
-pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::Node {
-    run::Node {
+pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
+    run::RunningNode {
         node: node.name.to_string(),
         machine: node.machine,
         state: state(node),

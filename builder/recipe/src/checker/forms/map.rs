@@ -1,21 +1,21 @@
 //! Sections whose keys are names that the user chooses, and whose values are all of one form.
 
 use super::{At, Form, Pair};
-use crate::checker::{Found, Reported, mistake};
-use crate::language::{HasShape, Map, Shape};
+use crate::checker::{Located, Reported, mistake};
+use crate::language::{HasShape, MapSection, Shape};
 use std::fmt::Display;
 use std::str::FromStr;
 use toml::Spanned;
 use toml::de::DeValue;
 
-impl HasShape for Map {
+impl HasShape for MapSection {
     fn shape(&'static self) -> Shape {
         Shape::Map(self)
     }
 }
 
 /// In the order in which they are written.
-impl<N, V> Form<Vec<Pair<N, V>>> for Map
+impl<N, V> Form<Vec<Pair<N, V>>> for MapSection
 where
     N: FromStr,
     N::Err: Display,
@@ -47,8 +47,8 @@ where
                 let read_value =
                     text.and_then(|text| self.values.parse(at, &path, text, value.span()));
                 Ok((
-                    Found::written(read_name?, name.span()),
-                    Found::written(read_value?, value.span()),
+                    Located::written(read_name?, name.span()),
+                    Located::written(read_value?, value.span()),
                 ))
             })
             .collect();

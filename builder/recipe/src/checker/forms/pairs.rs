@@ -1,7 +1,7 @@
 //! Sections whose keys the user chooses: dotted names, and strings or whole numbers.
 
 use super::{At, Form};
-use crate::checker::{Found, Reported, mistake};
+use crate::checker::{Located, Reported, mistake};
 use crate::language::{HasShape, Pairs, Shape};
 use std::fmt::Display;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// A name and what it is set to.
-pub(crate) type Pair<K, V> = (Found<K>, Found<V>);
+pub(crate) type Pair<K, V> = (Located<K>, Located<V>);
 
 impl HasShape for Pairs {
     fn shape(&'static self) -> Shape {
@@ -101,8 +101,8 @@ impl Pairs {
             })
         });
         Ok((
-            Found::written(key?, span),
-            Found::written(value_found?, value.span()),
+            Located::written(key?, span),
+            Located::written(value_found?, value.span()),
         ))
     }
 }

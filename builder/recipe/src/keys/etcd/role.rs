@@ -1,6 +1,6 @@
 //! `[[etcd.role]]`.
 
-use crate::checker::{Found, Key, ListOf, Required};
+use crate::checker::{Key, ListOf, Located, Required};
 use crate::keys::forms::{KEYS, ROLE as ROLE_FORM};
 use crate::language::Section;
 use crate::values::{KeyPattern, RoleName};
@@ -15,7 +15,7 @@ pub(crate) static ROLE: Section = Section {
 };
 
 /// A list of keys.
-pub(crate) type Keys = Key<Vec<Found<KeyPattern>>, Required>;
+pub(crate) type KeyPatterns = Key<Vec<Located<KeyPattern>>, Required>;
 
 pub(crate) static NAME: Key<RoleName, Required> = Key::required(
     "name",
@@ -23,17 +23,17 @@ pub(crate) static NAME: Key<RoleName, Required> = Key::required(
     "Its name, for the `roles` of users. `root` is built into etcd and has full access.",
 );
 
-pub(crate) static READ: Keys =
+pub(crate) static READ: KeyPatterns =
     Key::default("read", &ListOf(&KEYS), "[]", "Keys to read and watch.");
 
-pub(crate) static WRITE: Keys = Key::default(
+pub(crate) static WRITE: KeyPatterns = Key::default(
     "write",
     &ListOf(&KEYS),
     "[]",
     "Keys to write and delete, but not read.",
 );
 
-pub(crate) static READ_WRITE: Keys = Key::default(
+pub(crate) static READ_WRITE: KeyPatterns = Key::default(
     "read_write",
     &ListOf(&KEYS),
     "[]",

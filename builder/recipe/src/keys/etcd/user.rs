@@ -1,6 +1,6 @@
 //! `[[etcd.user]]`.
 
-use crate::checker::{Found, Key, ListOf, Required};
+use crate::checker::{Key, ListOf, Located, Required};
 use crate::keys::forms::{COMMON_NAME, ROLE};
 use crate::language::Section;
 use crate::values::{RoleName, SubjectName};
@@ -23,7 +23,7 @@ pub(crate) static NAME: Key<SubjectName, Required> = Key::required(
 )
 .aka(&["common_name", "cn", "user", "client"]);
 
-pub(crate) static ROLES: Key<Vec<Found<RoleName>>, Required> = Key::default(
+pub(crate) static ROLES: Key<Vec<Located<RoleName>>, Required> = Key::default(
     "roles",
     &ListOf(&ROLE),
     "[]",

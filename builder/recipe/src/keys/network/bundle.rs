@@ -1,6 +1,6 @@
 //! `[[network.bond]]`, `[[network.bridge]]`, and the same of nodes.
 
-use crate::checker::{Found, Key, ListOf, OneOf, Required};
+use crate::checker::{Key, ListOf, Located, OneOf, Required};
 use crate::keys::forms::{BUNDLE, INTERFACE};
 use crate::language::{KeySpec, Section};
 use crate::resolved::BondMode;
@@ -45,14 +45,14 @@ const BRIDGE_KEYS: &[&KeySpec] = &[&NAME.spec, &PORTS.spec];
 pub(crate) static NAME: Key<InterfaceName, Required> =
     Key::required("name", &BUNDLE, "Its name.").aka(&["interface", "device"]);
 
-pub(crate) static INTERFACES: Key<Vec<Found<InterfaceName>>, Required> = Key::required(
+pub(crate) static INTERFACES: Key<Vec<Located<InterfaceName>>, Required> = Key::required(
     "interfaces",
     &ListOf(&INTERFACE),
     "The network cards, which have no addresses of their own then.",
 )
 .aka(&["slaves", "members", "ports", "links"]);
 
-pub(crate) static PORTS: Key<Vec<Found<InterfaceName>>, Required> = Key::default(
+pub(crate) static PORTS: Key<Vec<Located<InterfaceName>>, Required> = Key::default(
     "interfaces",
     &ListOf(&INTERFACE),
     "[]",

@@ -1,7 +1,7 @@
 //! `[[network.extra]]` and `[[node.network.extra]]`.
 
 use super::link::{MAC, MTU, VLAN};
-use crate::checker::{Flag, Found, Key, ListOf, Optional, Required};
+use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::forms::{INTERFACE as INTERFACE_FORM, INTERFACE_ADDRESS, IP};
 use crate::keys::texts::Ip;
 use crate::language::Section;
@@ -37,7 +37,7 @@ pub(crate) static INTERFACE: Key<InterfaceName, Required> =
     Key::required("interface", &INTERFACE_FORM, "The network interface.")
         .aka(&["iface", "device", "name"]);
 
-pub(crate) static ADDRESSES: Key<Vec<Found<InterfaceAddress>>, Required> = Key::default(
+pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key::default(
     "addresses",
     &ListOf(&INTERFACE_ADDRESS),
     "[]",

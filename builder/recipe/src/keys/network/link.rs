@@ -1,6 +1,6 @@
 //! What says which link an interface is: keys of the node's own interface and of further ones.
 
-use crate::checker::{Between, Found, Key, ListOf, Optional, Required};
+use crate::checker::{Between, Key, ListOf, Located, Optional, Required};
 use crate::keys::forms::{INTERFACE_ADDRESS, MAC as MAC_FORM};
 use crate::values::{InterfaceAddress, MacAddress, Mtu, VlanId};
 
@@ -22,7 +22,7 @@ pub(crate) static MTU: Key<Mtu, Optional> = Key::optional(
 )
 .aka(&["mtu_bytes", "packet_size", "jumbo_frames"]);
 
-pub(crate) static ADDRESSES: Key<Vec<Found<InterfaceAddress>>, Required> = Key::default(
+pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key::default(
     "addresses",
     &ListOf(&INTERFACE_ADDRESS),
     "[]",

@@ -1,6 +1,6 @@
 //! `[[pki.client]]`.
 
-use crate::checker::{Flag, Found, Key, ListOf, OneOf, Optional, Required};
+use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
@@ -69,7 +69,7 @@ pub(crate) static ADMIN: Key<bool, Required> = Key::default(
 pub(crate) static DIR: Key<AbsolutePath, Optional> =
     Key::optional("dir", &PATH, "on no node", "Its directory on nodes.");
 
-pub(crate) static NODES: Key<Vec<Found<NodeName>>, Optional> = Key::optional(
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
     &ListOf(&HOST),
     "with `dir`: every node",

@@ -4,7 +4,7 @@ use crate::checker::Key;
 use crate::keys::forms::FILE;
 use crate::keys::words::LayoutKind;
 use crate::language::{OptionalDefaultPerWord, Section};
-use crate::values::FileName;
+use crate::values::PkiFileName;
 
 /// `[pki.files]`
 pub(crate) static FILES: Section = Section {
@@ -34,7 +34,7 @@ pub(crate) static NODE_FILES: Section = Section {
 };
 
 /// A key that names a file, which not every layout has.
-pub(crate) type FileKey = Key<FileName, OptionalDefaultPerWord<LayoutKind>>;
+pub(crate) type PkiFileKey = Key<PkiFileName, OptionalDefaultPerWord<LayoutKind>>;
 
 macro_rules! file {
     ($name:literal, $kubeadm:literal, $shared:expr, $doc:literal) => {
@@ -51,50 +51,50 @@ macro_rules! file {
     };
 }
 
-pub(crate) static CA: FileKey = file!(
+pub(crate) static CA: PkiFileKey = file!(
     "ca",
     "\"etcd/ca.crt\"",
     Some("\"ca.pem\""),
     "The CA's certificate."
 );
-pub(crate) static SERVER: FileKey = file!(
+pub(crate) static SERVER: PkiFileKey = file!(
     "server",
     "\"etcd/server.crt\"",
     Some("\"kubernetes.pem\""),
     "etcd's server certificate, for clients."
 );
-pub(crate) static SERVER_KEY: FileKey = file!(
+pub(crate) static SERVER_KEY: PkiFileKey = file!(
     "server_key",
     "\"etcd/server.key\"",
     Some("\"kubernetes-key.pem\""),
     "Its key."
 );
-pub(crate) static PEER: FileKey = file!(
+pub(crate) static PEER: PkiFileKey = file!(
     "peer",
     "\"etcd/peer.crt\"",
     None,
     "etcd's peer certificate, for other members."
 );
-pub(crate) static PEER_KEY: FileKey = file!("peer_key", "\"etcd/peer.key\"", None, "Its key.");
-pub(crate) static HEALTHCHECK: FileKey = file!(
+pub(crate) static PEER_KEY: PkiFileKey = file!("peer_key", "\"etcd/peer.key\"", None, "Its key.");
+pub(crate) static HEALTHCHECK: PkiFileKey = file!(
     "healthcheck",
     "\"etcd/healthcheck-client.crt\"",
     None,
     "The client certificate of root's etcdctl on the node."
 );
-pub(crate) static HEALTHCHECK_KEY: FileKey = file!(
+pub(crate) static HEALTHCHECK_KEY: PkiFileKey = file!(
     "healthcheck_key",
     "\"etcd/healthcheck-client.key\"",
     None,
     "Its key."
 );
-pub(crate) static APISERVER: FileKey = file!(
+pub(crate) static APISERVER: PkiFileKey = file!(
     "apiserver",
     "\"apiserver-etcd-client.crt\"",
     None,
     "The client certificate of a Kubernetes API server on the node."
 );
-pub(crate) static APISERVER_KEY: FileKey = file!(
+pub(crate) static APISERVER_KEY: PkiFileKey = file!(
     "apiserver_key",
     "\"apiserver-etcd-client.key\"",
     None,

@@ -1,6 +1,6 @@
 //! `[[pki.server]]`.
 
-use crate::checker::{Found, Key, ListOf, OneOf, Optional, Required};
+use crate::checker::{Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, SAN, UNIT,
 };
@@ -40,7 +40,7 @@ pub(crate) static NAME: Key<HostName, Required> = Key::required(
 pub(crate) static DIR: Key<AbsolutePath, Required> =
     Key::required("dir", &PATH, "Its directory on nodes.").aka(&["directory", "path"]);
 
-pub(crate) static SANS: Key<Vec<Found<San>>, Required> = Key::default(
+pub(crate) static SANS: Key<Vec<Located<San>>, Required> = Key::default(
     "sans",
     &ListOf(&SAN),
     "[]",
@@ -55,7 +55,7 @@ pub(crate) static SANS: Key<Vec<Found<San>>, Required> = Key::default(
     "domains",
 ]);
 
-pub(crate) static NODES: Key<Vec<Found<NodeName>>, Optional> = Key::optional(
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
     &ListOf(&HOST),
     "every node",
@@ -73,7 +73,7 @@ pub(crate) static OWNER: Key<AccountName, Required> = Key::default(
 pub(crate) static MODE: Key<KeyMode, Required> =
     Key::default("mode", &OneOf::NEW, "\"0600\"", "The key's permissions.");
 
-pub(crate) static RELOAD: Key<Vec<Found<UnitName>>, Required> = Key::default(
+pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "reload",
     &ListOf(&UNIT),
     "[]",

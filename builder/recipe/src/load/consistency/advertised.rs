@@ -2,7 +2,7 @@
 
 use super::names;
 use super::one_node::OneMember;
-use crate::checker::{Declared, mistake};
+use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::etcd;
 use crate::resolved::{MemberNode, Node, Warning};
 use crate::values::{AdvertisedUrl, ListenAddress, San};
@@ -69,7 +69,7 @@ fn first(
 
 fn check_own(
     at: &OneMember<'_>,
-    key: &'static dyn Declared,
+    key: &'static dyn KeyDeclaration,
     url: &AdvertisedUrl,
     of: fn(MemberNode<'_>) -> &Vec<AdvertisedUrl>,
 ) {
@@ -89,7 +89,7 @@ fn check_own(
 }
 
 /// An address must not be another node's.
-fn check_address(at: &OneMember<'_>, key: &'static dyn Declared, url: &AdvertisedUrl) {
+fn check_address(at: &OneMember<'_>, key: &'static dyn KeyDeclaration, url: &AdvertisedUrl) {
     let San::Ip(address) = url.host() else {
         return;
     };
@@ -139,7 +139,7 @@ fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
 /// The node's own address needs a listener; another one may be a router's, which forwards.
 fn check_port(
     at: &OneMember<'_>,
-    key: &'static dyn Declared,
+    key: &'static dyn KeyDeclaration,
     url: &AdvertisedUrl,
     usual: u16,
     listeners: fn(MemberNode<'_>) -> &Vec<ListenAddress>,

@@ -3,7 +3,7 @@
 use super::one_node::OneNode;
 use crate::checker::Table;
 use crate::keys::{self, node, unit};
-use crate::resolved::{Content, Start, UnitAction, Warning};
+use crate::resolved::{ContentSource, Start, UnitAction, Warning};
 
 pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     let system = &at.node.system;
@@ -17,22 +17,22 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
         };
         let name = own.name.as_str();
         let stem = name.split_once('.').map_or(name, |(stem, _)| stem);
-        let is_silent = |other: &crate::resolved::Unit| {
+        let is_silent = |other: &crate::resolved::UnitChange| {
             let of_same_stem = other.name.as_str().split_once('.').map(|(stem, _)| stem);
             match other.action.content() {
                 _ if other.name == own.name => true,
                 // A timer, a socket or a path starts the service of its name.
                 _ if of_same_stem == Some(stem) => false,
-                Some(Content::Text(text)) => !text.contains(name),
+                Some(ContentSource::Text(text)) => !text.contains(name),
                 // What a file next to the recipe says is known when building.
-                Some(Content::Source(_)) => false,
+                Some(ContentSource::Source(_)) => false,
                 None => true,
             }
         };
         let mut files = system.files.iter();
         let is_called = files.any(|file| match &file.content {
-            Content::Text(text) => text.contains(stem),
-            Content::Source(_) => true,
+            ContentSource::Text(text) => text.contains(stem),
+            ContentSource::Source(_) => true,
         });
         let is_idle = !own.name.is_template() && !is_called && system.units.iter().all(is_silent);
         if is_idle && !is_settled(at, name) {

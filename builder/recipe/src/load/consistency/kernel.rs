@@ -1,7 +1,7 @@
 //! Kernel parameters that keep etcd from its network, or from starting.
 
 use super::one_node::OneNode;
-use crate::checker::{Declared, mistake};
+use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::{self, kernel, node};
 use crate::resolved::Firmware;
 
@@ -23,7 +23,7 @@ const NEEDED: [&str; 2] = ["etcd.service", "systemd-networkd.service"];
 
 pub(super) fn check(at: &OneNode<'_>) {
     let told = &at.node.system.kernel;
-    let refuse = |key: &'static dyn Declared, what: &str, why: &str| {
+    let refuse = |key: &'static dyn KeyDeclaration, what: &str, why: &str| {
         let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, key);
         at.report(
             mistake(span, format!("`{path}`: with {what} {why}"))

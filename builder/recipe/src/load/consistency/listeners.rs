@@ -1,7 +1,7 @@
 //! Where etcd listens: on addresses that the node has, and on none twice.
 
 use super::one_node::OneMember;
-use crate::checker::{Declared, mistake};
+use crate::checker::{KeyDeclaration, mistake};
 use crate::etcd_options::OptionValue;
 use crate::keys::etcd;
 use crate::resolved::{ExtraAddressing, MemberNode, Warning};
@@ -12,7 +12,7 @@ const HTTP: &str = "listen-client-http-urls";
 
 pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     let tuning = &at.node.tuning;
-    let lists: [(&'static dyn Declared, Vec<SocketAddr>); 4] = [
+    let lists: [(&'static dyn KeyDeclaration, Vec<SocketAddr>); 4] = [
         (&etcd::CLIENT_LISTENERS, sockets(&tuning.listeners.client)),
         (&etcd::PEER_LISTENERS, sockets(&tuning.listeners.peer)),
         (&etcd::METRICS_LISTENERS, sockets(&tuning.listeners.metrics)),
@@ -64,7 +64,7 @@ fn check_address(
 }
 
 /// The ssh server has its port on all addresses.
-fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn Declared) {
+fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn KeyDeclaration) {
     if listener.port() != 22 || at.node.access.ssh.is_none() {
         return;
     }

@@ -3,7 +3,7 @@
 use super::one_node::OneMember;
 use crate::checker::mistake;
 use crate::etcd_options::OptionValue;
-use crate::resolved::{Content, UnitAction, Warning};
+use crate::resolved::{ContentSource, UnitAction, Warning};
 use imgbuild_base::TreePath;
 
 const OUTPUTS: &str = "log-outputs";
@@ -117,7 +117,7 @@ fn opens_more(at: &OneMember<'_>) -> bool {
         drop_in
             && unit.name.as_str() == "etcd.service"
             && match unit.action.content() {
-                Some(Content::Text(text)) => [
+                Some(ContentSource::Text(text)) => [
                     "ReadWritePaths",
                     "LogsDirectory",
                     "StateDirectory",
@@ -126,7 +126,7 @@ fn opens_more(at: &OneMember<'_>) -> bool {
                 .iter()
                 .any(|key| text.contains(key)),
                 // What is in a file is known when images are built.
-                Some(Content::Source(_)) => true,
+                Some(ContentSource::Source(_)) => true,
                 None => false,
             }
     })

@@ -1,6 +1,6 @@
 //! A node of the resolved recipe, together with the file that it was read from.
 
-use crate::checker::{Declared, Table, TableKey};
+use crate::checker::{KeyDeclaration, Table, TableKey};
 use crate::error::Mistake;
 use crate::keys::{self, node};
 use crate::resolved::{ExtraAddressing, MemberNode, Node, Recipe};
@@ -92,12 +92,12 @@ impl<'a> OneNode<'a> {
     }
 
     /// Where a key of `[etcd]` is written that holds for this node, and its name in errors.
-    pub(super) fn etcd(&self, key: &'static dyn Declared) -> (Range<usize>, String) {
+    pub(super) fn etcd(&self, key: &'static dyn KeyDeclaration) -> (Range<usize>, String) {
         self.place(&node::ETCD, &keys::ETCD, key)
     }
 
     /// The same of `[network]`.
-    pub(super) fn network(&self, key: &'static dyn Declared) -> (Range<usize>, String) {
+    pub(super) fn network(&self, key: &'static dyn KeyDeclaration) -> (Range<usize>, String) {
         self.place(&node::NETWORK, &keys::NETWORK, key)
     }
 
@@ -105,7 +105,7 @@ impl<'a> OneNode<'a> {
         &self,
         own: &'static TableKey,
         shared: &'static TableKey,
-        key: &'static dyn Declared,
+        key: &'static dyn KeyDeclaration,
     ) -> (Range<usize>, String) {
         let sections = self.sections(own, shared);
         let written = sections

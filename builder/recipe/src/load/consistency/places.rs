@@ -1,7 +1,7 @@
 //! Places on a node that two things would have: each file and directory is one thing's alone.
 
 use super::one_node::OneNode;
-use crate::checker::{Declared, Table, TableKey, mistake};
+use crate::checker::{KeyDeclaration, Table, TableKey, mistake};
 use crate::keys::{self, etcd, node, pki, snapshots};
 use crate::load::files::builders;
 use imgbuild_base::TreePath;
@@ -65,7 +65,7 @@ fn said(
     at: &OneNode<'_>,
     own: &'static TableKey,
     shared: &'static TableKey,
-    keys: &[&'static dyn Declared],
+    keys: &[&'static dyn KeyDeclaration],
 ) -> Option<KeyLocation> {
     let written = |table: &Table<'_>| {
         let mut places = keys.iter();

@@ -1,7 +1,7 @@
 //! Name and time servers that can be none, or that are only the node itself.
 
 use super::one_node::OneNode;
-use crate::checker::{Declared, mistake};
+use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::network;
 use crate::resolved::{Addressing, ExtraAddressing, Warning};
 use crate::values::San;
@@ -103,7 +103,7 @@ fn is_of_network(net: IpNet, address: IpAddr) -> bool {
 
 fn check_addresses(
     at: &OneNode<'_>,
-    key: &'static dyn Declared,
+    key: &'static dyn KeyDeclaration,
     mut servers: impl Iterator<Item = IpAddr>,
 ) {
     let subnet = at.recipe().subnet;

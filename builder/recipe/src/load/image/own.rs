@@ -1,6 +1,6 @@
 //! What may differ between the images of nodes: `[image]` and `[node.image]`.
 
-use crate::checker::{Declared, Found, Given, Reported, Table, mistake, own_or};
+use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
 use crate::keys::image as keys;
 use crate::keys::texts::DiskSizeText;
 use crate::resolved::{Board, DiskSize, Encryption, Firmware, NodeImage, SecureBoot};
@@ -13,22 +13,22 @@ const RESERVE: ByteSize = ByteSize::mib(64);
 const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 
 /// What decides which firmware and sizes there are.
-pub(super) struct Machine {
-    pub(super) board: Found<Board>,
+pub(super) struct BoardAndArch {
+    pub(super) board: Located<Board>,
     pub(super) arch: Arch,
     pub(super) secure_boot: SecureBoot,
 }
 
 /// The keys as written; those of a node over the cluster's, those of the cluster over defaults.
 #[derive(Clone)]
-pub(super) struct Written {
-    firmware: Given<Firmware>,
-    encrypt: Given<Encryption>,
-    size: Given<DiskSizeText>,
-    reserve: Given<ByteSize>,
+pub(super) struct ImageKeys {
+    firmware: OptionalValue<Firmware>,
+    encrypt: OptionalValue<Encryption>,
+    size: OptionalValue<DiskSizeText>,
+    reserve: OptionalValue<ByteSize>,
 }
 
-impl Written {
+impl ImageKeys {
     /// Those of `[image]` or of a node.
     pub(super) fn of(table: &Table<'_>) -> Self {
         let reserve = table.given(&keys::BOOT_RESERVE);
@@ -54,7 +54,7 @@ impl Written {
     pub(super) fn settle(
         &self,
         table: &Table<'_>,
-        machine: &Machine,
+        machine: &BoardAndArch,
     ) -> Result<NodeImage, Reported> {
         self.check_size(table);
         let firmware = self.firmware.clone().and_then(|firmware| match firmware {
@@ -94,7 +94,7 @@ impl Written {
         let Some(span) = span else {
             return;
         };
-        let found = Found {
+        let found = Located {
             value: bytes,
             span: span.clone(),
             written: true,
@@ -124,8 +124,8 @@ impl Written {
 
 fn check_encryption(
     table: &Table<'_>,
-    machine: &Machine,
-    encrypt: Found<Encryption>,
+    machine: &BoardAndArch,
+    encrypt: Located<Encryption>,
 ) -> Result<Encryption, Reported> {
     if encrypt.value != Encryption::Tpm2 || machine.secure_boot.is_own() {
         return Ok(encrypt.value);
@@ -149,10 +149,10 @@ fn check_encryption(
 /// Only PCs have a BIOS.
 fn check_firmware(
     table: &Table<'_>,
-    machine: &Machine,
-    firmware: &Found<Firmware>,
+    machine: &BoardAndArch,
+    firmware: &Located<Firmware>,
 ) -> Result<Firmware, Reported> {
-    let Machine {
+    let BoardAndArch {
         board,
         arch,
         secure_boot,
@@ -181,7 +181,7 @@ fn check_firmware(
     ))
 }
 
-fn whole_reserve(table: &Table<'_>, reserve: Option<Found<ByteSize>>) -> Given<ByteSize> {
+fn whole_reserve(table: &Table<'_>, reserve: Option<Located<ByteSize>>) -> OptionalValue<ByteSize> {
     reserve
         .map(|found| whole_mib(table, &keys::BOOT_RESERVE, found))
         .transpose()
@@ -189,9 +189,9 @@ fn whole_reserve(table: &Table<'_>, reserve: Option<Found<ByteSize>>) -> Given<B
 
 fn whole_mib(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    size: Found<ByteSize>,
-) -> Result<Found<ByteSize>, Reported> {
+    key: &'static dyn KeyDeclaration,
+    size: Located<ByteSize>,
+) -> Result<Located<ByteSize>, Reported> {
     let message = if !size.value.get().is_multiple_of(1 << 20) {
         "is not a whole number of MiB"
     } else if size.value > LARGEST {

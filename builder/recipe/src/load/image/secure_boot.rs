@@ -1,13 +1,13 @@
 //! `image.secure_boot`, and the files of an own signing key.
 
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::image as keys;
 use crate::keys::words::SecureBootKind;
 use crate::resolved::{Board, BootKeyFiles, SecureBoot};
 
 pub(super) fn read(
     table: &Table<'_>,
-    board: Option<&Found<Board>>,
+    board: Option<&Located<Board>>,
 ) -> Result<SecureBoot, Reported> {
     let kind = table.get(&keys::SECURE_BOOT);
     let (cert, key) = (table.given(&keys::BOOT_CERT), table.given(&keys::BOOT_KEY));

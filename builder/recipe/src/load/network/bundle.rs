@@ -1,15 +1,15 @@
 //! Bonds and bridges, and the interfaces in them.
 
-use crate::checker::{Declared, Found, Reported, Table, TablesKey, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, TablesKey, mistake};
 use crate::keys::network as keys;
 use crate::keys::network::bundle;
-use crate::resolved::{BondMode, Bundle, BundleKind, Network};
+use crate::resolved::{BondMode, BundleKind, InterfaceBundle, Network};
 use crate::values::InterfaceName;
 
 /// The sections of a place, of both kinds; `None` for a kind that has none there.
 pub(super) struct Sections {
-    bonds: Option<Vec<Bundle>>,
-    bridges: Option<Vec<Bundle>>,
+    bonds: Option<Vec<InterfaceBundle>>,
+    bridges: Option<Vec<InterfaceBundle>>,
 }
 
 impl Sections {
@@ -18,14 +18,14 @@ impl Sections {
         bonds: &'static TablesKey,
         bridges: &'static TablesKey,
     ) -> Result<Self, Reported> {
-        let mut seen = Seen::default();
+        let mut seen = EarlierBundles::default();
         let mut read = |key: &'static TablesKey, is_bond| {
             let tables = table.sections(key)?;
             let all: Vec<_> = tables
                 .iter()
                 .map(|table| read_one(table, is_bond, &mut seen))
                 .collect();
-            let all: Vec<Bundle> = all.into_iter().collect::<Result<_, _>>()?;
+            let all: Vec<InterfaceBundle> = all.into_iter().collect::<Result<_, _>>()?;
             Ok::<_, Reported>(table.written_at(key).map(|_| all))
         };
         let (bonds, bridges) = (read(bonds, true), read(bridges, false));
@@ -36,7 +36,7 @@ impl Sections {
     }
 
     /// These, and those of `cluster` of a kind that has none here.
-    pub(super) fn over(self, cluster: &[Bundle]) -> Vec<Bundle> {
+    pub(super) fn over(self, cluster: &[InterfaceBundle]) -> Vec<InterfaceBundle> {
         let of = |is_bond| {
             let shared = cluster.iter();
             let shared = shared.filter(move |bundle| bundle.kind.is_bond() == is_bond);
@@ -50,19 +50,23 @@ impl Sections {
 
 /// What earlier sections have.
 #[derive(Default)]
-struct Seen {
-    names: Vec<Found<InterfaceName>>,
-    interfaces: Vec<Found<InterfaceName>>,
+struct EarlierBundles {
+    names: Vec<Located<InterfaceName>>,
+    interfaces: Vec<Located<InterfaceName>>,
 }
 
-fn read_one(table: &Table<'_>, is_bond: bool, seen: &mut Seen) -> Result<Bundle, Reported> {
+fn read_one(
+    table: &Table<'_>,
+    is_bond: bool,
+    seen: &mut EarlierBundles,
+) -> Result<InterfaceBundle, Reported> {
     let name = table.get(&bundle::NAME);
     let name = name.and_then(|name| check_name(table, name, seen));
     let (interfaces, mode) = match is_bond {
         true => (table.get(&bundle::INTERFACES), table.get(&bundle::MODE)),
         false => (
             table.get(&bundle::PORTS),
-            Ok(Found::by_default(BondMode::ActiveBackup, table.span())),
+            Ok(Located::by_default(BondMode::ActiveBackup, table.span())),
         ),
     };
     let interfaces = interfaces?;
@@ -90,7 +94,7 @@ fn read_one(table: &Table<'_>, is_bond: bool, seen: &mut Seen) -> Result<Bundle,
         seen.interfaces.push(found.clone());
         own.push(found.value);
     }
-    Ok(Bundle {
+    Ok(InterfaceBundle {
         name: name?,
         kind: match is_bond {
             true => BundleKind::Bond { mode: mode?.value },
@@ -102,8 +106,8 @@ fn read_one(table: &Table<'_>, is_bond: bool, seen: &mut Seen) -> Result<Bundle,
 
 fn check_name(
     table: &Table<'_>,
-    name: Found<InterfaceName>,
-    seen: &mut Seen,
+    name: Located<InterfaceName>,
+    seen: &mut EarlierBundles,
 ) -> Result<InterfaceName, Reported> {
     let path = table.path(&bundle::NAME);
     let is_card = |kind: &&str| name.value.as_str().starts_with(*kind);
@@ -129,17 +133,18 @@ fn check_name(
 
 /// What is in a bond or bridge has no address, and only bridges contain others.
 pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
-    let refuse = |written: &'static dyn Declared, message: String, label: &str, help: String| {
-        let place = table.written_at(written).unwrap_or_else(|| table.span());
-        let wrong = mistake(place, message).label(label).help(help);
-        Err(table.checker().report(wrong))
-    };
+    let refuse =
+        |written: &'static dyn KeyDeclaration, message: String, label: &str, help: String| {
+            let place = table.written_at(written).unwrap_or_else(|| table.span());
+            let wrong = mistake(place, message).label(label).help(help);
+            Err(table.checker().report(wrong))
+        };
     let extras = network.extra.iter().map(|extra| &extra.interface);
     let addressed: Vec<&InterfaceName> =
         std::iter::once(&network.interface).chain(extras).collect();
     for bundle in &network.bundles {
         let name = &bundle.name;
-        let section: &'static dyn Declared = match bundle.kind {
+        let section: &'static dyn KeyDeclaration = match bundle.kind {
             BundleKind::Bond { .. } => &keys::BOND,
             BundleKind::Bridge => &keys::BRIDGE,
         };
@@ -165,7 +170,7 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 );
             }
             if addressed.contains(&port) {
-                let written: &'static dyn Declared = match network.interface == *port {
+                let written: &'static dyn KeyDeclaration = match network.interface == *port {
                     true => &keys::INTERFACE,
                     false => &keys::EXTRA,
                 };

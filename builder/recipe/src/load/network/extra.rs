@@ -2,7 +2,7 @@
 
 use super::mtu;
 use super::reach::is_on_link;
-use crate::checker::{Declared, Found, Key, Reported, Required, Table, mistake};
+use crate::checker::{Key, KeyDeclaration, Located, Reported, Required, Table, mistake};
 use crate::keys::network::extra as keys;
 use crate::keys::network::{self, link};
 use crate::keys::texts::Ip;
@@ -34,7 +34,7 @@ impl SeenAddresses {
     fn check_list(
         &mut self,
         table: &Table<'_>,
-        key: &'static Key<Vec<Found<InterfaceAddress>>, Required>,
+        key: &'static Key<Vec<Located<InterfaceAddress>>, Required>,
     ) {
         let Ok(addresses) = table.list(key) else {
             return;
@@ -112,14 +112,15 @@ fn read_node_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Extra, Rep
 fn addressing(
     table: &Table<'_>,
     addresses: Vec<IpNet>,
-    gateway: Option<Found<Ip>>,
-    default_route: &Found<bool>,
+    gateway: Option<Located<Ip>>,
+    default_route: &Located<bool>,
 ) -> Result<ExtraAddressing, Reported> {
-    let refuse = |span: &Range<usize>, key: &'static dyn Declared, label: &str, help: &str| {
-        let message = format!("`{}` has no effect here", table.path(key));
-        let found = mistake(span.clone(), message).label(label).help(help);
-        Err(table.checker().report(found))
-    };
+    let refuse =
+        |span: &Range<usize>, key: &'static dyn KeyDeclaration, label: &str, help: &str| {
+            let message = format!("`{}` has no effect here", table.path(key));
+            let found = mistake(span.clone(), message).label(label).help(help);
+            Err(table.checker().report(found))
+        };
     match (addresses.is_empty(), gateway) {
         (true, Some(gateway)) => refuse(
             &gateway.span,
@@ -162,7 +163,7 @@ fn addressing(
 /// Two ways into one network would send answers out of the other interface.
 fn check_addresses(
     table: &Table<'_>,
-    found: Vec<Found<InterfaceAddress>>,
+    found: Vec<Located<InterfaceAddress>>,
     subnet: Option<&IpNet>,
 ) -> Result<Vec<IpNet>, Reported> {
     let checked: Vec<Result<IpNet, Reported>> = found
@@ -191,7 +192,7 @@ fn check_addresses(
 /// Those of the interface that has the node's address.
 pub(super) fn check_own_addresses(
     table: &Table<'_>,
-    found: Vec<Found<InterfaceAddress>>,
+    found: Vec<Located<InterfaceAddress>>,
     subnet: Option<&IpNet>,
 ) -> Result<Vec<IpNet>, Reported> {
     let overlaps =
@@ -226,7 +227,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         std::iter::once(own).chain(extras).collect();
     for (at, (interface, vlan, mac)) in links.iter().enumerate() {
         let place = || {
-            let written: &'static dyn Declared = if at == 0 {
+            let written: &'static dyn KeyDeclaration = if at == 0 {
                 &link::VLAN
             } else {
                 &network::EXTRA

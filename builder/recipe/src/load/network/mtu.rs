@@ -1,6 +1,6 @@
 //! The largest packets of interfaces, where they do not go together with something else.
 
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::error::Mistake;
 use crate::keys::network::{self, link};
 use crate::resolved::{ExtraAddressing, Network};
@@ -10,7 +10,7 @@ use std::ops::Range;
 /// An additional interface's. With DHCP it has IPv6 as well.
 pub(super) fn check_extra(
     table: &Table<'_>,
-    mtu: Option<Found<Mtu>>,
+    mtu: Option<Located<Mtu>>,
     addressing: &ExtraAddressing,
 ) -> Result<Option<Mtu>, Reported> {
     let has_ipv6 = match addressing {
@@ -52,7 +52,7 @@ pub(super) fn check_vlans(table: &Table<'_>, network: &Network) -> Result<(), Re
         if mtu <= room {
             continue;
         }
-        let written: &'static dyn Declared = match at {
+        let written: &'static dyn KeyDeclaration = match at {
             0 => &link::MTU,
             _ => &network::EXTRA,
         };

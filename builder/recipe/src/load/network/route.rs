@@ -1,7 +1,7 @@
 //! `[[network.route]]` and `[[node.network.route]]`. Whether a node reaches the router is checked once
 //! its networks are known.
 
-use crate::checker::{Declared, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::network::route as keys;
 use crate::resolved::Route;
 use ipnet::IpNet;
@@ -19,7 +19,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
     let metric = table.given(&keys::METRIC);
     let (destination, gateway) = (destination?, gateway?);
     let (net, router) = (destination.value.0, gateway.value.0);
-    let refuse = |span: Range<usize>, key: &'static dyn Declared, why, label: &str, help| {
+    let refuse = |span: Range<usize>, key: &'static dyn KeyDeclaration, why, label: &str, help| {
         let message = format!("`{}`: {why}", table.path(key));
         let wrong = mistake(span, message).label(label).help(help);
         Err(table.checker().report(wrong))

@@ -1,6 +1,6 @@
 //! `[network.wifi]` and `[node.network.wifi]`.
 
-use crate::checker::{Declared, Found, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::network;
 use crate::keys::network::wifi as keys;
 use crate::resolved::{Board, Network, PassphraseSource, Wifi};
@@ -52,7 +52,7 @@ pub(super) fn read_node(
         (None, Some(cluster)) => cluster.interface.clone(),
         (None, None) => table.get(&keys::INTERFACE)?.value,
     };
-    let needed = |key: &'static dyn Declared| {
+    let needed = |key: &'static dyn KeyDeclaration| {
         let message = format!("`{}` is missing", table.path(key));
         table.checker().report(
             mistake(table.span(), message)
@@ -168,7 +168,7 @@ pub(super) fn check_used(table: &Table<'_>, network: &Network) -> Result<(), Rep
 pub(super) fn check_found_by_name(
     table: &Table<'_>,
     network: &Network,
-    mac: Option<&Found<MacAddress>>,
+    mac: Option<&Located<MacAddress>>,
 ) -> Result<(), Reported> {
     let Some(wifi) = &network.wifi else {
         return Ok(());

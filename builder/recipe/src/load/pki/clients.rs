@@ -1,7 +1,7 @@
 //! `[[pki.client]]`: client certificates, and the nodes that hold them.
 
 use super::days::check_days;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::client as keys;
 use crate::load::paths::persistent_path;
 use crate::resolved::{ClientPlace, KeyMode, LeafPki, Pki, PkiClient};
@@ -13,7 +13,7 @@ pub(super) fn read(
     leaf: Result<LeafPki, Reported>,
     most: Option<u32>,
 ) -> Result<Vec<PkiClient>, Reported> {
-    let mut seen: Vec<Found<HostName>> = Vec::new();
+    let mut seen: Vec<Located<HostName>> = Vec::new();
     let mut clients = Vec::new();
     for table in tables {
         let name = table.get(&keys::NAME);
@@ -26,7 +26,7 @@ pub(super) fn read(
     clients.into_iter().collect()
 }
 
-fn check_name(table: &Table<'_>, name: &Found<HostName>, seen: &[Found<HostName>]) {
+fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostName>]) {
     let taken = ["ca", "client"].contains(&name.value.as_str());
     let first = seen.iter().find(|first| first.value == name.value);
     let complain = |why: &str| {
@@ -51,7 +51,7 @@ fn check_name(table: &Table<'_>, name: &Found<HostName>, seen: &[Found<HostName>
 
 fn read_one(
     table: &Table<'_>,
-    name: Result<Found<HostName>, Reported>,
+    name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
     most: Option<u32>,
 ) -> Result<PkiClient, Reported> {
@@ -121,7 +121,7 @@ fn read_one(
 
 fn place(
     dir: TreePath,
-    nodes: Option<Found<Vec<Found<NodeName>>>>,
+    nodes: Option<Located<Vec<Located<NodeName>>>>,
     owner: AccountName,
     mode: KeyMode,
 ) -> ClientPlace {

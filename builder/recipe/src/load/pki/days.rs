@@ -1,12 +1,12 @@
 //! How long certificates are valid.
 
-use crate::checker::{Declared, Found, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Table, mistake};
 
 /// Complains about days that are more than the authority's.
 pub(super) fn check_days(
     table: &Table<'_>,
-    key: &'static dyn Declared,
-    days: &Found<u32>,
+    key: &'static dyn KeyDeclaration,
+    days: &Located<u32>,
     most: Option<u32>,
 ) {
     let Some(most) = most.filter(|most| days.value > *most) else {

@@ -1,17 +1,17 @@
 //! Which certificate files there are, and where: `[pki]`, `[pki.files]` and those of nodes.
 
-use crate::checker::{Found, Given, Reported, Table, TableKey, mistake, own_or};
+use crate::checker::{Located, OptionalValue, Reported, Table, TableKey, mistake, own_or};
 use crate::keys::pki as keys;
-use crate::keys::pki::files::{self, FileKey};
+use crate::keys::pki::files::{self, PkiFileKey};
 use crate::keys::words::LayoutKind;
 use crate::load::paths::persistent_path;
 use crate::resolved::{FilePair, PkiFiles, PkiLayout};
-use crate::values::FileName;
+use crate::values::PkiFileName;
 use imgbuild_base::TreePath;
 use std::collections::BTreeMap;
 
 /// The keys of `[pki.files]`.
-const FILES: [&FileKey; 9] = [
+const FILES: [&PkiFileKey; 9] = [
     &files::CA,
     &files::SERVER,
     &files::SERVER_KEY,
@@ -24,14 +24,14 @@ const FILES: [&FileKey; 9] = [
 ];
 
 /// File names by the names of their keys.
-type Names<T> = BTreeMap<&'static str, T>;
+type FileNames<T> = BTreeMap<&'static str, T>;
 
 /// The keys as written; those of a node over the cluster's.
 #[derive(Clone)]
 pub(super) struct PkiPaths {
-    layout: Given<LayoutKind>,
-    dir: Given<TreePath>,
-    files: Result<Names<Found<FileName>>, Reported>,
+    layout: OptionalValue<LayoutKind>,
+    dir: OptionalValue<TreePath>,
+    files: Result<FileNames<Located<PkiFileName>>, Reported>,
 }
 
 impl PkiPaths {
@@ -94,11 +94,11 @@ impl PkiPaths {
     }
 }
 
-fn kind(layout: &Given<LayoutKind>) -> Option<LayoutKind> {
+fn kind(layout: &OptionalValue<LayoutKind>) -> Option<LayoutKind> {
     layout.as_ref().ok()?.as_ref().map(|found| found.value)
 }
 
-fn read_files(table: &Table<'_>) -> Result<Names<Found<FileName>>, Reported> {
+fn read_files(table: &Table<'_>) -> Result<FileNames<Located<PkiFileName>>, Reported> {
     let read_all: Vec<_> = FILES
         .iter()
         .map(|key| Ok((key.spec.name, table.given(key)?)))
@@ -110,7 +110,7 @@ fn read_files(table: &Table<'_>) -> Result<Names<Found<FileName>>, Reported> {
 
 fn settle_files(
     table: &Table<'_>,
-    given: &Names<Found<FileName>>,
+    given: &FileNames<Located<PkiFileName>>,
     layout: LayoutKind,
 ) -> Result<PkiFiles, Reported> {
     let settled: Vec<Result<_, Reported>> = FILES
@@ -126,9 +126,9 @@ fn settle_files(
             Ok((key_name, name))
         })
         .collect();
-    let settled: Names<_> = settled.into_iter().collect::<Result<_, _>>()?;
-    let name = |key: &FileKey| settled.get(key.spec.name).cloned().flatten();
-    let pair = |cert: &FileKey, key: &FileKey| {
+    let settled: FileNames<_> = settled.into_iter().collect::<Result<_, _>>()?;
+    let name = |key: &PkiFileKey| settled.get(key.spec.name).cloned().flatten();
+    let pair = |cert: &PkiFileKey, key: &PkiFileKey| {
         Some(FilePair {
             cert: name(cert)?,
             key: name(key)?,
@@ -149,7 +149,7 @@ fn settle_files(
     })
 }
 
-fn no_such_file(table: &Table<'_>, key: &str, found: &Found<FileName>) -> Reported {
+fn no_such_file(table: &Table<'_>, key: &str, found: &Located<PkiFileName>) -> Reported {
     let message = format!(
         "`{}.{key}`: layout = \"shared\" has only the server's key pair",
         table.path(&keys::FILES)

@@ -1,7 +1,7 @@
 //! `[[pki.server]]`: certificates of services on nodes.
 
 use super::days::check_days;
-use crate::checker::{Found, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::server as keys;
 use crate::load::paths::persistent_path;
 use crate::resolved::{ClientPlace, LeafPki, PkiServer};
@@ -12,7 +12,7 @@ pub(super) fn read(
     leaf: Result<LeafPki, Reported>,
     most: Option<u32>,
 ) -> Result<Vec<PkiServer>, Reported> {
-    let mut seen: Vec<Found<HostName>> = Vec::new();
+    let mut seen: Vec<Located<HostName>> = Vec::new();
     let mut servers = Vec::new();
     for table in tables {
         let name = table.get(&keys::NAME);
@@ -26,7 +26,7 @@ pub(super) fn read(
 }
 
 /// Keys are derived from names.
-fn check_name(table: &Table<'_>, name: &Found<HostName>, seen: &[Found<HostName>]) {
+fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostName>]) {
     let Some(first) = seen.iter().find(|first| first.value == name.value) else {
         return;
     };
@@ -42,7 +42,7 @@ fn check_name(table: &Table<'_>, name: &Found<HostName>, seen: &[Found<HostName>
 
 fn read_one(
     table: &Table<'_>,
-    name: Result<Found<HostName>, Reported>,
+    name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
     most: Option<u32>,
 ) -> Result<PkiServer, Reported> {

@@ -3,7 +3,7 @@
 use super::super::run::stop;
 use super::super::state::{Flow, Shell, Unwind};
 use crate::syntax::Dialect;
-use crate::{Reason, Status};
+use crate::{CommandStatus, RefusalReason};
 
 /// A count or status given as an argument; anything else ends the shell.
 fn number(shell: &mut Shell<'_>, text: &str) -> Result<u32, Unwind> {
@@ -18,7 +18,9 @@ fn status(shell: &mut Shell<'_>, arguments: &[String]) -> Flow {
         None => Ok(shell.status),
         Some(text) => {
             let number = number(shell, text)?;
-            Ok(Status(u8::try_from(number & 0xff).unwrap_or(u8::MAX)))
+            Ok(CommandStatus(
+                u8::try_from(number & 0xff).unwrap_or(u8::MAX),
+            ))
         }
     }
 }
@@ -36,14 +38,14 @@ fn loops(shell: &mut Shell<'_>, arguments: &[String]) -> Result<u32, Unwind> {
 
 pub(super) fn break_loop(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     match loops(shell, arguments)? {
-        0 => Ok(Status::SUCCESS),
+        0 => Ok(CommandStatus::SUCCESS),
         count => Err(Unwind::Break(count)),
     }
 }
 
 pub(super) fn continue_loop(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     match loops(shell, arguments)? {
-        0 => Ok(Status::SUCCESS),
+        0 => Ok(CommandStatus::SUCCESS),
         count => Err(Unwind::Continue(count)),
     }
 }
@@ -58,7 +60,7 @@ pub(super) fn exit(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
 
 pub(super) fn exec(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     if arguments.is_empty() {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     // The shell is gone, and its trap with it.
     let status = shell.program(arguments)?;
@@ -78,7 +80,7 @@ pub(super) fn eval(shell: &mut Shell<'_>, arguments: &[String], tested: bool) ->
 /// `.`: interprets a file of the tree in this shell. A name without a slash is looked up in `PATH`.
 pub(super) fn source(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let Some((name, rest)) = arguments.split_first() else {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     };
     let path = match name.contains('/') {
         true => Some(shell.process.absolute(name)),
@@ -138,7 +140,7 @@ pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
         Some("--") => &arguments[1..],
         Some("-l" | "-p") => {
             let command = format!("trap {}", arguments.join(" "));
-            let reason = Reason::Impossible("signals are not supported".to_owned());
+            let reason = RefusalReason::Impossible("signals are not supported".to_owned());
             return Err(stop(&shell.process.at, command, reason).into());
         }
         _ => arguments,
@@ -149,7 +151,7 @@ pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
                 let action = action.replace('\'', "'\"'\"'");
                 shell.write(1, &format!("trap -- '{action}' EXIT\n"))?;
             }
-            return Ok(Status::SUCCESS);
+            return Ok(CommandStatus::SUCCESS);
         }
         [only] => (None, std::slice::from_ref(only)),
         [first, ..] if first.parse::<u32>().is_ok() => (None, arguments),
@@ -162,11 +164,11 @@ pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
             _ if is_signal(condition) => {}
             _ => {
                 shell.complain(&format!("trap: {condition}: bad trap"))?;
-                return Ok(Status::FAILURE);
+                return Ok(CommandStatus::FAILURE);
             }
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn is_signal(text: &str) -> bool {

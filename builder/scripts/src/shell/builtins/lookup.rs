@@ -2,7 +2,7 @@
 
 use super::super::state::{Flow, Shell, Unwind};
 use super::{control, options, read, variables};
-use crate::Status;
+use crate::CommandStatus;
 
 const KEYWORDS: [&str; 15] = [
     "!", "case", "do", "done", "elif", "else", "esac", "fi", "for", "if", "then", "until", "while",
@@ -23,7 +23,7 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
     use Builtin::{Regular, Special};
     Some(match name {
         "." | "source" => Special(control::source),
-        ":" => Special(|_, _, _| Ok(Status::SUCCESS)),
+        ":" => Special(|_, _, _| Ok(CommandStatus::SUCCESS)),
         "break" => Special(control::break_loop),
         "continue" => Special(control::continue_loop),
         "eval" => Special(control::eval),
@@ -39,17 +39,17 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
         "unset" => Special(variables::unset),
         "[" => Regular(|shell, arguments, _| shell.registered("[", arguments)),
         "echo" => Regular(|shell, arguments, _| shell.registered("echo", arguments)),
-        "false" => Regular(|_, _, _| Ok(Status::FAILURE)),
+        "false" => Regular(|_, _, _| Ok(CommandStatus::FAILURE)),
         "printf" => Regular(|shell, arguments, _| shell.registered("printf", arguments)),
         "test" => Regular(|shell, arguments, _| shell.registered("test", arguments)),
-        "true" => Regular(|_, _, _| Ok(Status::SUCCESS)),
+        "true" => Regular(|_, _, _| Ok(CommandStatus::SUCCESS)),
         "cd" | "chdir" => Regular(options::change_directory),
         "command" => Regular(command),
         "declare" | "typeset" | "local" => Regular(variables::local),
         "getopts" => Regular(read::getopts),
         // Nothing to hash, to wait for, to limit, to list.
         "bg" | "fg" | "hash" | "jobs" | "shopt" | "ulimit" | "wait" => {
-            Regular(|_, _, _| Ok(Status::SUCCESS))
+            Regular(|_, _, _| Ok(CommandStatus::SUCCESS))
         }
         "alias" | "unalias" => Regular(alias),
         "kill" => Regular(options::kill),
@@ -80,10 +80,10 @@ fn command(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
         words = rest;
     }
     if let Some(verbose) = tell {
-        return tell_all(shell, words, verbose, Status::NOT_FOUND);
+        return tell_all(shell, words, verbose, CommandStatus::NOT_FOUND);
     }
     let Some((name, rest)) = words.split_first() else {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     };
     let flow = match find(name) {
         Some(Builtin::Special(run) | Builtin::Regular(run)) => run(shell, rest, tested),
@@ -105,21 +105,26 @@ fn describe(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
             .filter(|word| !word.starts_with('-'))
             .cloned()
             .collect();
-        return tell_all(shell, &words, false, Status::NOT_FOUND);
+        return tell_all(shell, &words, false, CommandStatus::NOT_FOUND);
     }
-    tell_all(shell, arguments, true, Status::NOT_FOUND)
+    tell_all(shell, arguments, true, CommandStatus::NOT_FOUND)
 }
 
-fn tell_all(shell: &mut Shell<'_>, names: &[String], verbose: bool, missing: Status) -> Flow {
-    let mut status = Status::SUCCESS;
+fn tell_all(
+    shell: &mut Shell<'_>,
+    names: &[String],
+    verbose: bool,
+    missing: CommandStatus,
+) -> Flow {
+    let mut status = CommandStatus::SUCCESS;
     for name in names {
         let text = match origin(shell, name) {
-            Some(Origin::Keyword) if verbose => format!("{name} is a shell keyword"),
-            Some(Origin::Function) if verbose => format!("{name} is a shell function"),
-            Some(Origin::Special) if verbose => format!("{name} is a special shell builtin"),
-            Some(Origin::Builtin) if verbose => format!("{name} is a shell builtin"),
-            Some(Origin::Program(path)) if verbose => format!("{name} is {path}"),
-            Some(Origin::Program(path)) => path,
+            Some(LookupResult::Keyword) if verbose => format!("{name} is a shell keyword"),
+            Some(LookupResult::Function) if verbose => format!("{name} is a shell function"),
+            Some(LookupResult::Special) if verbose => format!("{name} is a special shell builtin"),
+            Some(LookupResult::Builtin) if verbose => format!("{name} is a shell builtin"),
+            Some(LookupResult::Program(path)) if verbose => format!("{name} is {path}"),
+            Some(LookupResult::Program(path)) => path,
             Some(_) => name.clone(),
             None => {
                 status = missing;
@@ -134,7 +139,7 @@ fn tell_all(shell: &mut Shell<'_>, names: &[String], verbose: bool, missing: Sta
     Ok(status)
 }
 
-enum Origin {
+enum LookupResult {
     Keyword,
     Function,
     Special,
@@ -142,26 +147,26 @@ enum Origin {
     Program(String),
 }
 
-fn origin(shell: &mut Shell<'_>, name: &str) -> Option<Origin> {
+fn origin(shell: &mut Shell<'_>, name: &str) -> Option<LookupResult> {
     if KEYWORDS.contains(&name) {
-        return Some(Origin::Keyword);
+        return Some(LookupResult::Keyword);
     }
     if shell.functions.contains_key(name) {
-        return Some(Origin::Function);
+        return Some(LookupResult::Function);
     }
     match find(name) {
-        Some(Builtin::Special(_)) => return Some(Origin::Special),
-        Some(Builtin::Regular(_)) => return Some(Origin::Builtin),
+        Some(Builtin::Special(_)) => return Some(LookupResult::Special),
+        Some(Builtin::Regular(_)) => return Some(LookupResult::Builtin),
         None => {}
     }
     let found = shell.interpreter.find(shell.world, &shell.process, name)?;
-    Some(Origin::Program(found.path(name)))
+    Some(LookupResult::Program(found.path(name)))
 }
 
 /// `alias NAME=TEXT`: the text instead of the name, with what follows it. A function that does the
 /// same stands for it, so the text has to be its own command.
 fn alias(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     for argument in arguments {
         let line = shell.process.at.line;
         let defined = match argument.split_once('=') {
@@ -172,7 +177,7 @@ fn alias(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
             None => shell.functions.contains_key(argument),
         };
         if !defined {
-            status = Status::FAILURE;
+            status = CommandStatus::FAILURE;
         }
     }
     Ok(status)

@@ -1,9 +1,9 @@
 //! set, cd, pwd, umask, kill, times.
 
-use super::super::state::{Flow, Options, Shell};
-use crate::Status;
+use super::super::state::{Flow, Shell, ShellOptions};
+use crate::CommandStatus;
 
-impl Options {
+impl ShellOptions {
     /// Switches the option with that letter; `false` when there is none.
     pub(in super::super) fn set(&mut self, letter: char, on: bool) -> bool {
         match letter {
@@ -78,7 +78,7 @@ pub(super) fn set(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow 
         match argument.as_str() {
             "--" => {
                 shell.positional = arguments[at..].to_vec();
-                return Ok(Status::SUCCESS);
+                return Ok(CommandStatus::SUCCESS);
             }
             "-" => {
                 shell.options.xtrace = false;
@@ -103,7 +103,7 @@ pub(super) fn set(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow 
     if at < arguments.len() {
         shell.positional = arguments[at..].to_vec();
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn print_variables(shell: &mut Shell<'_>) -> Flow {
@@ -114,12 +114,12 @@ fn print_variables(shell: &mut Shell<'_>) -> Flow {
         }
     }
     shell.write(1, &text)?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn times(shell: &mut Shell<'_>, _: &[String], _: bool) -> Flow {
     shell.write(1, "0m0.000000s 0m0.000000s\n0m0.000000s 0m0.000000s\n")?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -147,11 +147,11 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
     };
     let path = logical(&shell.process.absolute(&to));
     if to.is_empty() && arguments.is_empty() {
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     if !shell.world.files.is_directory(&path) {
         shell.complain(&format!("cd: can't cd to {to}"))?;
-        return Ok(Status::USAGE);
+        return Ok(CommandStatus::USAGE);
     }
     let physical = arguments.iter().any(|word| word == "-P");
     let path = match physical {
@@ -164,7 +164,7 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
     if show {
         shell.write(1, &format!("{path}\n"))?;
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// A path without `.`, `..` and double slashes, as written (POSIX cd, step 8).
@@ -188,7 +188,7 @@ pub(super) fn print_directory(shell: &mut Shell<'_>, arguments: &[String], _: bo
         path = shell.world.files.canonical(&path).unwrap_or(path);
     }
     shell.write(1, &format!("{path}\n"))?;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn umask(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -209,7 +209,7 @@ pub(super) fn umask(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
         }
         Some(text) => match u16::from_str_radix(text, 8) {
             Ok(mask) if mask <= 0o777 => shell.process.umask = mask,
-            _ => match crate::utilities::mode::Change::parse(text) {
+            _ => match crate::utilities::mode::ModeChange::parse(text) {
                 Some(change) => {
                     let allowed = change.apply(0o777 & !shell.process.umask, false, 0);
                     shell.process.umask = 0o777 & !allowed;
@@ -218,18 +218,18 @@ pub(super) fn umask(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
             },
         },
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// There are no processes: only the shell itself could be asked for.
 pub(super) fn kill(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let own = super::super::state::PROCESS_ID.to_string();
     match arguments {
-        [option, target] if option == "-0" && (*target == own) => Ok(Status::SUCCESS),
-        [option, ..] if option == "-l" => Ok(Status::SUCCESS),
+        [option, target] if option == "-0" && (*target == own) => Ok(CommandStatus::SUCCESS),
+        [option, ..] if option == "-l" => Ok(CommandStatus::SUCCESS),
         _ => {
             shell.complain("kill: No such process")?;
-            Ok(Status::FAILURE)
+            Ok(CommandStatus::FAILURE)
         }
     }
 }

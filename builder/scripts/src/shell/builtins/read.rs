@@ -2,7 +2,7 @@
 
 use super::super::state::{Flow, Shell};
 use crate::syntax::ast::is_name;
-use crate::{Status, decode};
+use crate::{CommandStatus, decode};
 
 /// Reads a line into variables, split at IFS.
 pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -39,7 +39,7 @@ pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
         let value = values.get(position).cloned().unwrap_or_default();
         shell.assign(name, value)?;
     }
-    Ok(Status::of(complete))
+    Ok(CommandStatus::of(complete))
 }
 
 /// A character and whether a backslash stood before it.
@@ -209,12 +209,12 @@ pub(super) fn getopts(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> F
     }
     shell.assign("OPTIND", index.to_string())?;
     shell.option_offset = offset;
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 fn no_more_options(shell: &mut Shell<'_>, name: &str, index: usize) -> Flow {
     shell.assign(name, "?".to_owned())?;
     shell.process.variables.unset("OPTARG");
     shell.assign("OPTIND", index.to_string())?;
-    Ok(Status::FAILURE)
+    Ok(CommandStatus::FAILURE)
 }

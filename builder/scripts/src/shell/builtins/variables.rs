@@ -1,7 +1,7 @@
 //! export, readonly, local, unset, shift.
 
 use super::super::state::{Flow, Shell, Unwind};
-use crate::Status;
+use crate::CommandStatus;
 use crate::syntax::ast::is_name;
 
 /// A value that the shell would read as it is.
@@ -44,7 +44,7 @@ fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) 
             }
         }
         shell.write(1, &text)?;
-        return Ok(Status::SUCCESS);
+        return Ok(CommandStatus::SUCCESS);
     }
     for operand in operands {
         let name = declare(shell, operand, command)?;
@@ -53,7 +53,7 @@ fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) 
             Mark::ReadOnly => shell.process.variables.protect(&name),
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 /// Performs `NAME=value`, or nothing for `NAME`; answers the name.
@@ -88,7 +88,7 @@ pub(super) fn local(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
             declare(shell, operand, "local")?;
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn unset(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -110,7 +110,7 @@ pub(super) fn unset(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
             }
         }
     }
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn shift(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -125,5 +125,5 @@ pub(super) fn shift(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
         return shell.fail("shift: can't shift that many");
     }
     shell.positional.drain(..count);
-    Ok(Status::SUCCESS)
+    Ok(CommandStatus::SUCCESS)
 }

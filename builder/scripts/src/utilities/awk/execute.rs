@@ -6,17 +6,17 @@ mod records;
 mod values;
 
 use super::format::integer;
-use super::program::{Pattern, Program, Statement, Target};
-use super::value::Value;
+use super::program::{AwkProgram, AwkStatement, PrintTarget, RulePattern};
+use super::value::AwkValue;
 use crate::utilities::escapes::{self, Escape};
-use crate::{InterpretError, Invocation, Status, decode, encode};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A program at work.
-pub(super) struct Machine<'p> {
-    program: &'p Program,
-    variables: BTreeMap<String, Value>,
-    arrays: BTreeMap<String, BTreeMap<String, Value>>,
+pub(super) struct AwkInterpreter<'p> {
+    program: &'p AwkProgram,
+    variables: BTreeMap<String, AwkValue>,
+    arrays: BTreeMap<String, BTreeMap<String, AwkValue>>,
     /// For each function being called: its own variables, and the arrays its parameters stand for.
     frames: Vec<Frame>,
     record: String,
@@ -33,7 +33,7 @@ pub(super) struct Machine<'p> {
 
 #[derive(Default)]
 struct Frame {
-    variables: BTreeMap<String, Value>,
+    variables: BTreeMap<String, AwkValue>,
     arrays: BTreeMap<String, String>,
 }
 
@@ -44,7 +44,7 @@ enum StatementExit {
     Next,
     /// Without a status the one from before stays.
     Exit(Option<u8>),
-    Return(Value),
+    Return(AwkValue),
     Stop(InterpretError),
 }
 
@@ -54,8 +54,8 @@ impl From<InterpretError> for StatementExit {
     }
 }
 
-impl<'p> Machine<'p> {
-    pub(super) fn new(program: &'p Program, operands: &[String]) -> Self {
+impl<'p> AwkInterpreter<'p> {
+    pub(super) fn new(program: &'p AwkProgram, operands: &[String]) -> Self {
         let mut variables = BTreeMap::new();
         for (name, text) in [
             ("FS", " "),
@@ -64,7 +64,7 @@ impl<'p> Machine<'p> {
             ("RS", "\n"),
             ("SUBSEP", "\u{1c}"),
         ] {
-            variables.insert(name.to_owned(), Value::Text(text.to_owned()));
+            variables.insert(name.to_owned(), AwkValue::Text(text.to_owned()));
         }
         Self {
             program,
@@ -93,7 +93,8 @@ impl<'p> Machine<'p> {
         }
         let mut plain = String::new();
         escapes::expand(value, Escape::Format, &mut plain);
-        self.variables.insert(name.to_owned(), Value::Input(plain));
+        self.variables
+            .insert(name.to_owned(), AwkValue::Input(plain));
         true
     }
 
@@ -119,14 +120,17 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    pub(super) fn run(&mut self, call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+    pub(super) fn run(
+        &mut self,
+        call: &mut Invocation<'_>,
+    ) -> Result<CommandStatus, InterpretError> {
         let mut code = 0;
         let mut ended = false;
         let program = self.program;
         for rule in program
             .rules
             .iter()
-            .filter(|rule| matches!(rule.pattern, Pattern::Begin))
+            .filter(|rule| matches!(rule.pattern, RulePattern::Begin))
         {
             match self.statements(call, &rule.action) {
                 Err(StatementExit::Exit(status)) => {
@@ -141,7 +145,7 @@ impl<'p> Machine<'p> {
         let reads = program
             .rules
             .iter()
-            .any(|rule| !matches!(rule.pattern, Pattern::Begin));
+            .any(|rule| !matches!(rule.pattern, RulePattern::Begin));
         'records: while !ended && reads && self.read_record(call)? {
             for (index, rule) in program.rules.iter().enumerate() {
                 let result = match self.applies(call, index, &rule.pattern) {
@@ -163,7 +167,7 @@ impl<'p> Machine<'p> {
         for rule in program
             .rules
             .iter()
-            .filter(|rule| matches!(rule.pattern, Pattern::End))
+            .filter(|rule| matches!(rule.pattern, RulePattern::End))
         {
             match self.statements(call, &rule.action) {
                 Err(StatementExit::Exit(status)) => {
@@ -174,20 +178,20 @@ impl<'p> Machine<'p> {
                 _ => {}
             }
         }
-        Ok(Status(code))
+        Ok(CommandStatus(code))
     }
 
     fn applies(
         &mut self,
         call: &mut Invocation<'_>,
         index: usize,
-        pattern: &Pattern,
+        pattern: &RulePattern,
     ) -> Result<bool, StatementExit> {
         match pattern {
-            Pattern::Begin | Pattern::End => Ok(false),
-            Pattern::Always => Ok(true),
-            Pattern::When(expression) => Ok(self.value(call, expression)?.is_true()),
-            Pattern::Range(first, last) => {
+            RulePattern::Begin | RulePattern::End => Ok(false),
+            RulePattern::Always => Ok(true),
+            RulePattern::When(expression) => Ok(self.value(call, expression)?.is_true()),
+            RulePattern::Range(first, last) => {
                 if !self.in_range[index] && !self.value(call, first)?.is_true() {
                     return Ok(false);
                 }
@@ -200,7 +204,7 @@ impl<'p> Machine<'p> {
     fn statements(
         &mut self,
         call: &mut Invocation<'_>,
-        list: &[Statement],
+        list: &[AwkStatement],
     ) -> Result<(), StatementExit> {
         list.iter()
             .try_for_each(|statement| self.statement(call, statement))
@@ -209,7 +213,7 @@ impl<'p> Machine<'p> {
     fn looped(
         &mut self,
         call: &mut Invocation<'_>,
-        body: &[Statement],
+        body: &[AwkStatement],
     ) -> Result<bool, StatementExit> {
         match self.statements(call, body) {
             Err(StatementExit::Break) => Ok(false),
@@ -221,15 +225,15 @@ impl<'p> Machine<'p> {
     fn statement(
         &mut self,
         call: &mut Invocation<'_>,
-        statement: &Statement,
+        statement: &AwkStatement,
     ) -> Result<(), StatementExit> {
         call.step(1)?;
         match statement {
-            Statement::Expression(expression) => {
+            AwkStatement::Expression(expression) => {
                 self.value(call, expression)?;
             }
-            Statement::Block(list) => self.statements(call, list)?,
-            Statement::Print(values, target) => {
+            AwkStatement::Block(list) => self.statements(call, list)?,
+            AwkStatement::Print(values, target) => {
                 let mut text = match values.is_empty() {
                     true => self.record.clone(),
                     false => {
@@ -243,11 +247,11 @@ impl<'p> Machine<'p> {
                 text.push_str(&self.text_of("ORS"));
                 self.put(call, &text, target.as_ref())?;
             }
-            Statement::Printf(values, target) => {
+            AwkStatement::Printf(values, target) => {
                 let text = self.formatted(call, values)?;
                 self.put(call, &text, target.as_ref())?;
             }
-            Statement::If(condition, yes, no) => {
+            AwkStatement::If(condition, yes, no) => {
                 let branch = if self.value(call, condition)?.is_true() {
                     yes
                 } else {
@@ -255,17 +259,17 @@ impl<'p> Machine<'p> {
                 };
                 self.statements(call, branch)?;
             }
-            Statement::While(condition, body) => {
+            AwkStatement::While(condition, body) => {
                 while self.value(call, condition)?.is_true() && self.looped(call, body)? {
                     call.step(1)?;
                 }
             }
-            Statement::Do(body, condition) => {
+            AwkStatement::Do(body, condition) => {
                 while self.looped(call, body)? && self.value(call, condition)?.is_true() {
                     call.step(1)?;
                 }
             }
-            Statement::For(first, condition, step, body) => {
+            AwkStatement::For(first, condition, step, body) => {
                 self.statements(call, first)?;
                 loop {
                     call.step(1)?;
@@ -280,7 +284,7 @@ impl<'p> Machine<'p> {
                     self.statements(call, step)?;
                 }
             }
-            Statement::ForIn(key, array, body) => {
+            AwkStatement::ForIn(key, array, body) => {
                 let array = self.array_name(array);
                 let keys: Vec<String> = self
                     .arrays
@@ -288,13 +292,13 @@ impl<'p> Machine<'p> {
                     .map(|array| array.keys().cloned().collect())
                     .unwrap_or_default();
                 for own in keys {
-                    self.set_variable(key, Value::Input(own));
+                    self.set_variable(key, AwkValue::Input(own));
                     if !self.looped(call, body)? {
                         break;
                     }
                 }
             }
-            Statement::Delete(array, index) => {
+            AwkStatement::Delete(array, index) => {
                 let array = self.array_name(array);
                 match index {
                     None => {
@@ -306,20 +310,20 @@ impl<'p> Machine<'p> {
                     }
                 }
             }
-            Statement::Break => return Err(StatementExit::Break),
-            Statement::Continue => return Err(StatementExit::Continue),
-            Statement::Next => return Err(StatementExit::Next),
-            Statement::Exit(value) => {
+            AwkStatement::Break => return Err(StatementExit::Break),
+            AwkStatement::Continue => return Err(StatementExit::Continue),
+            AwkStatement::Next => return Err(StatementExit::Next),
+            AwkStatement::Exit(value) => {
                 let Some(value) = value else {
                     return Err(StatementExit::Exit(None));
                 };
                 let code = integer(self.value(call, value)?.number()).rem_euclid(256);
                 return Err(StatementExit::Exit(Some(u8::try_from(code).unwrap_or(0))));
             }
-            Statement::Return(value) => {
+            AwkStatement::Return(value) => {
                 let value = match value {
                     Some(value) => self.value(call, value)?,
-                    None => Value::Unset,
+                    None => AwkValue::Unset,
                 };
                 return Err(StatementExit::Return(value));
             }
@@ -331,7 +335,7 @@ impl<'p> Machine<'p> {
         &mut self,
         call: &mut Invocation<'_>,
         text: &str,
-        target: Option<&Target>,
+        target: Option<&PrintTarget>,
     ) -> Result<(), StatementExit> {
         call.charge(text.len())?;
         let Some(target) = target else {

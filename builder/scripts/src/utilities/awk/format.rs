@@ -1,9 +1,9 @@
 //! Numbers as awk counts and prints them.
 
-use super::value::{Value, general};
-use crate::utilities::printf::Printer;
+use super::value::{AwkValue, general};
+use crate::utilities::printf::FormatPrinter;
 
-pub(super) fn format_values(format: &str, values: &[Value]) -> String {
+pub(super) fn format_values(format: &str, values: &[AwkValue]) -> String {
     let mut text = String::new();
     let mut values = values.iter();
     let mut rest = format;
@@ -28,7 +28,7 @@ pub(super) fn format_values(format: &str, values: &[Value]) -> String {
         let (letter, argument) = match letter {
             'd' | 'i' | 'o' | 'x' | 'X' | 'u' => (letter, integer(value.number()).to_string()),
             'c' => match value {
-                Value::Number(number) => {
+                AwkValue::Number(number) => {
                     let code = u32::try_from(integer(number)).ok().and_then(char::from_u32);
                     (letter, code.map_or_else(String::new, String::from))
                 }
@@ -55,7 +55,7 @@ pub(super) fn format_values(format: &str, values: &[Value]) -> String {
             _ => ('s', value.text()),
         };
         let arguments = [argument];
-        let mut printer = Printer::new(&arguments);
+        let mut printer = FormatPrinter::new(&arguments);
         printer.print(&format!("%{flags}{letter}"));
         text.push_str(&printer.take());
     }

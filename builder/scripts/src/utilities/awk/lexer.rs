@@ -1,7 +1,7 @@
 //! Tokens of awk's programs (POSIX awk, Lexical Conventions).
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Token {
+pub(super) enum AwkToken {
     Number(f64),
     Text(String),
     Regex(String),
@@ -28,15 +28,15 @@ const OPERATORS: [&str; 39] = [
 ];
 
 /// Splits a program into tokens.
-pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
+pub(super) fn tokens(program: &str) -> Result<Vec<AwkToken>, String> {
     let chars: Vec<char> = program.chars().collect();
-    let mut tokens: Vec<Token> = Vec::new();
+    let mut tokens: Vec<AwkToken> = Vec::new();
     let mut at = 0;
     while let Some(char) = chars.get(at).copied() {
         match char {
             ' ' | '\t' | '\r' => at += 1,
             '\n' => {
-                tokens.push(Token::Newline);
+                tokens.push(AwkToken::Newline);
                 at += 1;
             }
             '\\' if chars.get(at + 1) == Some(&'\n') => at += 2,
@@ -47,12 +47,12 @@ pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
             }
             '"' => {
                 let (text, end) = quoted(&chars, at + 1)?;
-                tokens.push(Token::Text(text));
+                tokens.push(AwkToken::Text(text));
                 at = end;
             }
             '/' if regex_may_stand_after(tokens.last()) => {
                 let (text, end) = regex(&chars, at + 1)?;
-                tokens.push(Token::Regex(text));
+                tokens.push(AwkToken::Regex(text));
                 at = end;
             }
             '0'..='9' | '.' => {
@@ -76,7 +76,7 @@ pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
                 let number = text
                     .parse()
                     .map_err(|_| format!("syntax error at {text}"))?;
-                tokens.push(Token::Number(number));
+                tokens.push(AwkToken::Number(number));
             }
             _ if char.is_ascii_alphabetic() || char == '_' => {
                 let start = at;
@@ -92,18 +92,18 @@ pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
                     .chain(&MORE_KEYWORDS)
                     .find(|own| **own == text);
                 tokens.push(match keyword {
-                    Some(&"func") => Token::Keyword("function"),
-                    Some(keyword) => Token::Keyword(keyword),
-                    None if chars.get(at) == Some(&'(') => Token::Call(text),
-                    None => Token::Name(text),
+                    Some(&"func") => AwkToken::Keyword("function"),
+                    Some(keyword) => AwkToken::Keyword(keyword),
+                    None if chars.get(at) == Some(&'(') => AwkToken::Call(text),
+                    None => AwkToken::Name(text),
                 });
             }
             '$' => {
-                tokens.push(Token::Operator("$"));
+                tokens.push(AwkToken::Operator("$"));
                 at += 1;
             }
             '=' if chars.get(at + 1) != Some(&'=') => {
-                tokens.push(Token::Operator("="));
+                tokens.push(AwkToken::Operator("="));
                 at += 1;
             }
             _ => {
@@ -112,7 +112,7 @@ pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
                 let operator = OPERATORS.into_iter().find(|own| rest.starts_with(own));
                 let operator = operator.ok_or_else(|| format!("syntax error at {char}"))?;
                 at += operator.len();
-                tokens.push(Token::Operator(match operator {
+                tokens.push(AwkToken::Operator(match operator {
                     "**" => "^",
                     "**=" => "^=",
                     other => other,
@@ -120,19 +120,19 @@ pub(super) fn tokens(program: &str) -> Result<Vec<Token>, String> {
             }
         }
     }
-    tokens.push(Token::End);
+    tokens.push(AwkToken::End);
     Ok(tokens)
 }
 
 /// After a value a slash divides.
-fn regex_may_stand_after(token: Option<&Token>) -> bool {
+fn regex_may_stand_after(token: Option<&AwkToken>) -> bool {
     !matches!(
         token,
         Some(
-            Token::Number(_)
-                | Token::Text(_)
-                | Token::Name(_)
-                | Token::Operator(")" | "]" | "$" | "++" | "--")
+            AwkToken::Number(_)
+                | AwkToken::Text(_)
+                | AwkToken::Name(_)
+                | AwkToken::Operator(")" | "]" | "$" | "++" | "--")
         )
     )
 }

@@ -7,11 +7,11 @@ mod parse;
 mod program;
 mod value;
 
-use crate::{InterpretError, Invocation, Status, decode};
-use execute::Machine;
+use crate::{CommandStatus, InterpretError, Invocation, decode};
+use execute::AwkInterpreter;
 
 /// Does what a program says with the records of files.
-pub(super) fn awk(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter();
     let mut program: Option<String> = None;
     let mut assignments = Vec::new();
@@ -43,7 +43,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
                 }
                 Err(error) => {
                     call.complain(format!("cannot open {file}: {error}"))?;
-                    return Ok(Status::USAGE);
+                    return Ok(CommandStatus::USAGE);
                 }
             }
         } else if word.len() > 1 && word.starts_with('-') {
@@ -57,7 +57,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         Some(program) => program,
         None if operands.is_empty() => {
             call.complain("no program")?;
-            return Ok(Status::USAGE);
+            return Ok(CommandStatus::USAGE);
         }
         None => operands.remove(0),
     };
@@ -65,7 +65,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         Ok(program) => program,
         Err(message) => return Err(call.unknown_argument(&message)),
     };
-    let mut machine = Machine::new(&program, &operands);
+    let mut machine = AwkInterpreter::new(&program, &operands);
     for assignment in &assignments {
         machine.assign_argument(assignment);
     }

@@ -2,33 +2,35 @@
 
 mod expressions;
 
-use super::lexer::{Token, tokens};
-use super::program::{Expression, Function, Pattern, Program, Rule, Statement, Target};
+use super::lexer::{AwkToken, tokens};
+use super::program::{
+    AwkProgram, AwkRule, AwkStatement, Expression, Function, PrintTarget, RulePattern,
+};
 
 /// Deeper nesting is an error.
 const MOST_NESTED: u32 = 120;
 
-struct Parser {
-    tokens: Vec<Token>,
+struct AwkParser {
+    tokens: Vec<AwkToken>,
     at: usize,
     depth: u32,
     /// In the list of `print`, `>` redirects.
     in_print: bool,
 }
 
-pub(super) fn parse(text: &str) -> Result<Program, String> {
-    let mut parser = Parser {
+pub(super) fn parse(text: &str) -> Result<AwkProgram, String> {
+    let mut parser = AwkParser {
         tokens: tokens(text)?,
         at: 0,
         depth: 0,
         in_print: false,
     };
-    let mut program = Program::default();
+    let mut program = AwkProgram::default();
     loop {
         parser.skip_ends();
         match parser.peek() {
-            Token::End => return Ok(program),
-            Token::Keyword("function") => {
+            AwkToken::End => return Ok(program),
+            AwkToken::Keyword("function") => {
                 parser.at += 1;
                 let name = parser.name()?;
                 parser.expect("(")?;
@@ -48,12 +50,12 @@ pub(super) fn parse(text: &str) -> Result<Program, String> {
     }
 }
 
-impl Parser {
-    fn peek(&self) -> &Token {
-        self.tokens.get(self.at).unwrap_or(&Token::End)
+impl AwkParser {
+    fn peek(&self) -> &AwkToken {
+        self.tokens.get(self.at).unwrap_or(&AwkToken::End)
     }
 
-    fn next(&mut self) -> Token {
+    fn next(&mut self) -> AwkToken {
         let token = self.peek().clone();
         self.at += 1;
         token
@@ -64,7 +66,7 @@ impl Parser {
     }
 
     fn is(&self, operator: &str) -> bool {
-        matches!(self.peek(), Token::Operator(own) if *own == operator)
+        matches!(self.peek(), AwkToken::Operator(own) if *own == operator)
     }
 
     fn eat(&mut self, operator: &str) -> bool {
@@ -74,7 +76,7 @@ impl Parser {
     }
 
     fn eat_keyword(&mut self, keyword: &str) -> bool {
-        let there = matches!(self.peek(), Token::Keyword(own) if *own == keyword);
+        let there = matches!(self.peek(), AwkToken::Keyword(own) if *own == keyword);
         self.at += usize::from(there);
         there
     }
@@ -89,7 +91,7 @@ impl Parser {
 
     fn name(&mut self) -> Result<String, String> {
         match self.next() {
-            Token::Name(name) | Token::Call(name) => Ok(name),
+            AwkToken::Name(name) | AwkToken::Call(name) => Ok(name),
             _ => {
                 self.at -= 1;
                 self.error()
@@ -98,42 +100,42 @@ impl Parser {
     }
 
     fn skip_newlines(&mut self) {
-        while *self.peek() == Token::Newline {
+        while *self.peek() == AwkToken::Newline {
             self.at += 1;
         }
     }
 
     fn skip_ends(&mut self) {
-        while *self.peek() == Token::Newline || self.is(";") {
+        while *self.peek() == AwkToken::Newline || self.is(";") {
             self.at += 1;
         }
     }
 
-    fn rule(&mut self) -> Result<Rule, String> {
+    fn rule(&mut self) -> Result<AwkRule, String> {
         let pattern = if self.eat_keyword("BEGIN") {
-            Pattern::Begin
+            RulePattern::Begin
         } else if self.eat_keyword("END") {
-            Pattern::End
+            RulePattern::End
         } else if self.is("{") {
-            Pattern::Always
+            RulePattern::Always
         } else {
             let first = self.expression()?;
             match self.eat(",") {
                 true => {
                     self.skip_newlines();
-                    Pattern::Range(first, self.expression()?)
+                    RulePattern::Range(first, self.expression()?)
                 }
-                false => Pattern::When(first),
+                false => RulePattern::When(first),
             }
         };
         let action = match self.is("{") {
             true => self.block()?,
-            false => vec![Statement::Print(Vec::new(), None)],
+            false => vec![AwkStatement::Print(Vec::new(), None)],
         };
-        Ok(Rule { pattern, action })
+        Ok(AwkRule { pattern, action })
     }
 
-    fn block(&mut self) -> Result<Vec<Statement>, String> {
+    fn block(&mut self) -> Result<Vec<AwkStatement>, String> {
         self.expect("{")?;
         let mut statements = Vec::new();
         loop {
@@ -154,7 +156,7 @@ impl Parser {
     }
 
     /// A statement that may stand on the next line.
-    fn body(&mut self) -> Result<Vec<Statement>, String> {
+    fn body(&mut self) -> Result<Vec<AwkStatement>, String> {
         self.skip_newlines();
         if self.eat(";") {
             return Ok(Vec::new());
@@ -162,16 +164,16 @@ impl Parser {
         Ok(vec![self.statement()?])
     }
 
-    fn statement(&mut self) -> Result<Statement, String> {
+    fn statement(&mut self) -> Result<AwkStatement, String> {
         self.deeper()?;
         let statement = self.one_statement()?;
         self.depth -= 1;
         Ok(statement)
     }
 
-    fn one_statement(&mut self) -> Result<Statement, String> {
+    fn one_statement(&mut self) -> Result<AwkStatement, String> {
         if self.is("{") {
-            return self.block().map(Statement::Block);
+            return self.block().map(AwkStatement::Block);
         }
         if self.eat_keyword("if") {
             let condition = self.in_parentheses()?;
@@ -179,14 +181,14 @@ impl Parser {
             let before = self.at;
             self.skip_ends();
             if self.eat_keyword("else") {
-                return Ok(Statement::If(condition, yes, self.body()?));
+                return Ok(AwkStatement::If(condition, yes, self.body()?));
             }
             self.at = before;
-            return Ok(Statement::If(condition, yes, Vec::new()));
+            return Ok(AwkStatement::If(condition, yes, Vec::new()));
         }
         if self.eat_keyword("while") {
             let condition = self.in_parentheses()?;
-            return Ok(Statement::While(condition, self.body()?));
+            return Ok(AwkStatement::While(condition, self.body()?));
         }
         if self.eat_keyword("do") {
             let body = self.body()?;
@@ -194,13 +196,16 @@ impl Parser {
             if !self.eat_keyword("while") {
                 return self.error();
             }
-            return Ok(Statement::Do(body, self.in_parentheses()?));
+            return Ok(AwkStatement::Do(body, self.in_parentheses()?));
         }
         if self.eat_keyword("for") {
             return self.for_statement();
         }
         let statement = self.simple()?;
-        if !(self.eat(";") || matches!(self.peek(), Token::Newline | Token::End) || self.is("}")) {
+        if !(self.eat(";")
+            || matches!(self.peek(), AwkToken::Newline | AwkToken::End)
+            || self.is("}"))
+        {
             return self.error();
         }
         Ok(statement)
@@ -213,18 +218,18 @@ impl Parser {
         Ok(expression)
     }
 
-    fn for_statement(&mut self) -> Result<Statement, String> {
+    fn for_statement(&mut self) -> Result<AwkStatement, String> {
         self.expect("(")?;
         if let [
-            Token::Name(key),
-            Token::Keyword("in"),
-            Token::Name(array),
-            Token::Operator(")"),
+            AwkToken::Name(key),
+            AwkToken::Keyword("in"),
+            AwkToken::Name(array),
+            AwkToken::Operator(")"),
         ] = &self.tokens[self.at..self.tokens.len().min(self.at + 4)]
         {
             let (key, array) = (key.clone(), array.clone());
             self.at += 4;
-            return Ok(Statement::ForIn(key, array, self.body()?));
+            return Ok(AwkStatement::ForIn(key, array, self.body()?));
         }
         let first = if self.is(";") {
             Vec::new()
@@ -244,35 +249,35 @@ impl Parser {
             vec![self.simple()?]
         };
         self.expect(")")?;
-        Ok(Statement::For(first, condition, step, self.body()?))
+        Ok(AwkStatement::For(first, condition, step, self.body()?))
     }
 
-    fn simple(&mut self) -> Result<Statement, String> {
-        let Token::Keyword(keyword) = *self.peek() else {
-            return self.expression().map(Statement::Expression);
+    fn simple(&mut self) -> Result<AwkStatement, String> {
+        let AwkToken::Keyword(keyword) = *self.peek() else {
+            return self.expression().map(AwkStatement::Expression);
         };
         if keyword == "getline" {
-            return self.expression().map(Statement::Expression);
+            return self.expression().map(AwkStatement::Expression);
         }
         self.at += 1;
         Ok(match keyword {
             "print" | "printf" => {
                 let values = self.printed()?;
                 let target = match self.peek() {
-                    Token::Operator(">" | ">>") => {
+                    AwkToken::Operator(">" | ">>") => {
                         let append = self.is(">>");
                         self.at += 1;
-                        Some(Target {
+                        Some(PrintTarget {
                             append,
                             file: self.concatenation_free()?,
                         })
                     }
-                    Token::Operator("|") => return Err("output to a command".to_owned()),
+                    AwkToken::Operator("|") => return Err("output to a command".to_owned()),
                     _ => None,
                 };
                 match keyword {
-                    "print" => Statement::Print(values, target),
-                    _ => Statement::Printf(values, target),
+                    "print" => AwkStatement::Print(values, target),
+                    _ => AwkStatement::Printf(values, target),
                 }
             }
             "delete" => {
@@ -281,20 +286,20 @@ impl Parser {
                     true => Some(self.list("]")?),
                     false => None,
                 };
-                Statement::Delete(array, index)
+                AwkStatement::Delete(array, index)
             }
-            "break" => Statement::Break,
-            "continue" => Statement::Continue,
-            "next" => Statement::Next,
+            "break" => AwkStatement::Break,
+            "continue" => AwkStatement::Continue,
+            "next" => AwkStatement::Next,
             "exit" | "return" => {
-                let ends = matches!(self.peek(), Token::Newline | Token::End)
+                let ends = matches!(self.peek(), AwkToken::Newline | AwkToken::End)
                     || self.is(";")
                     || self.is("}");
                 let value = if ends { None } else { Some(self.expression()?) };
                 if keyword == "exit" {
-                    Statement::Exit(value)
+                    AwkStatement::Exit(value)
                 } else {
-                    Statement::Return(value)
+                    AwkStatement::Return(value)
                 }
             }
             _ => {
@@ -307,7 +312,7 @@ impl Parser {
     fn printed(&mut self) -> Result<Vec<Expression>, String> {
         let mut values = Vec::new();
         let ends = |parser: &Self| {
-            matches!(parser.peek(), Token::Newline | Token::End)
+            matches!(parser.peek(), AwkToken::Newline | AwkToken::End)
                 || [";", "}", ">", ">>", "|"]
                     .iter()
                     .any(|operator| parser.is(operator))

@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
-pub(super) struct Program {
-    pub(super) rules: Vec<Rule>,
+pub(super) struct AwkProgram {
+    pub(super) rules: Vec<AwkRule>,
     pub(super) functions: BTreeMap<String, Function>,
 }
 
 /// A pattern and what is done where it holds.
 #[derive(Debug)]
-pub(super) struct Rule {
-    pub(super) pattern: Pattern,
-    pub(super) action: Vec<Statement>,
+pub(super) struct AwkRule {
+    pub(super) pattern: RulePattern,
+    pub(super) action: Vec<AwkStatement>,
 }
 
 /// When an action applies.
 #[derive(Debug)]
-pub(super) enum Pattern {
+pub(super) enum RulePattern {
     Begin,
     End,
     Always,
@@ -29,36 +29,36 @@ pub(super) enum Pattern {
 #[derive(Debug)]
 pub(super) struct Function {
     pub(super) parameters: Vec<String>,
-    pub(super) body: Vec<Statement>,
+    pub(super) body: Vec<AwkStatement>,
 }
 
 #[derive(Debug)]
-pub(super) enum Statement {
+pub(super) enum AwkStatement {
     Expression(Expression),
-    Print(Vec<Expression>, Option<Target>),
-    Printf(Vec<Expression>, Option<Target>),
-    If(Expression, Vec<Statement>, Vec<Statement>),
-    While(Expression, Vec<Statement>),
-    Do(Vec<Statement>, Expression),
+    Print(Vec<Expression>, Option<PrintTarget>),
+    Printf(Vec<Expression>, Option<PrintTarget>),
+    If(Expression, Vec<AwkStatement>, Vec<AwkStatement>),
+    While(Expression, Vec<AwkStatement>),
+    Do(Vec<AwkStatement>, Expression),
     For(
-        Vec<Statement>,
+        Vec<AwkStatement>,
         Option<Expression>,
-        Vec<Statement>,
-        Vec<Statement>,
+        Vec<AwkStatement>,
+        Vec<AwkStatement>,
     ),
-    ForIn(String, String, Vec<Statement>),
+    ForIn(String, String, Vec<AwkStatement>),
     Delete(String, Option<Vec<Expression>>),
     Break,
     Continue,
     Next,
     Exit(Option<Expression>),
     Return(Option<Expression>),
-    Block(Vec<Statement>),
+    Block(Vec<AwkStatement>),
 }
 
 /// Where `print` writes: a file, at its end when `append`.
 #[derive(Debug)]
-pub(super) struct Target {
+pub(super) struct PrintTarget {
     pub(super) append: bool,
     pub(super) file: Expression,
 }

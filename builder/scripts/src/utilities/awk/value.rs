@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 #[derive(Clone, Debug, Default)]
-pub(super) enum Value {
+pub(super) enum AwkValue {
     #[default]
     Unset,
     Number(f64),
@@ -12,7 +12,7 @@ pub(super) enum Value {
     Input(String),
 }
 
-impl Value {
+impl AwkValue {
     pub(super) fn number(&self) -> f64 {
         match self {
             Self::Unset => 0.0,

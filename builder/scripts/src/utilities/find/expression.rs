@@ -4,10 +4,10 @@ use crate::pattern::Pattern;
 use fancy_regex::Regex;
 
 /// An expression over files.
-pub(super) enum Test {
-    And(Vec<Test>),
-    Or(Vec<Test>),
-    Not(Box<Test>),
+pub(super) enum FindExpression {
+    And(Vec<FindExpression>),
+    Or(Vec<FindExpression>),
+    Not(Box<FindExpression>),
     Always(bool),
     Name(Pattern, bool),
     Path(Pattern),

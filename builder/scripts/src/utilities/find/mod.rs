@@ -4,10 +4,10 @@ mod expression;
 mod parse;
 mod walk;
 
-use crate::{Follow, InterpretError, Invocation, Status};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 
 /// Walks directories and does what the expression says.
-pub(super) fn find(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
+pub(super) fn find(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words: Vec<String> = call.arguments.to_vec();
     let mut follow = Follow::No;
     while let Some(first) = words.first() {
@@ -35,5 +35,5 @@ pub(super) fn find(call: &mut Invocation<'_>) -> Result<Status, InterpretError> 
             walk.good &= call.launch(&words)?.success();
         }
     }
-    Ok(Status::of(walk.good))
+    Ok(CommandStatus::of(walk.good))
 }

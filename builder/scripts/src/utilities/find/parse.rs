@@ -1,10 +1,10 @@
 //! The words of an expression.
 
-use super::expression::Test;
-use super::walk::Walk;
+use super::expression::FindExpression;
+use super::walk::FindWalk;
 use crate::pattern::Pattern;
 use crate::utilities::accounts;
-use crate::utilities::mode::Change;
+use crate::utilities::mode::ModeChange;
 use crate::utilities::regexes::{self, Syntax};
 use crate::{Follow, InterpretError, Invocation};
 
@@ -13,14 +13,14 @@ pub(super) fn walk(
     call: &mut Invocation<'_>,
     words: Vec<String>,
     follow: Follow,
-) -> Result<Walk, InterpretError> {
-    let mut parser = Parser {
+) -> Result<FindWalk, InterpretError> {
+    let mut parser = FindParser {
         words,
         at: 0,
         extended: false,
         acts: false,
-        walk: Walk {
-            test: Test::Always(true),
+        walk: FindWalk {
+            test: FindExpression::Always(true),
             depth_first: false,
             deepest: usize::MAX,
             shallowest: 0,
@@ -35,23 +35,23 @@ pub(super) fn walk(
         return Err(call.unknown_argument(word));
     }
     if !parser.acts {
-        test = Test::And(vec![test, Test::Print('\n')]);
+        test = FindExpression::And(vec![test, FindExpression::Print('\n')]);
     }
     let mut walk = parser.walk;
     walk.test = test;
     Ok(walk)
 }
 
-struct Parser {
+struct FindParser {
     words: Vec<String>,
     at: usize,
     /// Whether regular expressions from here on have POSIX's extended syntax.
     extended: bool,
     acts: bool,
-    walk: Walk,
+    walk: FindWalk,
 }
 
-impl Parser {
+impl FindParser {
     fn next(&mut self, call: &Invocation<'_>) -> Result<String, InterpretError> {
         match self.words.get(self.at) {
             Some(word) => {
@@ -71,15 +71,15 @@ impl Parser {
         there
     }
 
-    fn or(&mut self, call: &mut Invocation<'_>) -> Result<Test, InterpretError> {
+    fn or(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
         let mut tests = vec![self.and(call)?];
         while self.eat(&["-o", "-or"]) {
             tests.push(self.and(call)?);
         }
-        Ok(Test::Or(tests))
+        Ok(FindExpression::Or(tests))
     }
 
-    fn and(&mut self, call: &mut Invocation<'_>) -> Result<Test, InterpretError> {
+    fn and(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
         let mut tests = Vec::new();
         while let Some(word) = self.words.get(self.at) {
             if matches!(word.as_str(), "-o" | "-or" | ")") {
@@ -89,10 +89,10 @@ impl Parser {
                 tests.push(self.primary(call)?);
             }
         }
-        Ok(Test::And(tests))
+        Ok(FindExpression::And(tests))
     }
 
-    fn primary(&mut self, call: &mut Invocation<'_>) -> Result<Test, InterpretError> {
+    fn primary(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
         call.step(1)?;
         let word = self.next(call)?;
         Ok(match word.as_str() {
@@ -103,17 +103,17 @@ impl Parser {
                 }
                 test
             }
-            "!" | "-not" => Test::Not(Box::new(self.primary(call)?)),
-            "-true" => Test::Always(true),
-            "-false" => Test::Always(false),
-            "-name" => Test::Name(Pattern::new(&self.next(call)?), false),
-            "-iname" => Test::Name(Pattern::new(&self.next(call)?.to_lowercase()), true),
-            "-path" | "-wholename" => Test::Path(Pattern::new(&self.next(call)?)),
+            "!" | "-not" => FindExpression::Not(Box::new(self.primary(call)?)),
+            "-true" => FindExpression::Always(true),
+            "-false" => FindExpression::Always(false),
+            "-name" => FindExpression::Name(Pattern::new(&self.next(call)?), false),
+            "-iname" => FindExpression::Name(Pattern::new(&self.next(call)?.to_lowercase()), true),
+            "-path" | "-wholename" => FindExpression::Path(Pattern::new(&self.next(call)?)),
             "-regextype" => {
                 let name = self.next(call)?;
                 let extended = ["posix-extended", "posix-egrep", "egrep", "posix-awk", "awk"];
                 self.extended = extended.contains(&name.as_str());
-                Test::Always(true)
+                FindExpression::Always(true)
             }
             "-regex" => {
                 let text = self.next(call)?;
@@ -122,13 +122,13 @@ impl Parser {
                     false => (format!("^\\({text}\\)$"), Syntax::Basic),
                 };
                 let regex = regexes::compile(&text, syntax, false);
-                Test::Expression(regex.map_err(|why| call.unknown_argument(&why))?)
+                FindExpression::Expression(regex.map_err(|why| call.unknown_argument(&why))?)
             }
-            "-lname" => Test::Link(Pattern::new(&self.next(call)?)),
-            "-type" => Test::Kind(self.next(call)?),
-            "-empty" => Test::Empty,
-            "-executable" => Test::Executable,
-            "-readable" | "-writable" => Test::Always(true),
+            "-lname" => FindExpression::Link(Pattern::new(&self.next(call)?)),
+            "-type" => FindExpression::Kind(self.next(call)?),
+            "-empty" => FindExpression::Empty,
+            "-executable" => FindExpression::Executable,
+            "-readable" | "-writable" => FindExpression::Always(true),
             "-perm" => {
                 let text = self.next(call)?;
                 let sign = text
@@ -136,32 +136,32 @@ impl Parser {
                     .next()
                     .filter(|char| matches!(char, '-' | '/'))
                     .unwrap_or(' ');
-                match Change::parse(text.trim_start_matches(['-', '/'])) {
-                    Some(change) => Test::Mode(change.apply(0, false, 0), sign),
+                match ModeChange::parse(text.trim_start_matches(['-', '/'])) {
+                    Some(change) => FindExpression::Mode(change.apply(0, false, 0), sign),
                     None => return Err(call.unknown_argument(&text)),
                 }
             }
             "-user" | "-uid" => {
                 let name = self.next(call)?;
                 match accounts::user_id(call.world, &name) {
-                    Some(id) => Test::User(id),
+                    Some(id) => FindExpression::User(id),
                     None => return Err(call.unknown_argument(&name)),
                 }
             }
             "-group" | "-gid" => {
                 let name = self.next(call)?;
                 match accounts::group_id(call.world, &name) {
-                    Some(id) => Test::Group(id),
+                    Some(id) => FindExpression::Group(id),
                     None => return Err(call.unknown_argument(&name)),
                 }
             }
-            "-nouser" => Test::NoUser,
-            "-nogroup" => Test::NoGroup,
+            "-nouser" => FindExpression::NoUser,
+            "-nogroup" => FindExpression::NoGroup,
             "-newer" => {
                 let file = self.next(call)?;
                 let path = call.process.absolute(&file);
                 match call.world.files.stat(&path, Follow::Yes) {
-                    Ok(entry) => Test::Newer(entry.meta.mtime),
+                    Ok(entry) => FindExpression::Newer(entry.meta.mtime),
                     Err(_) => return Err(call.unknown_argument(&file)),
                 }
             }
@@ -180,39 +180,39 @@ impl Parser {
                     _ => return Err(call.unknown_argument(&text)),
                 };
                 match digits.parse() {
-                    Ok(count) => Test::Size { unit, count, sign },
+                    Ok(count) => FindExpression::Size { unit, count, sign },
                     Err(_) => return Err(call.unknown_argument(&text)),
                 }
             }
             "-maxdepth" => {
                 self.walk.deepest = self.number(call)?;
-                Test::Always(true)
+                FindExpression::Always(true)
             }
             "-mindepth" => {
                 self.walk.shallowest = self.number(call)?;
-                Test::Always(true)
+                FindExpression::Always(true)
             }
             "-depth" | "-d" => {
                 self.walk.depth_first = true;
-                Test::Always(true)
+                FindExpression::Always(true)
             }
             "-follow" => {
                 self.walk.follow = Follow::Yes;
-                Test::Always(true)
+                FindExpression::Always(true)
             }
-            "-xdev" | "-mount" | "-noleaf" | "-ignore_readdir_race" => Test::Always(true),
-            "-print" => self.act(Test::Print('\n')),
-            "-print0" => self.act(Test::Print('\0')),
+            "-xdev" | "-mount" | "-noleaf" | "-ignore_readdir_race" => FindExpression::Always(true),
+            "-print" => self.act(FindExpression::Print('\n')),
+            "-print0" => self.act(FindExpression::Print('\0')),
             "-printf" => {
                 let format = self.next(call)?;
-                self.act(Test::Printf(format))
+                self.act(FindExpression::Printf(format))
             }
             "-delete" => {
                 self.walk.depth_first = true;
-                self.act(Test::Delete)
+                self.act(FindExpression::Delete)
             }
-            "-prune" => Test::Prune,
-            "-quit" => self.act(Test::Quit),
+            "-prune" => FindExpression::Prune,
+            "-quit" => self.act(FindExpression::Quit),
             "-exec" => {
                 let test = self.execution(call)?;
                 self.act(test)
@@ -221,7 +221,7 @@ impl Parser {
         })
     }
 
-    fn act(&mut self, test: Test) -> Test {
+    fn act(&mut self, test: FindExpression) -> FindExpression {
         self.acts = true;
         test
     }
@@ -231,11 +231,15 @@ impl Parser {
         text.parse().map_err(|_| call.unknown_argument(&text))
     }
 
-    fn age(&mut self, call: &Invocation<'_>, seconds: u64) -> Result<Test, InterpretError> {
+    fn age(
+        &mut self,
+        call: &Invocation<'_>,
+        seconds: u64,
+    ) -> Result<FindExpression, InterpretError> {
         let text = self.next(call)?;
         let (sign, digits) = signed(&text);
         match digits.parse() {
-            Ok(count) => Ok(Test::Age {
+            Ok(count) => Ok(FindExpression::Age {
                 seconds,
                 count,
                 sign,
@@ -244,7 +248,7 @@ impl Parser {
         }
     }
 
-    fn execution(&mut self, call: &Invocation<'_>) -> Result<Test, InterpretError> {
+    fn execution(&mut self, call: &Invocation<'_>) -> Result<FindExpression, InterpretError> {
         let mut words = Vec::new();
         loop {
             let word = self.next(call)?;
@@ -255,7 +259,7 @@ impl Parser {
                     words.pop();
                     self.walk.collected.push((words.clone(), Vec::new()));
                 }
-                return Ok(Test::Execute {
+                return Ok(FindExpression::Execute {
                     words,
                     at_once,
                     slot,

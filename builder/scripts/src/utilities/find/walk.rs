@@ -1,12 +1,12 @@
 //! The walk through directories, and what is done with each file.
 
-use super::expression::Test;
+use super::expression::FindExpression;
 use crate::utilities::{accounts, escapes};
 use crate::{Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind};
 
-pub(super) struct Walk {
-    pub(super) test: Test,
+pub(super) struct FindWalk {
+    pub(super) test: FindExpression,
     pub(super) depth_first: bool,
     pub(super) deepest: usize,
     pub(super) shallowest: usize,
@@ -33,7 +33,7 @@ fn compare(value: u64, count: u64, sign: char) -> bool {
     }
 }
 
-impl Walk {
+impl FindWalk {
     /// Looks at a file, and at what is below it.
     pub(super) fn visit(
         &mut self,
@@ -65,7 +65,7 @@ impl Walk {
             entry: &entry,
         };
         let mut pruned = false;
-        let test = std::mem::replace(&mut self.test, Test::Always(true));
+        let test = std::mem::replace(&mut self.test, FindExpression::Always(true));
         if !self.depth_first && depth >= self.shallowest {
             self.holds(call, &test, &visit, &mut pruned)?;
         }
@@ -77,7 +77,7 @@ impl Walk {
             }
         }
         if self.depth_first && depth >= self.shallowest && !self.ended {
-            let test = std::mem::replace(&mut self.test, Test::Always(true));
+            let test = std::mem::replace(&mut self.test, FindExpression::Always(true));
             self.holds(call, &test, &visit, &mut pruned)?;
             self.test = test;
         }
@@ -87,7 +87,7 @@ impl Walk {
     fn holds(
         &mut self,
         call: &mut Invocation<'_>,
-        test: &Test,
+        test: &FindExpression,
         visit: &Visit<'_>,
         pruned: &mut bool,
     ) -> Result<bool, InterpretError> {
@@ -97,7 +97,7 @@ impl Walk {
             Some(name) => name,
         };
         Ok(match test {
-            Test::And(tests) => {
+            FindExpression::And(tests) => {
                 for test in tests {
                     if !self.holds(call, test, visit, pruned)? {
                         return Ok(false);
@@ -105,7 +105,7 @@ impl Walk {
                 }
                 true
             }
-            Test::Or(tests) => {
+            FindExpression::Or(tests) => {
                 for test in tests {
                     if self.holds(call, test, visit, pruned)? {
                         return Ok(true);
@@ -113,22 +113,22 @@ impl Walk {
                 }
                 false
             }
-            Test::Not(test) => !self.holds(call, test, visit, pruned)?,
-            Test::Always(value) => *value,
-            Test::Name(pattern, true) => pattern.matches(&name().to_lowercase()),
-            Test::Name(pattern, false) => pattern.matches(name()),
-            Test::Path(pattern) => pattern.matches(path),
-            Test::Expression(regex) => regex.is_match(path).unwrap_or(false),
-            Test::Link(pattern) => {
+            FindExpression::Not(test) => !self.holds(call, test, visit, pruned)?,
+            FindExpression::Always(value) => *value,
+            FindExpression::Name(pattern, true) => pattern.matches(&name().to_lowercase()),
+            FindExpression::Name(pattern, false) => pattern.matches(name()),
+            FindExpression::Path(pattern) => pattern.matches(path),
+            FindExpression::Expression(regex) => regex.is_match(path).unwrap_or(false),
+            FindExpression::Link(pattern) => {
                 matches!(&entry.kind, Kind::Symlink(target) if pattern.matches(target))
             }
-            Test::Kind(letters) => letters.split(',').any(|letter| match &entry.kind {
+            FindExpression::Kind(letters) => letters.split(',').any(|letter| match &entry.kind {
                 Kind::Directory => letter == "d",
                 Kind::File(_) => letter == "f",
                 Kind::Symlink(_) => letter == "l",
                 Kind::CharDevice { .. } => letter == "c",
             }),
-            Test::Empty => match &entry.kind {
+            FindExpression::Empty => match &entry.kind {
                 Kind::File(body) => body.bytes().is_empty(),
                 Kind::Directory => {
                     let path = call.process.absolute(path);
@@ -139,18 +139,18 @@ impl Walk {
                 }
                 _ => false,
             },
-            Test::Executable => {
+            FindExpression::Executable => {
                 matches!(entry.kind, Kind::Directory) || entry.meta.mode & 0o111 != 0
             }
-            Test::Mode(bits, '-') => entry.meta.mode & bits == *bits,
-            Test::Mode(bits, '/') => *bits == 0 || entry.meta.mode & bits != 0,
-            Test::Mode(bits, _) => entry.meta.mode == *bits,
-            Test::User(id) => entry.meta.uid == *id,
-            Test::Group(id) => entry.meta.gid == *id,
-            Test::NoUser => accounts::user_name(call.world, entry.meta.uid).is_none(),
-            Test::NoGroup => accounts::group_name(call.world, entry.meta.gid).is_none(),
-            Test::Newer(time) => entry.meta.mtime > *time,
-            Test::Age {
+            FindExpression::Mode(bits, '-') => entry.meta.mode & bits == *bits,
+            FindExpression::Mode(bits, '/') => *bits == 0 || entry.meta.mode & bits != 0,
+            FindExpression::Mode(bits, _) => entry.meta.mode == *bits,
+            FindExpression::User(id) => entry.meta.uid == *id,
+            FindExpression::Group(id) => entry.meta.gid == *id,
+            FindExpression::NoUser => accounts::user_name(call.world, entry.meta.uid).is_none(),
+            FindExpression::NoGroup => accounts::group_name(call.world, entry.meta.gid).is_none(),
+            FindExpression::Newer(time) => entry.meta.mtime > *time,
+            FindExpression::Age {
                 seconds,
                 count,
                 sign,
@@ -162,17 +162,19 @@ impl Walk {
                     .saturating_sub(entry.meta.mtime.seconds());
                 compare(age / seconds, *count, *sign)
             }
-            Test::Size { unit, count, sign } => compare(size(entry).div_ceil(*unit), *count, *sign),
-            Test::Print(end) => {
+            FindExpression::Size { unit, count, sign } => {
+                compare(size(entry).div_ceil(*unit), *count, *sign)
+            }
+            FindExpression::Print(end) => {
                 call.print(&format!("{path}{end}"))?;
                 true
             }
-            Test::Printf(format) => {
+            FindExpression::Printf(format) => {
                 let text = formatted(call, format, visit)?;
                 call.print(&text)?;
                 true
             }
-            Test::Delete => {
+            FindExpression::Delete => {
                 let absolute = call.process.absolute(path);
                 let removed = match entry.kind {
                     Kind::Directory => call.world.files.remove_directory(&absolute),
@@ -185,15 +187,15 @@ impl Walk {
                 }
                 true
             }
-            Test::Prune => {
+            FindExpression::Prune => {
                 *pruned = true;
                 true
             }
-            Test::Quit => {
+            FindExpression::Quit => {
                 self.ended = true;
                 true
             }
-            Test::Execute {
+            FindExpression::Execute {
                 at_once: true,
                 slot,
                 ..
@@ -203,7 +205,7 @@ impl Walk {
                 }
                 true
             }
-            Test::Execute { words, .. } => {
+            FindExpression::Execute { words, .. } => {
                 let words: Vec<String> =
                     words.iter().map(|word| word.replace("{}", path)).collect();
                 call.launch(&words)?.success()

@@ -1,20 +1,22 @@
 //! Running sed's scripts over lines.
 
-use super::program::{Action, Address, Command, Piece, Program, Substitution};
-use crate::{InterpretError, Invocation, Status, decode, encode};
+use super::program::{
+    LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
+};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use fancy_regex::Regex;
 
 /// Options of the whole run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Settings {
+pub(super) struct SedSettings {
     pub(super) quiet: bool,
     pub(super) end: char,
 }
 
 /// A script at work.
-pub(super) struct Machine<'p> {
-    program: &'p Program,
-    settings: Settings,
+pub(super) struct SedInterpreter<'p> {
+    program: &'p SedScript,
+    settings: SedSettings,
     lines: Vec<&'p str>,
     /// Whether the last line ends with a newline.
     ends_complete: bool,
@@ -51,8 +53,8 @@ enum End {
     Quit(u8, bool),
 }
 
-impl<'p> Machine<'p> {
-    pub(super) fn new(program: &'p Program, settings: Settings, inputs: &'p [String]) -> Self {
+impl<'p> SedInterpreter<'p> {
+    pub(super) fn new(program: &'p SedScript, settings: SedSettings, inputs: &'p [String]) -> Self {
         let mut lines = Vec::new();
         let mut ends_complete = true;
         for input in inputs.iter().filter(|input| !input.is_empty()) {
@@ -84,7 +86,7 @@ impl<'p> Machine<'p> {
     pub(super) fn run(
         &mut self,
         call: &mut Invocation<'_>,
-    ) -> Result<Option<Status>, InterpretError> {
+    ) -> Result<Option<CommandStatus>, InterpretError> {
         let mut restart = false;
         loop {
             if !restart {
@@ -107,7 +109,7 @@ impl<'p> Machine<'p> {
             }
             self.flush_appended();
             if let End::Quit(code, _) = end {
-                return Ok(Some(Status(code)));
+                return Ok(Some(CommandStatus(code)));
             }
             call.charge(self.pattern.len())?;
         }
@@ -153,17 +155,17 @@ impl<'p> Machine<'p> {
             let applies = self.applies(at, command) != command.negated;
             if !applies {
                 at = match command.action {
-                    Action::Block(end) => end + 1,
+                    SedAction::Block(end) => end + 1,
                     _ => at + 1,
                 };
                 continue;
             }
             at += 1;
             match &command.action {
-                Action::Block(_) | Action::BlockEnd | Action::Nothing => {}
-                Action::Append(text) => self.append(text),
-                Action::Insert(text) => self.output.push_str(text),
-                Action::Change(text) => {
+                SedAction::Block(_) | SedAction::BlockEnd | SedAction::Nothing => {}
+                SedAction::Append(text) => self.append(text),
+                SedAction::Insert(text) => self.output.push_str(text),
+                SedAction::Change(text) => {
                     // A range is replaced once, at its end.
                     if command.second.is_none()
                         || command.negated
@@ -173,11 +175,11 @@ impl<'p> Machine<'p> {
                     }
                     return Ok(End::Deleted);
                 }
-                Action::Branch(label) => match self.target(call, label.as_deref())? {
+                SedAction::Branch(label) => match self.target(call, label.as_deref())? {
                     Some(target) => at = target,
                     None => return Ok(End::Normal),
                 },
-                Action::BranchIf(label) => {
+                SedAction::BranchIf(label) => {
                     if std::mem::take(&mut self.substituted) {
                         match self.target(call, label.as_deref())? {
                             Some(target) => at = target,
@@ -185,7 +187,7 @@ impl<'p> Machine<'p> {
                         }
                     }
                 }
-                Action::BranchUnless(label) => {
+                SedAction::BranchUnless(label) => {
                     if !std::mem::take(&mut self.substituted) {
                         match self.target(call, label.as_deref())? {
                             Some(target) => at = target,
@@ -193,26 +195,26 @@ impl<'p> Machine<'p> {
                         }
                     }
                 }
-                Action::Delete => return Ok(End::Deleted),
-                Action::DeleteFirst => match self.pattern.find('\n') {
+                SedAction::Delete => return Ok(End::Deleted),
+                SedAction::DeleteFirst => match self.pattern.find('\n') {
                     Some(newline) => {
                         self.pattern.drain(..=newline);
                         return Ok(End::Restart);
                     }
                     None => return Ok(End::Deleted),
                 },
-                Action::GetHold => self.hold.clone_into(&mut self.pattern),
-                Action::AddHold => {
+                SedAction::GetHold => self.hold.clone_into(&mut self.pattern),
+                SedAction::AddHold => {
                     self.pattern.push('\n');
                     self.pattern.push_str(&self.hold);
                 }
-                Action::Hold => self.pattern.clone_into(&mut self.hold),
-                Action::HoldMore => {
+                SedAction::Hold => self.pattern.clone_into(&mut self.hold),
+                SedAction::HoldMore => {
                     self.hold.push('\n');
                     self.hold.push_str(&self.pattern);
                 }
-                Action::Exchange => std::mem::swap(&mut self.hold, &mut self.pattern),
-                Action::Next => {
+                SedAction::Exchange => std::mem::swap(&mut self.hold, &mut self.pattern),
+                SedAction::Next => {
                     if self.is_last() {
                         return Ok(End::Quit(0, true));
                     }
@@ -224,7 +226,7 @@ impl<'p> Machine<'p> {
                     let line = self.read().unwrap_or_default();
                     line.clone_into(&mut self.pattern);
                 }
-                Action::NextMore => {
+                SedAction::NextMore => {
                     if self.is_last() {
                         return Ok(End::Quit(0, true));
                     }
@@ -233,34 +235,34 @@ impl<'p> Machine<'p> {
                     self.pattern.push('\n');
                     self.pattern.push_str(line);
                 }
-                Action::Print => {
+                SedAction::Print => {
                     let pattern = std::mem::take(&mut self.pattern);
                     self.output.push_str(&pattern);
                     self.output.push(self.settings.end);
                     self.pattern = pattern;
                 }
-                Action::PrintFirst => {
+                SedAction::PrintFirst => {
                     let first = self.pattern.split('\n').next().unwrap_or_default();
                     self.output.push_str(first);
                     self.output.push(self.settings.end);
                 }
-                Action::LineNumber => {
+                SedAction::LineNumber => {
                     let number = self.number;
                     self.output.push_str(&format!("{number}\n"));
                 }
-                Action::Quit(code) => return Ok(End::Quit(*code, true)),
-                Action::QuitSilently(code) => return Ok(End::Quit(*code, false)),
-                Action::Read(file) => {
+                SedAction::Quit(code) => return Ok(End::Quit(*code, true)),
+                SedAction::QuitSilently(code) => return Ok(End::Quit(*code, false)),
+                SedAction::Read(file) => {
                     if let Ok(content) = call.read(file)? {
                         self.append(&decode(&content));
                     }
                 }
-                Action::Write(file) => {
+                SedAction::Write(file) => {
                     let line = format!("{}\n", self.pattern);
                     append(call, file, &line)?;
                 }
-                Action::Substitute(substitution) => self.substitute(call, substitution)?,
-                Action::Transliterate(pairs) => {
+                SedAction::Substitute(substitution) => self.substitute(call, substitution)?,
+                SedAction::Transliterate(pairs) => {
                     let change = |char: char| {
                         pairs
                             .iter()
@@ -288,7 +290,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    fn applies(&mut self, index: usize, command: &Command) -> bool {
+    fn applies(&mut self, index: usize, command: &SedCommand) -> bool {
         let Some(first) = &command.first else {
             return true;
         };
@@ -298,20 +300,22 @@ impl<'p> Machine<'p> {
         match self.ranges[index] {
             Range::Outside => {
                 // `0,/re/` starts before the first line.
-                let zero = matches!(first, Address::Line(0)) && self.number == 1;
+                let zero = matches!(first, LineAddress::Line(0)) && self.number == 1;
                 if !zero && !self.matches(first) {
                     return false;
                 }
                 let next = match second {
-                    Address::Line(number) if *number <= self.number => Range::Outside,
-                    Address::Line(number) => Range::UpTo(*number),
-                    Address::Plus(0) => Range::Outside,
-                    Address::Plus(count) => Range::UpTo(self.number + count),
-                    Address::Multiple(0) => Range::Outside,
-                    Address::Multiple(step) if self.number.is_multiple_of(*step) => Range::Outside,
-                    Address::Multiple(step) => Range::UpTo(self.number.next_multiple_of(*step)),
-                    Address::Regex(_) if zero && self.matches(second) => Range::Outside,
-                    Address::Last if self.is_last() => Range::Outside,
+                    LineAddress::Line(number) if *number <= self.number => Range::Outside,
+                    LineAddress::Line(number) => Range::UpTo(*number),
+                    LineAddress::Plus(0) => Range::Outside,
+                    LineAddress::Plus(count) => Range::UpTo(self.number + count),
+                    LineAddress::Multiple(0) => Range::Outside,
+                    LineAddress::Multiple(step) if self.number.is_multiple_of(*step) => {
+                        Range::Outside
+                    }
+                    LineAddress::Multiple(step) => Range::UpTo(self.number.next_multiple_of(*step)),
+                    LineAddress::Regex(_) if zero && self.matches(second) => Range::Outside,
+                    LineAddress::Last if self.is_last() => Range::Outside,
                     _ => Range::Inside,
                 };
                 self.ranges[index] = next;
@@ -333,16 +337,16 @@ impl<'p> Machine<'p> {
         }
     }
 
-    fn matches(&mut self, address: &Address) -> bool {
+    fn matches(&mut self, address: &LineAddress) -> bool {
         match address {
-            Address::Line(number) => self.number == *number,
-            Address::Last => self.is_last(),
-            Address::Step(first, 0) => self.number == *first,
-            Address::Step(first, step) => {
+            LineAddress::Line(number) => self.number == *number,
+            LineAddress::Last => self.is_last(),
+            LineAddress::Step(first, 0) => self.number == *first,
+            LineAddress::Step(first, step) => {
                 self.number >= *first && (self.number - first).is_multiple_of(*step)
             }
-            Address::Plus(_) | Address::Multiple(_) => false,
-            Address::Regex(regex) => {
+            LineAddress::Plus(_) | LineAddress::Multiple(_) => false,
+            LineAddress::Regex(regex) => {
                 if regex.is_some() {
                     self.last_regex.clone_from(regex);
                 }
@@ -421,22 +425,22 @@ impl<'p> Machine<'p> {
     }
 }
 
-fn replace<'g>(pieces: &[Piece], group: impl Fn(usize) -> &'g str, to: &mut String) {
+fn replace<'g>(pieces: &[ReplacementPiece], group: impl Fn(usize) -> &'g str, to: &mut String) {
     // The lasting change of case, and the one for the next character.
     let (mut lasting, mut once) = (None, None);
     for piece in pieces {
         let text = match piece {
-            Piece::Text(text) => text.as_str(),
-            Piece::Group(number) => group(*number),
-            Piece::Case('E') => {
+            ReplacementPiece::Text(text) => text.as_str(),
+            ReplacementPiece::Group(number) => group(*number),
+            ReplacementPiece::Case('E') => {
                 lasting = None;
                 continue;
             }
-            Piece::Case(case @ ('U' | 'L')) => {
+            ReplacementPiece::Case(case @ ('U' | 'L')) => {
                 lasting = Some(*case);
                 continue;
             }
-            Piece::Case(case) => {
+            ReplacementPiece::Case(case) => {
                 once = Some(*case);
                 continue;
             }

@@ -4,13 +4,13 @@ mod execute;
 mod parse;
 mod program;
 
-use super::options::{Grammar, Options, Takes};
-use crate::{Follow, InterpretError, Invocation, Status, decode, encode};
-use execute::{Machine, Settings};
+use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::{CommandStatus, Follow, InterpretError, Invocation, decode, encode};
+use execute::{SedInterpreter, SedSettings};
 
 /// Edits lines by a script.
-pub(super) fn sed(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
-    const GRAMMAR: Grammar = Grammar {
+pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "e:Ef:i::l:nrsuz",
         long: &[
             ("expression", 'e', Takes::Value),
@@ -26,25 +26,25 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         ],
         anywhere: true,
     };
-    let mut options = Options::read(call, &GRAMMAR)?;
+    let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     let Some(script) = script(call, &mut options)? else {
-        return Ok(Status::FAILURE);
+        return Ok(CommandStatus::FAILURE);
     };
     let parsed = match parse::parse(&script, options.has("Er")) {
         Ok(parsed) => parsed,
         Err(message) => {
             call.complain(format!("-e expression #1: {message}"))?;
-            return Ok(Status::FAILURE);
+            return Ok(CommandStatus::FAILURE);
         }
     };
-    let settings = Settings {
+    let settings = SedSettings {
         quiet: options.has("n") || script.starts_with("#n\n"),
         end: if options.has("z") { '\0' } else { '\n' },
     };
     if options.has("i") {
         return in_place(call, &options, &parsed, settings);
     }
-    let mut status = Status::SUCCESS;
+    let mut status = CommandStatus::SUCCESS;
     let mut inputs = Vec::new();
     let own_input = ["-".to_owned()];
     let operands = if options.operands.is_empty() {
@@ -57,7 +57,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
             Ok(content) => inputs.push(decode(&content).into_owned()),
             Err(error) => {
                 call.complain(format!("can't read {operand}: {error}"))?;
-                status = Status::USAGE;
+                status = CommandStatus::USAGE;
             }
         }
     }
@@ -66,7 +66,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
         false => vec![inputs],
     };
     for group in groups {
-        let mut machine = Machine::new(&parsed, settings, &group);
+        let mut machine = SedInterpreter::new(&parsed, settings, &group);
         let ended = machine.run(call)?;
         call.print(&machine.take_output())?;
         if let Some(code) = ended {
@@ -79,7 +79,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<Status, InterpretError> {
 /// The script from `-e`, `-f` or the first operand.
 fn script(
     call: &mut Invocation<'_>,
-    options: &mut Options,
+    options: &mut ParsedOptions,
 ) -> Result<Option<String>, InterpretError> {
     if !options.has("ef") {
         if options.operands.is_empty() {
@@ -104,11 +104,11 @@ fn script(
 /// Each file becomes what the script makes of it; a suffix keeps the original.
 fn in_place(
     call: &mut Invocation<'_>,
-    options: &Options,
-    parsed: &program::Program,
-    settings: Settings,
-) -> Result<Status, InterpretError> {
-    let mut status = Status::SUCCESS;
+    options: &ParsedOptions,
+    parsed: &program::SedScript,
+    settings: SedSettings,
+) -> Result<CommandStatus, InterpretError> {
+    let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
         let path = call.process.absolute(operand);
@@ -117,12 +117,12 @@ fn in_place(
             (Ok(entry), Ok(content)) => (entry, content),
             (Err(error), _) | (_, Err(error)) => {
                 call.complain(format!("can't read {operand}: {error}"))?;
-                status = Status::USAGE;
+                status = CommandStatus::USAGE;
                 continue;
             }
         };
         let input = [decode(&content).into_owned()];
-        let mut machine = Machine::new(parsed, settings, &input);
+        let mut machine = SedInterpreter::new(parsed, settings, &input);
         let ended = machine.run(call)?;
         let output = encode(&machine.take_output()).into_owned();
         call.charge(output.len())?;
@@ -155,7 +155,7 @@ fn in_place(
             });
         if let Err(error) = written {
             call.complain(format!("couldn't open file {operand}: {error}"))?;
-            return Ok(Status(4));
+            return Ok(CommandStatus(4));
         }
         if let Some(code) = ended {
             return Ok(code);

@@ -1,23 +1,25 @@
 //! From a script's text to its commands.
 
 use super::super::regexes::{Syntax, compile};
-use super::program::{Action, Address, Command, Piece, Program, Substitution};
+use super::program::{
+    LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
+};
 use fancy_regex::Regex;
 use std::collections::BTreeMap;
 
-struct Parser {
+struct SedParser {
     chars: Vec<char>,
     at: usize,
     extended: bool,
 }
 
-pub(super) fn parse(script: &str, extended: bool) -> Result<Program, String> {
-    let mut parser = Parser {
+pub(super) fn parse(script: &str, extended: bool) -> Result<SedScript, String> {
+    let mut parser = SedParser {
         chars: script.chars().collect(),
         at: 0,
         extended,
     };
-    let mut commands: Vec<Command> = Vec::new();
+    let mut commands: Vec<SedCommand> = Vec::new();
     let mut labels = BTreeMap::new();
     let mut blocks = Vec::new();
     loop {
@@ -45,28 +47,31 @@ pub(super) fn parse(script: &str, extended: bool) -> Result<Program, String> {
         let action = match letter {
             '{' => {
                 blocks.push(commands.len());
-                Action::Block(0)
+                SedAction::Block(0)
             }
             '}' => {
                 let open = blocks.pop().ok_or("unexpected `}'")?;
                 let end = commands.len();
-                commands[open].action = Action::Block(end);
-                Action::BlockEnd
+                commands[open].action = SedAction::Block(end);
+                SedAction::BlockEnd
             }
             ':' => {
                 parser.skip(|char| matches!(char, ' ' | '\t'));
                 labels.insert(parser.label(), commands.len());
-                Action::Nothing
+                SedAction::Nothing
             }
             letter => parser.action(letter)?,
         };
         if !matches!(
             action,
-            Action::Block(_) | Action::Append(_) | Action::Insert(_) | Action::Change(_)
+            SedAction::Block(_)
+                | SedAction::Append(_)
+                | SedAction::Insert(_)
+                | SedAction::Change(_)
         ) {
             parser.end_of_command()?;
         }
-        commands.push(Command {
+        commands.push(SedCommand {
             first,
             second,
             negated,
@@ -74,12 +79,12 @@ pub(super) fn parse(script: &str, extended: bool) -> Result<Program, String> {
         });
     }
     match blocks.is_empty() {
-        true => Ok(Program { commands, labels }),
+        true => Ok(SedScript { commands, labels }),
         false => Err("unmatched `{'".to_owned()),
     }
 }
 
-impl Parser {
+impl SedParser {
     fn peek(&self) -> Option<char> {
         self.chars.get(self.at).copied()
     }
@@ -133,11 +138,11 @@ impl Parser {
         }
     }
 
-    fn address(&mut self) -> Result<Option<Address>, String> {
+    fn address(&mut self) -> Result<Option<LineAddress>, String> {
         match self.peek() {
             Some('$') => {
                 self.at += 1;
-                Ok(Some(Address::Last))
+                Ok(Some(LineAddress::Last))
             }
             Some('/') => {
                 self.at += 1;
@@ -150,28 +155,28 @@ impl Parser {
             }
             Some('+') => {
                 self.at += 1;
-                Ok(Some(Address::Plus(
+                Ok(Some(LineAddress::Plus(
                     self.number().ok_or("expected a number")?,
                 )))
             }
             Some('~') => {
                 self.at += 1;
-                Ok(Some(Address::Multiple(
+                Ok(Some(LineAddress::Multiple(
                     self.number().ok_or("expected a number")?,
                 )))
             }
             Some(char) if char.is_ascii_digit() => {
                 let number = self.number().ok_or("expected a number")?;
                 Ok(Some(match self.eat('~') {
-                    true => Address::Step(number, self.number().unwrap_or(0)),
-                    false => Address::Line(number),
+                    true => LineAddress::Step(number, self.number().unwrap_or(0)),
+                    false => LineAddress::Line(number),
                 }))
             }
             _ => Ok(None),
         }
     }
 
-    fn regex_address(&mut self, delimiter: char) -> Result<Address, String> {
+    fn regex_address(&mut self, delimiter: char) -> Result<LineAddress, String> {
         let text = self.delimited(delimiter, true)?;
         let mut ignore_case = false;
         let mut many_lines = false;
@@ -180,7 +185,7 @@ impl Parser {
             many_lines |= flag == 'M';
             self.at += 1;
         }
-        Ok(Address::Regex(self.regex(
+        Ok(LineAddress::Regex(self.regex(
             &text,
             ignore_case,
             many_lines,
@@ -273,16 +278,16 @@ impl Parser {
         }
     }
 
-    fn action(&mut self, letter: char) -> Result<Action, String> {
+    fn action(&mut self, letter: char) -> Result<SedAction, String> {
         let blanks = |char: char| matches!(char, ' ' | '\t');
         Ok(match letter {
             '#' => {
                 self.rest_of_line();
-                Action::Nothing
+                SedAction::Nothing
             }
-            'a' => Action::Append(self.text()?),
-            'i' => Action::Insert(self.text()?),
-            'c' => Action::Change(self.text()?),
+            'a' => SedAction::Append(self.text()?),
+            'i' => SedAction::Insert(self.text()?),
+            'c' => SedAction::Change(self.text()?),
             'b' | 't' | 'T' => {
                 self.skip(blanks);
                 let start = self.at;
@@ -290,40 +295,40 @@ impl Parser {
                 let label: String = self.chars[start..self.at].iter().collect();
                 let label = Some(label.trim().to_owned()).filter(|label| !label.is_empty());
                 match letter {
-                    'b' => Action::Branch(label),
-                    't' => Action::BranchIf(label),
-                    _ => Action::BranchUnless(label),
+                    'b' => SedAction::Branch(label),
+                    't' => SedAction::BranchIf(label),
+                    _ => SedAction::BranchUnless(label),
                 }
             }
-            'd' => Action::Delete,
-            'D' => Action::DeleteFirst,
-            'g' => Action::GetHold,
-            'G' => Action::AddHold,
-            'h' => Action::Hold,
-            'H' => Action::HoldMore,
-            'x' => Action::Exchange,
-            'n' => Action::Next,
-            'N' => Action::NextMore,
-            'p' => Action::Print,
-            'P' => Action::PrintFirst,
-            '=' => Action::LineNumber,
+            'd' => SedAction::Delete,
+            'D' => SedAction::DeleteFirst,
+            'g' => SedAction::GetHold,
+            'G' => SedAction::AddHold,
+            'h' => SedAction::Hold,
+            'H' => SedAction::HoldMore,
+            'x' => SedAction::Exchange,
+            'n' => SedAction::Next,
+            'N' => SedAction::NextMore,
+            'p' => SedAction::Print,
+            'P' => SedAction::PrintFirst,
+            '=' => SedAction::LineNumber,
             'q' | 'Q' => {
                 self.skip(blanks);
                 let code = self.number().unwrap_or(0);
                 let code = u8::try_from(code & 0xff).unwrap_or(0);
                 if letter == 'q' {
-                    Action::Quit(code)
+                    SedAction::Quit(code)
                 } else {
-                    Action::QuitSilently(code)
+                    SedAction::QuitSilently(code)
                 }
             }
             'r' | 'w' => {
                 self.skip(blanks);
                 let file = self.rest_of_line();
                 if letter == 'r' {
-                    Action::Read(file)
+                    SedAction::Read(file)
                 } else {
-                    Action::Write(file)
+                    SedAction::Write(file)
                 }
             }
             's' => self.substitution()?,
@@ -334,7 +339,7 @@ impl Parser {
                 if from.len() != to.len() {
                     return Err("strings for `y' command are different lengths".to_owned());
                 }
-                Action::Transliterate(from.into_iter().zip(to).collect())
+                SedAction::Transliterate(from.into_iter().zip(to).collect())
             }
             other => return Err(format!("unknown command: `{other}'")),
         })
@@ -371,7 +376,7 @@ impl Parser {
         Ok(text)
     }
 
-    fn substitution(&mut self) -> Result<Action, String> {
+    fn substitution(&mut self) -> Result<SedAction, String> {
         let delimiter = self.next().ok_or("unterminated `s' command")?;
         let text = self
             .delimited(delimiter, true)
@@ -408,10 +413,10 @@ impl Parser {
             self.at += 1;
         }
         substitution.regex = self.regex(&text, ignore_case, many_lines)?;
-        Ok(Action::Substitute(Box::new(substitution)))
+        Ok(SedAction::Substitute(Box::new(substitution)))
     }
 
-    fn replacement(&mut self, delimiter: char) -> Result<Vec<Piece>, String> {
+    fn replacement(&mut self, delimiter: char) -> Result<Vec<ReplacementPiece>, String> {
         let mut pieces = Vec::new();
         let mut text = String::new();
         loop {
@@ -420,13 +425,15 @@ impl Parser {
                 break;
             }
             let piece = match char {
-                '&' => Piece::Group(0),
+                '&' => ReplacementPiece::Group(0),
                 '\\' => match self.next().ok_or("unterminated `s' command")? {
                     digit @ '0'..='9' => {
                         let group = digit.to_digit(10).unwrap_or(0);
-                        Piece::Group(usize::try_from(group).unwrap_or(0))
+                        ReplacementPiece::Group(usize::try_from(group).unwrap_or(0))
                     }
-                    case @ ('U' | 'L' | 'u' | 'l' | 'E') if case != delimiter => Piece::Case(case),
+                    case @ ('U' | 'L' | 'u' | 'l' | 'E') if case != delimiter => {
+                        ReplacementPiece::Case(case)
+                    }
                     'n' if delimiter != 'n' => {
                         text.push('\n');
                         continue;
@@ -446,12 +453,12 @@ impl Parser {
                 }
             };
             if !text.is_empty() {
-                pieces.push(Piece::Text(std::mem::take(&mut text)));
+                pieces.push(ReplacementPiece::Text(std::mem::take(&mut text)));
             }
             pieces.push(piece);
         }
         if !text.is_empty() {
-            pieces.push(Piece::Text(text));
+            pieces.push(ReplacementPiece::Text(text));
         }
         Ok(pieces)
     }

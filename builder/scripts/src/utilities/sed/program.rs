@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 
 /// A script: commands one after another; blocks jump over each other.
 #[derive(Debug)]
-pub(super) struct Program {
-    pub(super) commands: Vec<Command>,
+pub(super) struct SedScript {
+    pub(super) commands: Vec<SedCommand>,
     pub(super) labels: BTreeMap<String, usize>,
 }
 
 /// A command with its addresses.
 #[derive(Debug)]
-pub(super) struct Command {
-    pub(super) first: Option<Address>,
-    pub(super) second: Option<Address>,
+pub(super) struct SedCommand {
+    pub(super) first: Option<LineAddress>,
+    pub(super) second: Option<LineAddress>,
     pub(super) negated: bool,
-    pub(super) action: Action,
+    pub(super) action: SedAction,
 }
 
 #[derive(Debug)]
-pub(super) enum Address {
+pub(super) enum LineAddress {
     Line(usize),
     Last,
     /// `None`: the last expression used.
@@ -35,7 +35,7 @@ pub(super) enum Address {
 
 /// What a command does.
 #[derive(Debug)]
-pub(super) enum Action {
+pub(super) enum SedAction {
     /// `{`: goes on behind the matching `}` when it does not apply.
     Block(usize),
     BlockEnd,
@@ -70,7 +70,7 @@ pub(super) enum Action {
 #[derive(Debug)]
 pub(super) struct Substitution {
     pub(super) regex: Option<Regex>,
-    pub(super) replacement: Vec<Piece>,
+    pub(super) replacement: Vec<ReplacementPiece>,
     pub(super) global: bool,
     /// The first match that is replaced.
     pub(super) number: usize,
@@ -80,7 +80,7 @@ pub(super) struct Substitution {
 
 /// A piece of a replacement.
 #[derive(Debug)]
-pub(super) enum Piece {
+pub(super) enum ReplacementPiece {
     Text(String),
     Group(usize),
     /// `\U`, `\L`, `\u`, `\l`, `\E`.

@@ -12,7 +12,7 @@ use allowed::Allowed;
 use imgbuild_base::{Arch, Epoch, Kind};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_recipe::content;
-use imgbuild_scripts::install::{Installed, Request, install};
+use imgbuild_scripts::install::{InstallRequest, Installed, install};
 use imgbuild_systemd::{UnitFile, UnitName, refusal};
 use judge::Judged;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +32,7 @@ fn names(list: &str) -> Vec<&str> {
 
 /// What imgbuild makes of packages.
 fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
-    let request = Request {
+    let request = InstallRequest {
         packages,
         arch,
         now: Epoch::from_u32(NOW),

@@ -10,7 +10,7 @@ pub(super) const POOL: &str = "default";
 pub(in crate::images::formats) const MEMORY: u32 = 512;
 
 /// A node as libvirt sees it.
-pub(super) struct Guest<'a> {
+pub(super) struct LibvirtGuest<'a> {
     pub(super) node: &'a Node,
     /// The image's file in the output directory.
     pub(super) image: &'a str,
@@ -21,7 +21,7 @@ pub(super) struct Guest<'a> {
 }
 
 /// The cluster as libvirt sees it.
-pub(super) struct Cluster<'a> {
+pub(super) struct LibvirtCluster<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) name: &'a str,
     /// What libvirt calls the images' format.
@@ -30,7 +30,7 @@ pub(super) struct Cluster<'a> {
     pub(super) firmware: &'static [(&'static str, &'static str)],
     /// Files that the images build upon.
     pub(super) bases: Vec<&'a str>,
-    pub(super) guests: Vec<Guest<'a>>,
+    pub(super) guests: Vec<LibvirtGuest<'a>>,
 }
 
 /// The address of a node's network card: the one by which the node finds it, or one that
@@ -50,13 +50,13 @@ pub(in crate::images::formats) const fn machine(arch: Arch) -> (&'static str, &'
     }
 }
 
-impl Guest<'_> {
+impl LibvirtGuest<'_> {
     pub(super) fn has_tpm(&self) -> bool {
         self.node.image.encrypt == Encryption::Tpm2
     }
 
     /// The name of its disk in the pool.
-    pub(super) fn volume(&self, cluster: &Cluster<'_>) -> String {
+    pub(super) fn volume(&self, cluster: &LibvirtCluster<'_>) -> String {
         format!("{}.{}", self.name, cluster.driver)
     }
 }

@@ -1,13 +1,13 @@
 //! A node's machine (libvirt's `formatdomain`).
 
-use super::cluster::{Cluster, Guest, MEMORY, POOL, machine};
+use super::cluster::{LibvirtCluster, LibvirtGuest, MEMORY, POOL, machine};
 
 const TPM: &str = r#"    <tpm>
       <backend type="emulator" version="2.0"/>
     </tpm>
 "#;
 
-fn firmware(cluster: &Cluster<'_>) -> String {
+fn firmware(cluster: &LibvirtCluster<'_>) -> String {
     if cluster.firmware.is_empty() {
         return String::new();
     }
@@ -20,7 +20,7 @@ fn firmware(cluster: &Cluster<'_>) -> String {
 
 /// The domain: UEFI firmware of libvirt's choice, among those that start the images; disk
 /// and network by virtio; a serial console and no screen.
-pub(super) fn xml(cluster: &Cluster<'_>, guest: &Guest<'_>) -> String {
+pub(super) fn xml(cluster: &LibvirtCluster<'_>, guest: &LibvirtGuest<'_>) -> String {
     let (arch, machine) = machine(cluster.recipe.image.arch);
     format!(
         r#"<domain type="kvm">

@@ -16,7 +16,7 @@ use crate::images::assembly::Assembly;
 use crate::output::OutDir;
 use crate::project::formats;
 use crate::project::request::Request;
-use cluster::{Cluster, Guest};
+use cluster::{LibvirtCluster, LibvirtGuest};
 use imgbuild_base::{AnyError, Digest, Failure};
 use imgbuild_recipe::resolved::{Format, Node};
 use rayon::prelude::*;
@@ -72,7 +72,7 @@ fn cluster<'a>(
     request: &'a Request,
     format: Option<Format>,
     images: &'a [BuiltImage],
-) -> Result<Cluster<'a>, AnyError> {
+) -> Result<LibvirtCluster<'a>, AnyError> {
     let recipe = &request.project.recipe;
     let name = recipe.cluster.name.as_str();
     let of_format: Vec<&BuiltImage> = images
@@ -84,14 +84,14 @@ fn cluster<'a>(
         let image = image.ok_or_else(|| {
             Failure::Other.error(format!("{} has no image for libvirt", node.name))
         })?;
-        Ok(Guest {
+        Ok(LibvirtGuest {
             node,
             image: &image.name,
             name: format!("{name}-{}", node.name),
             mac: mac(node),
         })
     };
-    Ok(Cluster {
+    Ok(LibvirtCluster {
         recipe,
         name,
         driver: match format {

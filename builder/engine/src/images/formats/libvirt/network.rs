@@ -1,6 +1,6 @@
 //! The cluster's network (libvirt's `formatnetwork`).
 
-use super::cluster::Cluster;
+use super::cluster::LibvirtCluster;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Addressing;
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use std::net::IpAddr;
 /// translates addresses on the way out; without one the network is isolated, and the host has
 /// an address that is free, so that it reaches the nodes. Nodes that ask a DHCP server get the
 /// very addresses of the recipe.
-pub(super) fn xml(cluster: &Cluster<'_>) -> String {
+pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
     let gateway = gateway(cluster.recipe);
     let forward = match gateway {
         Some(_) => "  <forward mode=\"nat\"/>\n",
@@ -53,7 +53,7 @@ fn free_address(recipe: &Recipe) -> Option<IpAddr> {
         .find(|address| !taken(address))
 }
 
-fn ip(cluster: &Cluster<'_>, host: IpAddr) -> String {
+fn ip(cluster: &LibvirtCluster<'_>, host: IpAddr) -> String {
     let family = match host {
         IpAddr::V4(_) => "ipv4",
         IpAddr::V6(_) => "ipv6",

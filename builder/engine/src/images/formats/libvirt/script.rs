@@ -1,10 +1,10 @@
 //! A shell script that makes network, disks and machines from a build's output.
 
-use super::cluster::{Cluster, MEMORY, machine};
+use super::cluster::{LibvirtCluster, MEMORY, machine};
 use std::fmt::Write as _;
 
 /// The script. Names are made of letters, digits, `-` and `.` only: nothing needs quoting.
-pub(super) fn text(cluster: &Cluster<'_>) -> String {
+pub(super) fn text(cluster: &LibvirtCluster<'_>) -> String {
     let name = cluster.name;
     let mut text = format!(
         r#"#!/bin/sh

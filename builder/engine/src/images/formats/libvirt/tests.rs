@@ -7,15 +7,19 @@ network = { subnet = "10.0.0.0/24" }
 node = [{ name = "a", address = "10.0.0.1" }, { name = "b", address = "10.0.0.2" }]
 "#;
 
-fn with_cluster<T>(recipe: &str, secure_boot: bool, use_it: impl Fn(&Cluster<'_>) -> T) -> T {
+fn with_cluster<T>(
+    recipe: &str,
+    secure_boot: bool,
+    use_it: impl Fn(&LibvirtCluster<'_>) -> T,
+) -> T {
     let recipe = imgbuild_recipe::load(recipe, "home.toml").unwrap();
-    let guests = recipe.nodes.iter().map(|node| Guest {
+    let guests = recipe.nodes.iter().map(|node| LibvirtGuest {
         node,
         image: "image",
         name: format!("home-{}", node.name),
         mac: mac(node),
     });
-    use_it(&Cluster {
+    use_it(&LibvirtCluster {
         recipe: &recipe,
         name: "home",
         driver: "qcow2",

@@ -1,22 +1,22 @@
 //! Calls, of awk's own functions and of the program's.
 
 use super::records::split;
-use super::{Frame, Machine, StatementExit};
+use super::{AwkInterpreter, Frame, StatementExit};
 use crate::Invocation;
 use crate::utilities::awk::format::{count, format_values};
 use crate::utilities::awk::program::Expression;
-use crate::utilities::awk::value::Value;
+use crate::utilities::awk::value::AwkValue;
 
 /// How deep calls may lie in each other.
 const MOST_CALLS: u32 = 100;
 
-impl Machine<'_> {
+impl AwkInterpreter<'_> {
     pub(super) fn function(
         &mut self,
         call: &mut Invocation<'_>,
         name: &str,
         arguments: &[Expression],
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         if self.program.functions.contains_key(name) {
             return self.own_function(call, name, arguments);
         }
@@ -27,7 +27,7 @@ impl Machine<'_> {
                 if let [Expression::Variable(array)] = arguments
                     && let Some(array) = self.arrays.get(&self.array_name(array))
                 {
-                    return Ok(Value::Number(count(array.len())));
+                    return Ok(AwkValue::Number(count(array.len())));
                 }
             }
             "match" => {
@@ -40,10 +40,10 @@ impl Machine<'_> {
                         (count(start), count(found.as_str().chars().count()))
                     });
                     self.variables
-                        .insert("RSTART".to_owned(), Value::Number(start));
+                        .insert("RSTART".to_owned(), AwkValue::Number(start));
                     self.variables
-                        .insert("RLENGTH".to_owned(), Value::Number(length));
-                    return Ok(Value::Number(start));
+                        .insert("RLENGTH".to_owned(), AwkValue::Number(length));
+                    return Ok(AwkValue::Number(start));
                 }
             }
             _ => {}
@@ -52,19 +52,19 @@ impl Machine<'_> {
         for argument in arguments {
             values.push(self.value(call, argument)?);
         }
-        let text = |at: usize| values.get(at).map(Value::text).unwrap_or_default();
-        let number = |at: usize| values.get(at).map_or(0.0, Value::number);
+        let text = |at: usize| values.get(at).map(AwkValue::text).unwrap_or_default();
+        let number = |at: usize| values.get(at).map_or(0.0, AwkValue::number);
         Ok(match name {
-            "length" if values.is_empty() => Value::Number(count(self.record.chars().count())),
-            "length" => Value::Number(count(text(0).chars().count())),
-            "tolower" => Value::Text(text(0).to_lowercase()),
-            "toupper" => Value::Text(text(0).to_uppercase()),
+            "length" if values.is_empty() => AwkValue::Number(count(self.record.chars().count())),
+            "length" => AwkValue::Number(count(text(0).chars().count())),
+            "tolower" => AwkValue::Text(text(0).to_lowercase()),
+            "toupper" => AwkValue::Text(text(0).to_uppercase()),
             "index" => {
                 let (whole, part) = (text(0), text(1));
                 let at = whole
                     .find(&part)
                     .map_or(0, |at| whole[..at].chars().count() + 1);
-                Value::Number(count(at))
+                AwkValue::Number(count(at))
             }
             "substr" => {
                 let whole: Vec<char> = text(0).chars().collect();
@@ -78,17 +78,19 @@ impl Machine<'_> {
                     let place = count(*at) + 1.0;
                     place >= start && place < end
                 });
-                Value::Text(places.map(|(_, char)| *char).collect())
+                AwkValue::Text(places.map(|(_, char)| *char).collect())
             }
-            "sprintf" => Value::Text(format_values(&text(0), values.get(1..).unwrap_or_default())),
-            "int" => Value::Number(number(0).trunc()),
-            "sqrt" => Value::Number(number(0).sqrt()),
-            "exp" => Value::Number(number(0).exp()),
-            "log" => Value::Number(number(0).ln()),
-            "sin" => Value::Number(number(0).sin()),
-            "cos" => Value::Number(number(0).cos()),
-            "atan2" => Value::Number(number(0).atan2(number(1))),
-            "close" | "fflush" => Value::Number(0.0),
+            "sprintf" => {
+                AwkValue::Text(format_values(&text(0), values.get(1..).unwrap_or_default()))
+            }
+            "int" => AwkValue::Number(number(0).trunc()),
+            "sqrt" => AwkValue::Number(number(0).sqrt()),
+            "exp" => AwkValue::Number(number(0).exp()),
+            "log" => AwkValue::Number(number(0).ln()),
+            "sin" => AwkValue::Number(number(0).sin()),
+            "cos" => AwkValue::Number(number(0).cos()),
+            "atan2" => AwkValue::Number(number(0).atan2(number(1))),
+            "close" | "fflush" => AwkValue::Number(0.0),
             "rand" | "srand" | "systime" => {
                 return Err(call
                     .impossible(
@@ -105,10 +107,10 @@ impl Machine<'_> {
         call: &mut Invocation<'_>,
         name: &str,
         arguments: &[Expression],
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         let program = self.program;
         let Some(function) = program.functions.get(name) else {
-            return Ok(Value::Unset);
+            return Ok(AwkValue::Unset);
         };
         self.depth += 1;
         if self.depth > MOST_CALLS {
@@ -129,7 +131,7 @@ impl Machine<'_> {
             frame.arrays.insert(parameter.clone(), array);
             let value = match arguments.get(position) {
                 Some(argument) => self.value(call, argument)?,
-                None => Value::Unset,
+                None => AwkValue::Unset,
             };
             frame.variables.insert(parameter.clone(), value);
         }
@@ -138,7 +140,7 @@ impl Machine<'_> {
         self.frames.pop();
         self.depth -= 1;
         match result {
-            Ok(()) => Ok(Value::Unset),
+            Ok(()) => Ok(AwkValue::Unset),
             Err(StatementExit::Return(value)) => Ok(value),
             Err(leave) => Err(leave),
         }
@@ -149,7 +151,7 @@ impl Machine<'_> {
         call: &mut Invocation<'_>,
         all: bool,
         arguments: &[Expression],
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         let (pattern, replacement) = match arguments {
             [pattern, replacement, ..] => (pattern, replacement),
             _ => return Err(call.unknown_argument("sub() without a replacement").into()),
@@ -187,16 +189,16 @@ impl Machine<'_> {
         if made > 0 {
             result.push_str(&text[copied..]);
             call.charge(result.len())?;
-            self.store(call, place, Value::Text(result))?;
+            self.store(call, place, AwkValue::Text(result))?;
         }
-        Ok(Value::Number(count(made)))
+        Ok(AwkValue::Number(count(made)))
     }
 
     fn split_into(
         &mut self,
         call: &mut Invocation<'_>,
         arguments: &[Expression],
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         let (text, array) = match arguments {
             [text, Expression::Variable(array), ..] => (text, self.array_name(array)),
             _ => return Err(call.unknown_argument("split() without an array").into()),
@@ -210,9 +212,9 @@ impl Machine<'_> {
         let pieces = split(&text, &separator);
         let made = pieces.len();
         let pairs = pieces.into_iter().enumerate();
-        let pairs = pairs.map(|(at, piece)| ((at + 1).to_string(), Value::Input(piece)));
+        let pairs = pairs.map(|(at, piece)| ((at + 1).to_string(), AwkValue::Input(piece)));
         self.arrays.insert(array, pairs.collect());
-        Ok(Value::Number(count(made)))
+        Ok(AwkValue::Number(count(made)))
     }
 
     pub(super) fn formatted(
@@ -224,7 +226,7 @@ impl Machine<'_> {
         for value in values {
             results.push(self.value(call, value)?);
         }
-        let format = results.first().map(Value::text).unwrap_or_default();
+        let format = results.first().map(AwkValue::text).unwrap_or_default();
         Ok(format_values(&format, results.get(1..).unwrap_or_default()))
     }
 }

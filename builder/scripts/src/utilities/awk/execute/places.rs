@@ -1,20 +1,20 @@
 //! Where values are kept: variables, elements of arrays, fields.
 
-use super::{Machine, StatementExit};
+use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;
 use crate::utilities::awk::format::integer;
 use crate::utilities::awk::program::Expression;
-use crate::utilities::awk::value::Value;
+use crate::utilities::awk::value::AwkValue;
 
-impl Machine<'_> {
+impl AwkInterpreter<'_> {
     pub(super) fn array_name(&self, name: &str) -> String {
         let own = self.frames.last().and_then(|frame| frame.arrays.get(name));
         own.cloned().unwrap_or_else(|| name.to_owned())
     }
 
-    pub(super) fn variable(&self, name: &str) -> Value {
+    pub(super) fn variable(&self, name: &str) -> AwkValue {
         if name == "NF" {
-            return Value::Number(f64::from(
+            return AwkValue::Number(f64::from(
                 u32::try_from(self.fields.len()).unwrap_or(u32::MAX),
             ));
         }
@@ -27,7 +27,7 @@ impl Machine<'_> {
             .unwrap_or_default()
     }
 
-    pub(super) fn set_variable(&mut self, name: &str, value: Value) {
+    pub(super) fn set_variable(&mut self, name: &str, value: AwkValue) {
         if name == "NF" {
             let count = usize::try_from(integer(value.number()))
                 .unwrap_or(0)
@@ -63,7 +63,7 @@ impl Machine<'_> {
         &mut self,
         call: &mut Invocation<'_>,
         place: &Expression,
-        value: Value,
+        value: AwkValue,
     ) -> Result<(), StatementExit> {
         match place {
             Expression::Variable(name) => self.set_variable(name, value),
@@ -85,7 +85,7 @@ impl Machine<'_> {
     pub(super) fn text_of(&self, name: &str) -> String {
         self.variables
             .get(name)
-            .map(Value::text)
+            .map(AwkValue::text)
             .unwrap_or_default()
     }
 }

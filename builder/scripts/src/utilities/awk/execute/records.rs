@@ -1,11 +1,11 @@
 //! Records and their fields.
 
-use super::Machine;
-use crate::utilities::awk::value::Value;
+use super::AwkInterpreter;
+use crate::utilities::awk::value::AwkValue;
 use crate::utilities::regexes::{Syntax, compile};
 use crate::{InterpretError, Invocation, decode};
 
-impl Machine<'_> {
+impl AwkInterpreter<'_> {
     /// The next record becomes `$0`; `false` at the end of everything.
     pub(super) fn read_record(
         &mut self,
@@ -16,9 +16,9 @@ impl Machine<'_> {
             if let Some(record) = self.pending.pop_front() {
                 self.set_record(record);
                 for name in ["NR", "FNR"] {
-                    let count = self.variables.get(name).map_or(0.0, Value::number);
+                    let count = self.variables.get(name).map_or(0.0, AwkValue::number);
                     self.variables
-                        .insert(name.to_owned(), Value::Number(count + 1.0));
+                        .insert(name.to_owned(), AwkValue::Number(count + 1.0));
                 }
                 return Ok(true);
             }
@@ -29,9 +29,10 @@ impl Machine<'_> {
                 None => "-".to_owned(),
             };
             self.read_any = true;
-            self.variables.insert("FNR".to_owned(), Value::Number(0.0));
             self.variables
-                .insert("FILENAME".to_owned(), Value::Text(file.clone()));
+                .insert("FNR".to_owned(), AwkValue::Number(0.0));
+            self.variables
+                .insert("FILENAME".to_owned(), AwkValue::Text(file.clone()));
             match call.read(&file)? {
                 Ok(content) => self.split_records(&decode(&content)),
                 Err(error) => call.complain(format!("cannot open {file}: {error}"))?,
@@ -67,13 +68,13 @@ impl Machine<'_> {
         self.record = record;
     }
 
-    pub(super) fn field(&self, index: usize) -> Value {
+    pub(super) fn field(&self, index: usize) -> AwkValue {
         match index.checked_sub(1) {
-            None => Value::Input(self.record.clone()),
+            None => AwkValue::Input(self.record.clone()),
             Some(at) => self
                 .fields
                 .get(at)
-                .map_or(Value::Unset, |text| Value::Input(text.clone())),
+                .map_or(AwkValue::Unset, |text| AwkValue::Input(text.clone())),
         }
     }
 

@@ -1,14 +1,14 @@
 //! What expressions come to.
 
-use super::{Machine, StatementExit};
+use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;
 use crate::utilities::awk::format::integer;
 use crate::utilities::awk::program::Expression;
-use crate::utilities::awk::value::Value;
+use crate::utilities::awk::value::AwkValue;
 use crate::utilities::regexes::{Syntax, compile};
 use fancy_regex::Regex;
 
-impl Machine<'_> {
+impl AwkInterpreter<'_> {
     pub(super) fn regex(
         &mut self,
         call: &mut Invocation<'_>,
@@ -26,13 +26,13 @@ impl Machine<'_> {
         &mut self,
         call: &mut Invocation<'_>,
         expression: &Expression,
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         Ok(match expression {
-            Expression::Number(number) => Value::Number(*number),
-            Expression::Text(text) => Value::Text(text.clone()),
+            Expression::Number(number) => AwkValue::Number(*number),
+            Expression::Text(text) => AwkValue::Text(text.clone()),
             Expression::Regex(_) => {
                 let regex = self.regex(call, expression)?;
-                Value::of(regex.is_match(&self.record).unwrap_or(false))
+                AwkValue::of(regex.is_match(&self.record).unwrap_or(false))
             }
             Expression::Variable(name) => self.variable(name),
             Expression::Field(index) => {
@@ -52,7 +52,7 @@ impl Machine<'_> {
             Expression::In(index, array) => {
                 let key = self.key(call, index)?;
                 let array = self.array_name(array);
-                Value::of(
+                AwkValue::of(
                     self.arrays
                         .get(&array)
                         .is_some_and(|array| array.contains_key(&key)),
@@ -65,7 +65,7 @@ impl Machine<'_> {
                     operator => {
                         let left = self.value(call, place)?.number();
                         let operator = operator.trim_end_matches('=');
-                        Value::Number(arithmetic(operator, left, right.number()))
+                        AwkValue::Number(arithmetic(operator, left, right.number()))
                     }
                 };
                 self.store(call, place, value.clone())?;
@@ -73,8 +73,8 @@ impl Machine<'_> {
             }
             Expression::Step(place, step, after) => {
                 let old = self.value(call, place)?.number();
-                self.store(call, place, Value::Number(old + step))?;
-                Value::Number(if *after { old } else { old + step })
+                self.store(call, place, AwkValue::Number(old + step))?;
+                AwkValue::Number(if *after { old } else { old + step })
             }
             Expression::Ternary(condition, yes, no) => {
                 let branch = if self.value(call, condition)?.is_true() {
@@ -87,9 +87,9 @@ impl Machine<'_> {
             Expression::Unary(operator, inner) => {
                 let value = self.value(call, inner)?;
                 match *operator {
-                    "!" => Value::of(!value.is_true()),
-                    "-" => Value::Number(-value.number()),
-                    "+" => Value::Number(value.number()),
+                    "!" => AwkValue::of(!value.is_true()),
+                    "-" => AwkValue::Number(-value.number()),
+                    "+" => AwkValue::Number(value.number()),
                     _ => value,
                 }
             }
@@ -99,14 +99,14 @@ impl Machine<'_> {
             Expression::Getline(place) => {
                 let before = self.record.clone();
                 if !self.read_record(call)? {
-                    return Ok(Value::Number(0.0));
+                    return Ok(AwkValue::Number(0.0));
                 }
                 if let Some(place) = place {
                     let line = std::mem::take(&mut self.record);
                     self.set_record(before);
-                    self.store(call, place, Value::Input(line))?;
+                    self.store(call, place, AwkValue::Input(line))?;
                 }
-                Value::Number(1.0)
+                AwkValue::Number(1.0)
             }
             Expression::Call(name, arguments) => self.function(call, name, arguments)?,
         })
@@ -118,34 +118,34 @@ impl Machine<'_> {
         operator: &str,
         left: &Expression,
         right: &Expression,
-    ) -> Result<Value, StatementExit> {
+    ) -> Result<AwkValue, StatementExit> {
         let left = self.value(call, left)?;
         match operator {
-            "&&" if !left.is_true() => return Ok(Value::of(false)),
-            "||" if left.is_true() => return Ok(Value::of(true)),
+            "&&" if !left.is_true() => return Ok(AwkValue::of(false)),
+            "||" if left.is_true() => return Ok(AwkValue::of(true)),
             "~" | "!~" => {
                 let regex = self.regex(call, right)?;
                 let hit = regex.is_match(&left.text()).unwrap_or(false);
-                return Ok(Value::of(hit == (operator == "~")));
+                return Ok(AwkValue::of(hit == (operator == "~")));
             }
             _ => {}
         }
         let right = self.value(call, right)?;
         Ok(match operator {
-            "&&" | "||" => Value::of(right.is_true()),
+            "&&" | "||" => AwkValue::of(right.is_true()),
             " " => {
                 let mut text = left.text();
                 text.push_str(&right.text());
                 call.charge(text.len())?;
-                Value::Text(text)
+                AwkValue::Text(text)
             }
-            "<" => Value::of(left.compare(&right).is_lt()),
-            "<=" => Value::of(left.compare(&right).is_le()),
-            "==" => Value::of(left.compare(&right).is_eq()),
-            "!=" => Value::of(left.compare(&right).is_ne()),
-            ">" => Value::of(left.compare(&right).is_gt()),
-            ">=" => Value::of(left.compare(&right).is_ge()),
-            operator => Value::Number(arithmetic(operator, left.number(), right.number())),
+            "<" => AwkValue::of(left.compare(&right).is_lt()),
+            "<=" => AwkValue::of(left.compare(&right).is_le()),
+            "==" => AwkValue::of(left.compare(&right).is_eq()),
+            "!=" => AwkValue::of(left.compare(&right).is_ne()),
+            ">" => AwkValue::of(left.compare(&right).is_gt()),
+            ">=" => AwkValue::of(left.compare(&right).is_ge()),
+            operator => AwkValue::Number(arithmetic(operator, left.number(), right.number())),
         })
     }
 }

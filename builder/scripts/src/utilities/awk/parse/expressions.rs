@@ -1,10 +1,10 @@
 //! Expressions, the loosest operator first.
 
-use super::Parser;
-use crate::utilities::awk::lexer::Token;
+use super::AwkParser;
+use crate::utilities::awk::lexer::AwkToken;
 use crate::utilities::awk::program::Expression;
 
-impl Parser {
+impl AwkParser {
     /// Expressions separated by commas up to `close`.
     pub(super) fn list(&mut self, close: &str) -> Result<Vec<Expression>, String> {
         let outer = std::mem::replace(&mut self.in_print, false);
@@ -24,7 +24,7 @@ impl Parser {
         self.deeper()?;
         let left = self.ternary()?;
         let operator = match *self.peek() {
-            Token::Operator(own @ ("=" | "+=" | "-=" | "*=" | "/=" | "%=" | "^=")) => Some(own),
+            AwkToken::Operator(own @ ("=" | "+=" | "-=" | "*=" | "/=" | "%=" | "^=")) => Some(own),
             _ => None,
         };
         let is_place = matches!(
@@ -93,7 +93,7 @@ impl Parser {
                 left = Expression::Binary(" ", Box::new(left), Box::new(right));
                 continue;
             }
-            let Token::Operator(operator) = *self.peek() else {
+            let AwkToken::Operator(operator) = *self.peek() else {
                 return Ok(left);
             };
             if !operators.contains(&operator) || (operator == ">" && self.in_print) {
@@ -109,12 +109,12 @@ impl Parser {
     /// Whether what comes next can be joined to what stands before it.
     fn value_begins(&self) -> bool {
         match self.peek() {
-            Token::Number(_)
-            | Token::Text(_)
-            | Token::Name(_)
-            | Token::Call(_)
-            | Token::Regex(_) => true,
-            Token::Operator(operator) => {
+            AwkToken::Number(_)
+            | AwkToken::Text(_)
+            | AwkToken::Name(_)
+            | AwkToken::Call(_)
+            | AwkToken::Regex(_) => true,
+            AwkToken::Operator(operator) => {
                 matches!(*operator, "(" | "$" | "!" | "-" | "+" | "++" | "--")
             }
             _ => false,
@@ -123,7 +123,7 @@ impl Parser {
 
     fn product(&mut self) -> Result<Expression, String> {
         let mut left = self.unary()?;
-        while let Token::Operator(operator @ ("*" | "/" | "%")) = *self.peek() {
+        while let AwkToken::Operator(operator @ ("*" | "/" | "%")) = *self.peek() {
             self.at += 1;
             let right = self.unary()?;
             left = Expression::Binary(operator, Box::new(left), Box::new(right));
@@ -134,7 +134,7 @@ impl Parser {
     fn unary(&mut self) -> Result<Expression, String> {
         self.deeper()?;
         let result = match *self.peek() {
-            Token::Operator(operator @ ("!" | "-" | "+")) => {
+            AwkToken::Operator(operator @ ("!" | "-" | "+")) => {
                 self.at += 1;
                 Expression::Unary(operator, Box::new(self.unary()?))
             }
@@ -180,29 +180,29 @@ impl Parser {
 
     fn primary(&mut self) -> Result<Expression, String> {
         match self.next() {
-            Token::Number(number) => Ok(Expression::Number(number)),
-            Token::Text(text) => Ok(Expression::Text(text)),
-            Token::Regex(text) => Ok(Expression::Regex(text)),
-            Token::Name(name) => match self.eat("[") {
+            AwkToken::Number(number) => Ok(Expression::Number(number)),
+            AwkToken::Text(text) => Ok(Expression::Text(text)),
+            AwkToken::Regex(text) => Ok(Expression::Regex(text)),
+            AwkToken::Name(name) => match self.eat("[") {
                 true => Ok(Expression::Element(name, self.list("]")?)),
                 false if name == "length" => Ok(Expression::Call(name, Vec::new())),
                 false => Ok(Expression::Variable(name)),
             },
-            Token::Call(name) => {
+            AwkToken::Call(name) => {
                 self.expect("(")?;
                 Ok(Expression::Call(name, self.list(")")?))
             }
-            Token::Operator("$") => {
+            AwkToken::Operator("$") => {
                 self.deeper()?;
                 let index = match *self.peek() {
-                    Token::Operator("++" | "--") => self.postfix()?,
-                    Token::Operator("-") => self.unary()?,
+                    AwkToken::Operator("++" | "--") => self.postfix()?,
+                    AwkToken::Operator("-") => self.unary()?,
                     _ => self.primary()?,
                 };
                 self.depth -= 1;
                 Ok(Expression::Field(Box::new(index)))
             }
-            Token::Operator("(") => {
+            AwkToken::Operator("(") => {
                 let mut values = self.list(")")?;
                 if values.len() == 1 {
                     // Grouping keeps a comparison from being taken for a redirection.
@@ -216,12 +216,12 @@ impl Parser {
                     false => self.error(),
                 }
             }
-            Token::Keyword("getline") => {
+            AwkToken::Keyword("getline") => {
                 if self.is("<") {
                     return Err("getline from a file".to_owned());
                 }
                 let place = match self.peek() {
-                    Token::Name(_) | Token::Operator("$") => Some(Box::new(self.primary()?)),
+                    AwkToken::Name(_) | AwkToken::Operator("$") => Some(Box::new(self.primary()?)),
                     _ => None,
                 };
                 Ok(Expression::Getline(place))
