@@ -30,6 +30,7 @@ mod shell;
 mod size;
 pub mod tree;
 mod untrusted;
+mod zeroed;
 
 pub use arch::{Arch, ArchError};
 pub use bounded::{Bounded, TooLarge};
@@ -47,3 +48,4 @@ pub use shell::quoted;
 pub use size::{ByteSize, SizeError};
 pub use tree::{Body, Entry, Kind, Meta, Tree};
 pub use untrusted::{Untrusted, visible_in_place, visible_json};
+pub use zeroed::resize_zeroed;

@@ -11,7 +11,7 @@
 
 use crate::disk::DiskImage;
 use flate2::{Compression, GzBuilder};
-use imgbuild_base::{ByteSize, Epoch};
+use imgbuild_base::{ByteSize, Epoch, resize_zeroed};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::ops::Range;
@@ -52,7 +52,10 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
             let end = part.end.min(at + piece);
             image.window(at..end).read_into(&mut buffer);
             // The disk may end before the image does.
-            buffer.resize(usize::try_from(end - at).map_err(io::Error::other)?, 0);
+            resize_zeroed(
+                &mut buffer,
+                usize::try_from(end - at).map_err(io::Error::other)?,
+            );
             gzip.write_all(&buffer)?;
             at = end;
         }

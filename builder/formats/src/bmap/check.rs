@@ -3,7 +3,7 @@
 use super::{BLOCK, text};
 use crate::disk::is_zero;
 use crate::source::Source;
-use imgbuild_base::{Digest, Hasher};
+use imgbuild_base::{Digest, Hasher, resize_zeroed};
 use std::fmt::Write as _;
 use std::io;
 use std::ops::Range;
@@ -96,7 +96,10 @@ fn read(
     while first < blocks.end {
         let end = blocks.end.min(first + TOGETHER);
         let bytes = (end * block).min(length) - first * block;
-        buffer.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
+        resize_zeroed(
+            &mut buffer,
+            usize::try_from(bytes).map_err(io::Error::other)?,
+        );
         disk.read_at(first * block, &mut buffer)?;
         take(first, &buffer)?;
         first = end;

@@ -1,6 +1,7 @@
 //! The disk in pieces of one size, as formats that store clusters or grains want it.
 
 use super::DiskImage;
+use imgbuild_base::resize_zeroed;
 use std::borrow::Cow;
 
 impl DiskImage {
@@ -16,7 +17,7 @@ impl DiskImage {
         }
         let mut cell = Vec::with_capacity(size);
         window.read_into(&mut cell);
-        cell.resize(size, 0);
+        resize_zeroed(&mut cell, size);
         Cow::Owned(cell)
     }
 }

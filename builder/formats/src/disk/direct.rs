@@ -6,6 +6,7 @@
 //! that does not have them is written to as usual.
 
 use fs_err::File;
+use imgbuild_base::resize_zeroed;
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -93,7 +94,7 @@ impl AlignedBuffer {
         if piece.as_ptr().align_offset(PAGE) == 0 {
             return piece;
         }
-        self.0.resize(PIECE + PAGE, 0);
+        resize_zeroed(&mut self.0, PIECE + PAGE);
         let start = self.0.as_ptr().align_offset(PAGE);
         let copy = &mut self.0[start..start + piece.len()];
         copy.copy_from_slice(piece);

@@ -1,7 +1,7 @@
 //! A stretch of a [`DiskImage`], to be compared, hashed or copied as one.
 
 use super::DiskImage;
-use imgbuild_base::{Digest, Hasher};
+use imgbuild_base::{Digest, Hasher, resize_zeroed};
 use std::ops::Range;
 
 /// The bytes of a disk from one place to another. Two windows are equal when a reader would
@@ -72,10 +72,10 @@ impl<'a> DiskWindow<'a> {
     pub fn read_into(&self, to: &mut Vec<u8>) {
         to.clear();
         for WindowContent { at, bytes } in &self.parts {
-            to.resize(usize::try_from(*at).unwrap_or(usize::MAX), 0);
+            resize_zeroed(to, usize::try_from(*at).unwrap_or(usize::MAX));
             to.extend_from_slice(bytes);
         }
-        to.resize(usize::try_from(self.length).unwrap_or(usize::MAX), 0);
+        resize_zeroed(to, usize::try_from(self.length).unwrap_or(usize::MAX));
     }
 
     /// The SHA-256 of its bytes.

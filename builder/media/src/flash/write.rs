@@ -14,7 +14,7 @@ use super::content::{DiskContent, PIECE};
 use super::preparation::Preparation;
 use super::target::WriteTarget;
 use imgbuild_base::event::Unit;
-use imgbuild_base::{ByteSize, Events, is_full};
+use imgbuild_base::{ByteSize, Events, is_full, resize_zeroed};
 use std::io;
 
 /// So much is under way at most: progress then says what the medium has, not what memory has.
@@ -260,7 +260,7 @@ fn same(
     start: u64,
     expected: &[u8],
 ) -> Result<(), CardWriteError> {
-    buffer.resize(expected.len(), 0);
+    resize_zeroed(buffer, expected.len());
     target
         .read_back(start, buffer)
         .map_err(|source| CardWriteError::Read { at: start, source })?;

@@ -6,7 +6,9 @@ use super::secure_boot;
 use imgbuild_attest::Manifest;
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, Hasher, with_causes};
+use imgbuild_base::{
+    AnyError, ByteSize, Digest, Events, Failure, Hasher, resize_zeroed, with_causes,
+};
 use imgbuild_formats::bmap;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::source::Source;
@@ -101,7 +103,10 @@ fn digest(disk: &impl Source) -> io::Result<Digest> {
     let mut at = 0;
     while at < size {
         let length = BLOCK.min(size - at);
-        block.resize(usize::try_from(length).map_err(io::Error::other)?, 0);
+        resize_zeroed(
+            &mut block,
+            usize::try_from(length).map_err(io::Error::other)?,
+        );
         disk.read_at(at, &mut block)?;
         hasher.update(&block);
         at += length;
