@@ -228,6 +228,13 @@ impl Machine {
         for words in hardware.identity {
             args.add(["-smbios", words]);
         }
+        if let Some(word) = self.accelerator.kernel_argument() {
+            // smbios-type-11(7): systemd-boot reads the first, a unified kernel image the second.
+            for reader in ["boot", "stub"] {
+                let value = format!("io.systemd.{reader}.kernel-cmdline-extra={word}");
+                args.pair("-smbios", format!("type=11,value={value}"));
+            }
+        }
         self.journal(args);
         if hardware.serial {
             args.add(["-serial", "chardev:console"]);
@@ -313,7 +320,9 @@ impl Machine {
             args.pair("-initrd", self.extract(boot, initramfs)?);
         }
         let command_line = self.text(boot, value("cmdline=").unwrap_or("cmdline.txt"))?;
-        Ok(command_line.trim().to_owned())
+        let mut words = vec![command_line.trim()];
+        words.extend(self.accelerator.kernel_argument());
+        Ok(words.join(" "))
     }
 
     fn text(&self, boot: Option<&Tree>, file: &str) -> Result<String, AnyError> {

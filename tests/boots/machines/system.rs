@@ -124,6 +124,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
 
     // The kernel: its command line, settings, modules.
     let line = console.run("cat /proc/cmdline");
+    let line = line.trim_end_matches(" norandmaps");
     assert!(line.ends_with(" printk.time=1 imgbuild.wait=55"), "{line}");
     assert_eq!(console.run("cat /proc/sys/vm/swappiness"), "11");
     assert_eq!(
