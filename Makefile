@@ -1,6 +1,7 @@
 # make                          build imgbuild (release) as target/release/imgbuild
 # make images RECIPE=pi-2node   build the program and all images of a recipe
-# make test                     install what the tests need (as root) and run all but the long ones
+# make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
+# make test-more                all other tests that a change has to pass
 # make test-long                run the long tests: larger clusters, and repeated compilations of etcd
 # make test-fast                run the tests that neither boot machines nor compile etcd
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
@@ -26,7 +27,7 @@ TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler efitools libvirt-clients mmdebstrap nginx-light \
 	osslsigncode prometheus python3-pip sbsigntool slurm-client slurmctld slurmd swtpm swtpm-tools virtinst
 
-.PHONY: all build install images test test-more test-long test-fast test-packages test-programs test-conda fuzz check check-docs bench dist dist-test docs book recording clean
+.PHONY: all build install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs bench dist dist-test docs book recording clean
 
 all: build
 
@@ -49,31 +50,32 @@ images: build
 # One test more than there are processors: they wait now and then, for a disk or a machine's clock.
 RUN_TESTS = RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 1))} \
 	$(CARGO) test --workspace --locked --no-fail-fast
+UNITS = --lib --bin imgbuild
 DRIVING = --test boots --test commands
 # Most containers have no loop devices, and only root may use them.
 LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
-# Tests without deadlines. They run beside the others, with the processor time that those leave.
-PATIENT = oracle:: patient::
-# What `make test` leaves to `make test-more`: these need programs that Debian has not, or take longer.
+# The commands that `make test` leaves to `make test-more`: these need programs that Debian does not have,
 MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: publishing:: secure_boot:: typed:: updates::
+# and these build from empty stores, or start etcd many times.
+MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: refusals:: store::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
 CLUSTERS = clusters::virtual_machines clusters::raspberry_pis::two_32_bit_pis
 
-test: test-packages test-programs
-	@failed=0; \
-	$(RUN_TESTS) -- $(PATIENT:%=--skip %) || failed=1; \
+# The unit tests run while the first commands wait for downloads.
+test: test-packages
+	$(RUN_TESTS) --no-run $(UNITS) $(DRIVING)
+	@failed=0; log=$$(mktemp); \
+	$(RUN_TESTS) $(UNITS) >$$log 2>&1 & units=$$!; \
+	$(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
+	wait $$units || failed=1; cat $$log; rm $$log; \
 	$(RUN_TESTS) --test boots -- $(CLUSTERS) || failed=1; \
-	$(RUN_TESTS) --test commands -- $(PATIENT:%=--skip %) $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
 	exit $$failed
 
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
-test-more: test-conda test-packages test-programs
+test-more: test-conda test-packages
+	$(RUN_TESTS) --no-run $(DRIVING)
+	$(RUN_TESTS) --no-run
 	@CARGO="$(CARGO)" CLUSTERS="$(CLUSTERS)" COMMANDS="$(MORE_COMMANDS)" SKIP="$(LOOPLESS)" tests/more
-
-# Compiles all tests.
-test-programs:
-	$(CARGO) test --workspace --locked --no-run $(DRIVING)
-	$(CARGO) test --workspace --locked --no-run
 
 # An hour and more. What only these prove, CI does not see: run them before a release.
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) buildah containerd containernetworking-plugins runc

@@ -103,7 +103,7 @@ fn names_that_cannot_be_are_refused_before_anything_is_built() {
 #[test]
 fn raspberry_pi_imager_is_led_to_the_names() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "pi-3node");
+    let recipe = recipe_copy(dir.path(), "pi-2node");
     let out = dir.path().join("out");
     let words = [
         "--format",
@@ -115,7 +115,7 @@ fn raspberry_pi_imager_is_led_to_the_names() {
     let list = fs_err::read(out.join("os-list.json")).unwrap();
     let list: Value = serde_json::from_slice(&list).unwrap();
     for (at, item) in list["os_list"].as_array().unwrap().iter().enumerate() {
-        let file = format!("raspberry-pi_pi-{at}.img.zst");
+        let file = format!("raspberry-pi_controller-{at}.img.zst");
         assert_eq!(item["url"], format!("https://example.org/{file}"));
         assert!(out.join(file).exists());
     }
