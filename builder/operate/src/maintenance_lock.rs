@@ -72,7 +72,7 @@ impl MaintenanceLock {
         }
         client.revoke(at, lease)?;
         let holder = client.values(at, KEY)?.into_values().next();
-        Ok(Err(holder.unwrap_or_else(|| "somebody".to_owned())))
+        Ok(Err(holder.unwrap_or_else(|| "another operation".to_owned())))
     }
 
     fn hold(client: &EtcdClient, addresses: &[MemberAddress], who: &str, lease: Lease) -> Self {

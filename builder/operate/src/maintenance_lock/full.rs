@@ -24,7 +24,9 @@ pub(super) fn wait(
         return Ok(false);
     };
     let name = holder(&before);
-    events.note(format!("waiting for {name}, who changes this cluster"));
+    events.note(format!(
+        "waiting for {name}, which is changing this cluster"
+    ));
     let since = Instant::now();
     while since.elapsed() < LIVES {
         std::thread::sleep(LOOK);
@@ -43,7 +45,7 @@ fn holder(permissions: &[(String, KeyAccess)]) -> String {
     let name = permissions
         .first()
         .and_then(|(key, _)| key.rsplit_once(' '));
-    name.map_or("somebody", |(who, _)| who).to_owned()
+    name.map_or("another operation", |(who, _)| who).to_owned()
 }
 
 /// Acquires the lock for `who` if it is free. `was_left`: another process may have seen as well that the
