@@ -56,8 +56,8 @@ DRIVING = --test boots --test commands
 LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
 # The commands that `make test` leaves to `make test-more`: these need programs that Debian does not have,
 MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: publishing:: secure_boot:: typed:: updates::
-# and these build from empty stores, or start etcd many times.
-MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: refusals:: store::
+# and these build from empty stores, start etcd many times, or compile it for arm64.
+MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: refusals:: store:: wifi::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
 CLUSTERS = clusters::virtual_machines clusters::raspberry_pis::two_32_bit_pis
 
