@@ -1,23 +1,11 @@
 //! Two cores carry three machines: most of them wait, for a disk, a clock or an election, while one
-//! boots. Who asks first boots first.
+//! boots. A test boots as soon as its machines fit, so that none waits behind a cluster while a core is idle.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 
 const PLACES: usize = 3;
 
-struct Queue {
-    free: usize,
-    /// The number that the next one who asks gets.
-    next: usize,
-    /// The number whose turn it is.
-    called: usize,
-}
-
-static QUEUE: Mutex<Queue> = Mutex::new(Queue {
-    free: PLACES,
-    next: 0,
-    called: 0,
-});
+static FREE: Mutex<usize> = Mutex::new(PLACES);
 static CHANGED: Condvar = Condvar::new();
 
 /// The right to boot; it ends where it is dropped.
@@ -34,21 +22,17 @@ pub fn cluster(machines: usize) -> Turn {
 }
 
 fn take(places: usize) -> Turn {
-    let mut queue = QUEUE.lock().unwrap_or_else(PoisonError::into_inner);
-    let number = queue.next;
-    queue.next += 1;
-    let mut queue = CHANGED
-        .wait_while(queue, |queue| queue.called != number || queue.free < places)
+    let free = FREE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut free = CHANGED
+        .wait_while(free, |free| *free < places)
         .unwrap_or_else(PoisonError::into_inner);
-    queue.free -= places;
-    queue.called += 1;
-    CHANGED.notify_all();
+    *free -= places;
     Turn(places)
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        QUEUE.lock().unwrap_or_else(PoisonError::into_inner).free += self.0;
+        *FREE.lock().unwrap_or_else(PoisonError::into_inner) += self.0;
         CHANGED.notify_all();
     }
 }

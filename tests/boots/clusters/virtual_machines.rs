@@ -20,7 +20,6 @@ const FLASHED: [&str; 2] = ["etcd-0", "etcd-1"];
 
 #[test]
 fn three_vms_form_a_cluster_and_survive() {
-    // Asked for first of all: a cluster that waits for its turn keeps others waiting.
     let _turn = turn::cluster(3);
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
