@@ -52,7 +52,7 @@ impl Accelerator {
     }
 
     /// What is added to the kernel's command line. QEMU reuses more of its translations when libraries have
-    /// the same addresses in all processes: a first boot takes a fifth less.
+    /// the same addresses in all processes: a first boot takes a fifth less on amd64, a twelfth on armhf.
     pub(crate) const fn kernel_argument(self) -> Option<&'static str> {
         match self {
             Self::Kvm => None,
