@@ -54,8 +54,8 @@ UNITS = --lib --bin imgbuild
 DRIVING = --test boots --test commands
 # Most containers have no loop devices, and only root may use them.
 LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
-# The commands that `make test` leaves to `make test-more`: these need programs that Debian does not have,
-MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: publishing:: secure_boot:: typed:: updates::
+# The commands that `make test` leaves to `make test-more`: these need MORE_PACKAGES or programs from elsewhere,
+MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: pictures:: publishing:: secure_boot:: typed:: updates::
 # and these build from empty stores, start etcd many times, or compile it for arm64.
 MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: refusals:: store:: wifi::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
