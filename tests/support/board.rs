@@ -56,17 +56,28 @@ pub fn boots_alone(recipe: &str, node: &str) {
 
 /// Waits until nothing more starts on a board, and nothing has failed. The journal has errors of drivers
 /// whose firmware QEMU does not emulate: not looked at.
+///
+/// The wait for the network may fail. It gives up after two minutes of the host's time, and on a busy host
+/// udev finds the USB card later than that. The member's answers show that the network works.
 #[track_caller]
 fn await_running_board(cluster: &mut Cluster, node: &str) {
-    cluster.wait(&format!("{node} running"), 300, |nodes| {
-        nodes[node].report.contains("state=running failed=0")
+    cluster.wait(&format!("{node} started"), 600, |nodes| {
+        let report = &nodes[node].report;
+        report.contains("state=running failed=0") || report.contains("state=degraded")
     });
+    let report = cluster.node(node).report;
+    if report.contains("state=degraded") {
+        assert!(report.contains(" failed=1 "), "{report}");
+        let late = "imgbuild-failed: systemd-networkd-wait-online.service";
+        cluster.await_console(node, 0, late, 60);
+        eprintln!("{node} found its network card late");
+    }
 }
 
 /// How often a board may be switched off and on again.
 const RESTARTS: u32 = 2;
-/// How long all boots of a board may take together. One takes about 180 CPU seconds.
-const BOOTS: Duration = Duration::from_secs(1200);
+/// How long all boots of a board may take together. One takes about 220 CPU seconds.
+const BOOTS: Duration = Duration::from_secs(1500);
 
 /// Waits until a node on its emulated board is healthy. Linux' driver of the board's SD controller
 /// has a race that QEMU's DMA controller meets now and then (`bcm2835_finish_data`, of a request

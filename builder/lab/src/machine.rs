@@ -140,12 +140,8 @@ impl Machine {
     /// Pi images only.
     pub fn arguments(&self, boot: Option<&Tree>) -> Result<Vec<OsString>, AnyError> {
         let mut args = Arguments::default();
-        args.add(["-accel", self.accelerator.qemu()]);
         args.add(["-nodefaults", "-display", "none", "-monitor", "none"]);
-        // The models of the Pi have as many processors as the boards.
-        if !matches!(self.kind, MachineKind::Raspi2b | MachineKind::Raspi3b) {
-            args.add(["-smp", "1"]);
-        }
+        self.one_processor(&mut args);
         args.pair(
             "-chardev",
             format!(
@@ -172,6 +168,21 @@ impl Machine {
         }
         self.unlocking(&mut args)?;
         Ok(args.0)
+    }
+
+    /// A kernel that patches its own code spins until all its processors have stopped. Where the host does not
+    /// run them all at once, that takes so long that units time out.
+    fn one_processor(&self, args: &mut Arguments) {
+        let chip = match self.kind {
+            MachineKind::Raspi2b => "bcm2836",
+            MachineKind::Raspi3b => "bcm2837",
+            MachineKind::Virtual(_) | MachineKind::PiOnVirt(_) => {
+                return args.add(["-accel", self.accelerator.qemu(), "-smp", "1"]);
+            }
+        };
+        // These models insist on four. With a thread each, even those that are off wake for every TLB flush.
+        args.add(["-accel", "tcg,thread=single"]);
+        args.pair("-global", format!("{chip}.enabled-cpus=1"));
     }
 
     fn unlocking(&self, args: &mut Arguments) -> std::io::Result<()> {
@@ -284,8 +295,9 @@ impl Machine {
         };
         args.add(["-machine", model]);
         let command_line = self.boot_files(args, boot)?;
-        // These models restart at once when their watchdog is switched on.
-        args.pair("-append", format!("{command_line} systemd.watchdog_sec=0"));
+        // These models restart at once when their watchdog is switched on, and only one processor is on.
+        let command_line = format!("{command_line} systemd.watchdog_sec=0 nr_cpus=1");
+        args.pair("-append", command_line);
         let file = self.extract(boot, device_tree)?;
         args.pair("-dtb", file);
         args.pair(
@@ -440,3 +452,6 @@ impl Arguments {
         self.0.push(value.into());
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,55 @@
+//! What keeps emulation quick. A boot succeeds without it, but only on a quiet host.
+
+use super::*;
+use imgbuild_base::{Epoch, Meta, TreePath};
+
+fn command_line(kind: MachineKind, accelerator: Accelerator) -> String {
+    let scratch = tempfile::tempdir().unwrap();
+    let mut boot = Tree::new();
+    for (name, text) in [
+        ("config.txt", "kernel=vmlinuz"),
+        ("cmdline.txt", "quiet"),
+        ("vmlinuz", ""),
+        ("bcm2836-rpi-2-b.dtb", ""),
+        ("bcm2837-rpi-3-b.dtb", ""),
+    ] {
+        let meta = Meta::root(0o644, Epoch::ZERO);
+        boot.put_file(TreePath::new(name).unwrap(), meta, text);
+    }
+    let machine = Machine {
+        kind,
+        accelerator,
+        disk: "disk".into(),
+        memory: 256,
+        mac: [2; 6],
+        network: "network".into(),
+        mtu: 1500,
+        console: "console.log".into(),
+        console_socket: "console".into(),
+        journal: "journal".into(),
+        scratch: scratch.path().into(),
+        clock: None,
+        unlock: None,
+    };
+    let arguments = machine.arguments(Some(&boot)).unwrap();
+    arguments.join(" ".as_ref()).into_string().unwrap()
+}
+
+#[test]
+fn boards_have_one_processor() {
+    for (kind, chip) in [
+        (MachineKind::Raspi2b, "bcm2836"),
+        (MachineKind::Raspi3b, "bcm2837"),
+    ] {
+        let line = command_line(kind, Accelerator::Tcg);
+        let one = format!("-accel tcg,thread=single -global {chip}.enabled-cpus=1");
+        assert!(line.contains(&one) && line.contains("nr_cpus=1"), "{line}");
+    }
+}
+
+#[test]
+fn addresses_are_random_unless_qemu_translates() {
+    let kind = MachineKind::PiOnVirt(Arch::Arm64);
+    assert!(command_line(kind, Accelerator::Tcg).contains("quiet norandmaps"));
+    assert!(!command_line(kind, Accelerator::Kvm).contains("norandmaps"));
+}
