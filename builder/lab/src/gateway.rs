@@ -19,7 +19,7 @@ use forward::ForwardListener;
 use imgbuild_base::{AnyError, Failure};
 use ipnet::IpNet;
 use link::SwitchLink;
-use smoltcp::iface::{Config, Interface, SocketSet};
+use smoltcp::iface::{Config, Interface, PollResult, SocketSet};
 use smoltcp::time::Instant;
 use smoltcp::wire::{EthernetAddress, HardwareAddress, IpCidr};
 use std::io;
@@ -35,8 +35,10 @@ const MAC: EthernetAddress = EthernetAddress([0x52, 0x55, 0x00, 0x00, 0x00, 0x01
 const LINK_LOCAL: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0x5055, 0xff, 0xfe00, 1);
 /// How long it sleeps at most: a new connection on loopback waits so long.
 const IDLE: Duration = Duration::from_millis(20);
-/// The same while connections are open.
+/// The same while data flows.
 const BUSY: Duration = Duration::from_millis(5);
+/// After this long without a packet it is idle, although connections may be open.
+const QUIET: Duration = Duration::from_millis(100);
 
 /// The loopback ports that lead to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,13 +97,14 @@ impl Gateway {
         let thread = std::thread::Builder::new()
             .name("gateway".to_owned())
             .spawn(move || {
+                let mut last_packet = std::time::Instant::now();
                 while !ended.load(Ordering::Relaxed) {
-                    let busy = listening.iter().any(ForwardListener::is_busy);
+                    let busy = last_packet.elapsed() < QUIET;
                     let longest = if busy { BUSY } else { IDLE };
                     let due = interface.poll_delay(Instant::now(), &sockets);
                     let due = due.map_or(longest, |due| longest.min(due.into()));
                     cable.wait(due);
-                    interface.poll(Instant::now(), &mut cable, &mut sockets);
+                    let received = interface.poll(Instant::now(), &mut cable, &mut sockets);
                     if let Some(server) = &mut server {
                         server.answer(&mut sockets);
                     }
@@ -109,7 +112,10 @@ impl Gateway {
                         one.accept(&mut interface, &mut sockets);
                         one.pump(&mut sockets);
                     }
-                    interface.poll(Instant::now(), &mut cable, &mut sockets);
+                    let sent = interface.poll(Instant::now(), &mut cable, &mut sockets);
+                    if [received, sent].contains(&PollResult::SocketStateChanged) {
+                        last_packet = std::time::Instant::now();
+                    }
                 }
             })?;
         Ok(Self {

@@ -52,10 +52,6 @@ impl ForwardListener {
         self.port
     }
 
-    pub(super) fn is_busy(&self) -> bool {
-        !self.open.is_empty()
-    }
-
     /// Takes new connections and begins their other halves.
     pub(super) fn accept(&mut self, interface: &mut Interface, sockets: &mut SocketSet<'_>) {
         while let Ok((here, _)) = self.listener.accept() {
