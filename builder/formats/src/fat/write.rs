@@ -349,7 +349,7 @@ fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> V
     let backup = sector.clone();
     sector.resize(6 * 512, 0);
     sector.extend(backup);
-    debug_assert_eq!(sector.len() as u64, 9 * SECTOR);
+    assert_eq!(sector.len() as u64, 9 * SECTOR);
     sector
 }
 
