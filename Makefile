@@ -50,25 +50,34 @@ images: build
 # One test more than there are processors: they wait now and then, for a disk or a machine's clock.
 RUN_TESTS = RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 1))} \
 	$(CARGO) test --workspace --locked --no-fail-fast
+# What a shell starts in the background ignores Ctrl-C otherwise.
+INTERRUPTIBLE = env --default-signal=INT
 UNITS = --lib --bin imgbuild
 DRIVING = --test boots --test commands
 # Most containers have no loop devices, and only root may use them.
 LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
 # The commands that `make test` leaves to `make test-more`: these need MORE_PACKAGES or programs from elsewhere,
 MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: pictures:: publishing:: secure_boot:: typed:: updates::
-# and these build from empty stores, start etcd many times, or compile it for arm64.
-MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: refusals:: store:: wifi::
+# and these build from empty stores, start etcd many times, compile it for arm64, or derive keys from passphrases.
+MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: pipelines:: refusals:: \
+	rights:: secret_encrypted:: store:: wifi::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
-CLUSTERS = clusters::virtual_machines clusters::raspberry_pis::two_32_bit_pis
+CLUSTERS = clusters::platforms::on_google clusters::raspberry_pis::two_32_bit_pis
 
-# The unit tests run while the first commands wait for downloads.
+# Incremental compiling costs a third more, and these mostly run once, in a new clone.
+test test-more check: export CARGO_INCREMENTAL ?= 0
+
+# All three run side by side, because each waits at times: for downloads, or for etcd to be compiled. Booting
+# machines have deadlines, so the others give way.
 test: test-packages
 	$(RUN_TESTS) --no-run $(UNITS) $(DRIVING)
-	@failed=0; log=$$(mktemp); \
-	$(RUN_TESTS) $(UNITS) >$$log 2>&1 & units=$$!; \
-	$(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
-	wait $$units || failed=1; cat $$log; rm $$log; \
-	$(RUN_TESTS) --test boots -- $(CLUSTERS) || failed=1; \
+	@failed=0; logs=$$(mktemp -d); \
+	nice -n 5 $(INTERRUPTIBLE) $(RUN_TESTS) $(UNITS) >$$logs/units 2>&1 & units=$$!; \
+	$(INTERRUPTIBLE) $(RUN_TESTS) --test boots -- $(CLUSTERS) >$$logs/boots 2>&1 & boots=$$!; \
+	nice -n 5 env $(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
+	wait $$units || failed=1; cat $$logs/units; \
+	echo "Waiting for the clusters of vm-3node and pi-2node"; \
+	wait $$boots || failed=1; cat $$logs/boots; rm -r $$logs; \
 	exit $$failed
 
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)

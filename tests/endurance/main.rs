@@ -1,5 +1,5 @@
-//! What takes too long for every change: `make test-long`. Some of it has a smaller form among the other
-//! tests; Raspberry Pi boards, power cuts and the node of many packages have none.
+//! What takes too long for every change: `make test-long`. docs/contributing/tests.md lists what only
+//! these tests prove.
 #![allow(
     clippy::print_stderr,
     reason = "what a machine's answers took is shown where a test fails"
@@ -15,12 +15,14 @@ mod support;
 mod clocks;
 mod clouds;
 mod compiled;
+mod dns;
 mod failing;
 mod fleet;
 mod kernels;
 mod latecomer;
 mod networks;
 mod newcomers;
+mod non_members;
 mod older;
 mod packages;
 mod platforms;

@@ -391,3 +391,13 @@ pub fn constrained_ca(dir: &Path) {
     let mut openssl = Command::new("openssl");
     must(openssl.current_dir(dir).args(line.split_whitespace()));
 }
+
+/// A new key pair; the path of its private half.
+pub fn new_ssh_key(dir: &Path, name: &str) -> String {
+    let path = dir.join(name).display().to_string();
+    super::tool(
+        "ssh-keygen",
+        &["-q", "-t", "ed25519", "-N", "", "-f", &path],
+    );
+    path
+}

@@ -7,28 +7,36 @@ use imgbuild_lab::Profile;
 use imgbuild_lab::hardware::Screen;
 use std::path::Path;
 
-/// The nodes of the clusters.
+/// The nodes of most clusters.
 pub const NODES: [&str; 2] = ["etcd-0", "etcd-1"];
 
-/// Two nodes on a platform form a cluster that keeps what is written to it, and their screens show that.
+/// Two nodes on a platform form a cluster.
 pub fn forms_a_cluster(machine: &str) {
-    let profile = Profile::named(machine).unwrap_or_else(|| panic!("no machine {machine}"));
-    let _turn = turn::cluster(NODES.len());
-    let (dir, out) = (scratch(), scratch());
-    let recipe = recipe(profile, dir.path());
-    let recipe = recipe.to_str().unwrap();
+    let dir = scratch();
+    let recipe = recipe(profile(machine), dir.path());
+    recipe_forms_a_cluster(machine, recipe.to_str().unwrap(), &NODES);
+}
+
+fn profile(machine: &str) -> &'static Profile {
+    Profile::named(machine).unwrap_or_else(|| panic!("no machine {machine}"))
+}
+
+/// The nodes form a cluster on a platform that keeps what is written to it, and their screens show that.
+pub fn recipe_forms_a_cluster(machine: &str, recipe: &str, nodes: &[&str]) {
+    let _turn = turn::cluster(nodes.len());
+    let out = scratch();
     let mut cluster = Cluster::start(recipe, out.path(), &["--machine", machine]);
     // On a busy machine two nodes in 64 bits of ARM took more than 900 s.
-    cluster.wait_healthy(&NODES, 1800);
-    for node in NODES {
+    cluster.wait_healthy(nodes, 1800);
+    for node in nodes {
         let console = cluster.console(node);
         // A second attempt could have hidden it.
         assert!(!console.contains("CANNOT START"), "{node}:\n{console}");
     }
-    cluster.put(NODES[0], "key", machine);
-    assert_eq!(cluster.get(NODES[1], "key").as_deref(), Some(machine));
-    if profile.hardware.screen != Screen::None {
-        cluster.assert_screen(NODES[1], &[NODES[1], "Addresses", "Certificates"]);
+    cluster.put(nodes[0], "key", machine);
+    assert_eq!(cluster.get(nodes[1], "key").as_deref(), Some(machine));
+    if profile(machine).hardware.screen != Screen::None {
+        cluster.assert_screen(nodes[1], &[nodes[1], "Addresses", "Certificates"]);
     }
     cluster.quit();
 }

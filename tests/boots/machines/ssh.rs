@@ -3,9 +3,9 @@
 
 use crate::support::cluster::Cluster;
 use crate::support::console::Console;
-use crate::support::inputs::assert_says;
+use crate::support::inputs::{assert_says, new_ssh_key};
 use crate::support::qemu::{ChangedQemu, DiskFile, built};
-use crate::support::{imgbuild, must, must_fail, repository, scratch, tool, turn};
+use crate::support::{imgbuild, must, must_fail, repository, scratch, turn};
 use std::path::Path;
 use std::process::Command;
 
@@ -14,7 +14,7 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
     const NODE: &str = "etcd-0";
     let _turn = turn::machine();
     let (dir, out) = (scratch(), scratch());
-    let key = new_key(dir.path(), "key");
+    let key = new_ssh_key(dir.path(), "key");
     let recipe = recipe_with_key(dir.path(), &key);
     let mut build = imgbuild();
     build.arg("build").arg(&recipe).arg("--out").arg(out.path());
@@ -69,7 +69,7 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
     assert_eq!(separation, "root 755\n");
 
     // Keys are the only way in, only this key, and nobody is taken for the node who is not.
-    let stranger = new_key(dir.path(), "stranger");
+    let stranger = new_ssh_key(dir.path(), "stranger");
     let refused = must_fail(&mut ssh(&stranger, NODE, &["true"]), 255);
     assert!(
         refused.contains("Permission denied (publickey)."),
@@ -112,16 +112,6 @@ fn judge_network(console: &mut Console) {
         "nameserver 10.42.0.254\nsearch a.example"
     );
     assert_says(&console.run("getent hosts registry"), &["10.42.0.7"]);
-}
-
-/// A new key pair; the path of its private half.
-pub(super) fn new_key(dir: &Path, name: &str) -> String {
-    let path = dir.join(name).display().to_string();
-    tool(
-        "ssh-keygen",
-        &["-q", "-t", "ed25519", "-N", "", "-f", &path],
-    );
-    path
 }
 
 /// The tests' own recipe with this key instead of its own.

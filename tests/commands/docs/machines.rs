@@ -32,7 +32,7 @@ fn every_machine_is_in_the_documents() {
 fn every_machine_boots_in_a_test() {
     let tests = TESTS.map(committed).concat();
     for machine in PROFILES {
-        let named = format!("forms_a_cluster(\"{}\")", machine.name);
+        let named = format!("forms_a_cluster(\"{}\"", machine.name);
         assert!(tests.contains(&named), "{TESTS:?} lack {}", machine.name);
     }
 }

@@ -1,8 +1,7 @@
 //! Nodes without etcd: the DNS servers of dns-2node.
 
-use super::ssh::new_key;
 use crate::support::cluster::Cluster;
-use crate::support::inputs::{assert_says, recipe_copy};
+use crate::support::inputs::{assert_says, new_ssh_key, recipe_copy};
 use crate::support::storages::free_port;
 use crate::support::{imgbuild, must, must_fail, scratch, turn};
 use std::path::Path;
@@ -15,7 +14,7 @@ const NAMES: &str = "local-zone: home.arpa. static\n";
 fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_work() {
     let _turn = turn::cluster(2);
     let (dir, out) = (scratch(), scratch());
-    let key = new_key(dir.path(), "key");
+    let key = new_ssh_key(dir.path(), "key");
     let recipe = recipe_copy(dir.path(), "dns-2node");
     let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
     let access = format!("deploy = true\nssh_keys = [\"{}\"]\n", public.trim());
