@@ -64,20 +64,18 @@ MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
 CLUSTERS = clusters::platforms::on_google clusters::raspberry_pis::two_32_bit_pis
 
-# Incremental compiling costs a third more, and these mostly run once, in a new clone.
+# These mostly run once, in a new clone, where incremental compiling only costs time.
 test test-more check: export CARGO_INCREMENTAL ?= 0
 
-# All three run side by side, because each waits at times: for downloads, or for etcd to be compiled. Booting
-# machines have deadlines, so the others give way.
+# The unit tests run while the first commands wait for downloads. Machines boot afterwards: QEMU needs up to twice
+# the CPU time when it shares a processor.
 test: test-packages
 	$(RUN_TESTS) --no-run $(UNITS) $(DRIVING)
-	@failed=0; logs=$$(mktemp -d); \
-	nice -n 5 $(INTERRUPTIBLE) $(RUN_TESTS) $(UNITS) >$$logs/units 2>&1 & units=$$!; \
-	$(INTERRUPTIBLE) $(RUN_TESTS) --test boots -- $(CLUSTERS) >$$logs/boots 2>&1 & boots=$$!; \
-	nice -n 5 env $(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
-	wait $$units || failed=1; cat $$logs/units; \
-	echo "Waiting for the clusters of vm-3node and pi-2node"; \
-	wait $$boots || failed=1; cat $$logs/boots; rm -r $$logs; \
+	@failed=0; log=$$(mktemp); \
+	$(INTERRUPTIBLE) $(RUN_TESTS) $(UNITS) >$$log 2>&1 & units=$$!; \
+	$(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
+	wait $$units || failed=1; cat $$log; rm $$log; \
+	$(RUN_TESTS) --test boots -- $(CLUSTERS) || failed=1; \
 	exit $$failed
 
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)

@@ -1,9 +1,9 @@
-//! Two cores carry three machines: most of them wait, for a disk, a clock or an election, while one
-//! boots. A test boots as soon as its machines fit, so that none waits behind a cluster while a core is idle.
+//! Limits how many machines boot at once: QEMU needs more CPU time for the same boot when it shares a processor.
+//! A test boots as soon as its machines fit, so that none waits behind a cluster while a processor is idle.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 
-const PLACES: usize = 3;
+const PLACES: usize = 2;
 
 static FREE: Mutex<usize> = Mutex::new(PLACES);
 static CHANGED: Condvar = Condvar::new();
