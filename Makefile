@@ -139,8 +139,10 @@ check-docs:
 	  fresh docs/output.md --output; \
 	  fresh docs/output.schema.json "--output --schema"
 
-bench: build
-	bash benches/run $(IMGBUILD)
+# Of the program as releases optimise it.
+bench:
+	$(CARGO) build --profile dist --locked --bin imgbuild
+	bash benches/run target/dist/imgbuild
 
 dist:
 	CARGO=$(CARGO) packaging/dist
