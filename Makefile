@@ -58,9 +58,10 @@ DRIVING = --test boots --test commands
 LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
 # The commands that `make test` leaves to `make test-more`: these need MORE_PACKAGES or programs from elsewhere,
 MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: pictures:: publishing:: secure_boot:: typed:: updates::
-# and these build from empty stores, start etcd many times, compile it for arm64, or derive keys from passphrases.
-MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: interruptions:: names:: overrides:: pipelines:: refusals:: \
-	rights:: secret_encrypted:: store:: wifi::
+# and these build from empty stores, start etcd many times, compile it for arm64, derive keys from passphrases,
+# or compress whole images.
+MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: flash::an_image_says interruptions:: names:: overrides:: \
+	pipelines:: refusals:: rights:: secret_encrypted:: store:: terminals:: wifi::
 # The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
 CLUSTERS = clusters::platforms::on_google clusters::raspberry_pis::two_32_bit_pis
 

@@ -73,7 +73,7 @@ fn named(text: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn one(text: &str, word: &str) -> String {
+pub(crate) fn one(text: &str, word: &str) -> String {
     let mut found = named(text).into_iter().filter(|line| line.contains(word));
     let line = found.next();
     line.unwrap_or_else(|| panic!("no command with {word:?} in:\n{text}"))
@@ -202,30 +202,4 @@ fn of_somebody_who_knows_nothing_yet() {
     assert!(shown.status.success(), "{example}: {shown:?}");
     let error = must_fail(&mut case.imgbuild(&["init"]), 2);
     assert_says(&error, &["--name"]);
-}
-
-/// A Raspberry Pi's images are for cards: the end of a build names the command that writes one.
-#[test]
-fn of_a_build_for_raspberry_pis() {
-    let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "pi-2node");
-    let build = || {
-        let mut build = imgbuild();
-        build.current_dir(dir.path()).arg("build").arg(&recipe);
-        build
-    };
-    let said = must(&mut build());
-    let line = one(&said, " flash ");
-    assert!(line.ends_with("controller-0"), "{line}");
-    // Without a device it lists those that there are, and wants one of them.
-    let mut paste = Command::new("sh");
-    paste.current_dir(dir.path()).args(["-c", &line]);
-    let error = must_fail(&mut paste, 10);
-    assert_says(
-        &error,
-        &[
-            "no device was given",
-            "pass one of the writable devices above",
-        ],
-    );
 }

@@ -14,6 +14,7 @@ mod support;
 
 mod agent;
 mod authority;
+mod boards;
 mod cache;
 mod completions;
 mod docs;

@@ -1,0 +1,32 @@
+//! Builds for Raspberry Pis. Tests start in the order of their names, and this module's is early on purpose: etcd
+//! is then compiled for armhf while the others wait for amd64's, and not at the end with a processor idle.
+
+use crate::hints::one;
+use crate::support::inputs::{assert_says, recipe_copy};
+use crate::support::{imgbuild, must, must_fail, scratch};
+use std::process::Command;
+
+#[test]
+fn a_build_names_the_command_that_writes_a_card() {
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "pi-2node");
+    let build = || {
+        let mut build = imgbuild();
+        build.current_dir(dir.path()).arg("build").arg(&recipe);
+        build
+    };
+    let said = must(&mut build());
+    let line = one(&said, " flash ");
+    assert!(line.ends_with("controller-0"), "{line}");
+    // Without a device it lists those that there are, and wants one of them.
+    let mut paste = Command::new("sh");
+    paste.current_dir(dir.path()).args(["-c", &line]);
+    let error = must_fail(&mut paste, 10);
+    assert_says(
+        &error,
+        &[
+            "no device was given",
+            "pass one of the writable devices above",
+        ],
+    );
+}
