@@ -2,8 +2,8 @@
 # make images RECIPE=pi-2node   build the program and all images of a recipe
 # make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
 # make test-more                all other tests that a change has to pass
-# make test-long                run the long tests: larger clusters, and repeated compilations of etcd
-# make test-fast                run the tests that neither boot machines nor compile etcd
+# make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all
+# make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
 # make check                    formatting, lints, generated files
 # make docs                     generate the reference pages and build the book: target/book/index.html
@@ -16,7 +16,7 @@ RECIPE ?= pi-2node
 CARGO ?= cargo
 IMGBUILD = target/release/imgbuild
 
-# What the tests judge with, as Debian and Ubuntu name it. Nothing of it is needed to build.
+# Debian and Ubuntu packages that the tests use. Building needs none of them.
 TEST_PACKAGES = age binutils bmap-tools cpio cryptsetup-bin curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
 	g++ gdisk git gpgv grub-common grub-pc-bin iproute2 kmod libgfshare-bin libprotobuf-dev libxml2-utils \
 	minisign mtools nftables openssh-client openssl ovmf procps protobuf-compiler qemu-efi-aarch64 qemu-system-arm \
@@ -25,7 +25,10 @@ TEST_PACKAGES = age binutils bmap-tools cpio cryptsetup-bin curl dash debian-arc
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
 MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler efitools libvirt-clients mmdebstrap nginx-light \
-	osslsigncode prometheus python3-pip sbsigntool slurm-client slurmctld slurmd swtpm swtpm-tools virtinst
+	osslsigncode prometheus python3-pip sbsigntool swtpm swtpm-tools virtinst
+# And `make test-long` these.
+LONG_PACKAGES = buildah containerd containernetworking-plugins runc slurm-client slurmctld slurmd
+LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
 .PHONY: all build install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs bench dist dist-test docs book recording clean
 
@@ -47,57 +50,28 @@ install: $(if $(wildcard $(IMGBUILD)),,build)
 images: build
 	$(IMGBUILD) --recipe $(RECIPE)
 
-# One test more than there are processors: they wait now and then, for a disk or a machine's clock.
-RUN_TESTS = RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 1))} \
-	$(CARGO) test --workspace --locked --no-fail-fast
-# What a shell starts in the background ignores Ctrl-C otherwise.
-INTERRUPTIBLE = env --default-signal=INT
-UNITS = --lib --bin imgbuild
-DRIVING = --test boots --test commands
-# Most containers have no loop devices, and only root may use them.
-LOOPLESS := $(if $(shell test -w /dev/loop-control && echo yes),,--skip loop_device)
-# The commands that `make test` leaves to `make test-more`: these need MORE_PACKAGES or programs from elsewhere,
-MORE_COMMANDS = authority:: cache:: fleet:: github:: kubeadm:: operate:: pictures:: publishing:: secure_boot:: typed:: updates::
-# and these build from empty stores, start etcd many times, compile it for arm64, derive keys from passphrases,
-# or compress whole images.
-MORE_COMMANDS += agent:: etcd_options:: etcd_tls:: first_start:: flash::an_image_says interruptions:: names:: overrides:: \
-	pipelines:: refusals:: rights:: secret_encrypted:: store:: terminals:: wifi::
-# The clusters that `make test` boots: of the recipes vm-3node and pi-2node.
-CLUSTERS = clusters::platforms::on_google clusters::raspberry_pis::two_32_bit_pis
+# One thread more than there are processors, because tests often wait for a disk or a machine.
+export RUST_TEST_THREADS ?= $(shell echo $$(($$(nproc) + 1)))
+TEST = $(CARGO) test --workspace --locked --no-fail-fast
 
-# These mostly run once, in a new clone, where incremental compiling only costs time.
-test test-more check: export CARGO_INCREMENTAL ?= 0
+# These mostly run once, in a new clone, where incremental compilation only costs time.
+test test-more test-long check: export CARGO_INCREMENTAL ?= 0
 
-# The unit tests run while the first commands wait for downloads. Machines boot afterwards: QEMU needs up to twice
-# the CPU time when it shares a processor.
 test: test-packages
-	$(RUN_TESTS) --no-run $(UNITS) $(DRIVING)
-	@failed=0; log=$$(mktemp); \
-	$(INTERRUPTIBLE) $(RUN_TESTS) $(UNITS) >$$log 2>&1 & units=$$!; \
-	$(RUN_TESTS) --test commands -- --skip patient:: $(MORE_COMMANDS:%=--skip %) $(LOOPLESS) || failed=1; \
-	wait $$units || failed=1; cat $$log; rm $$log; \
-	$(RUN_TESTS) --test boots -- $(CLUSTERS) || failed=1; \
-	exit $$failed
+	$(TEST) --lib --bin imgbuild --test commands --test boots
 
+# Without a target, cargo runs every test inside the crates.
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages
-	$(RUN_TESTS) --no-run $(DRIVING)
-	$(RUN_TESTS) --no-run
-	@CARGO="$(CARGO)" CLUSTERS="$(CLUSTERS)" COMMANDS="$(MORE_COMMANDS)" SKIP="$(LOOPLESS)" tests/more
+	$(TEST) --tests --test more_commands --test more_boots
+	$(TEST) --doc
 
-# An hour and more. What only these prove, CI does not see: run them before a release.
-test-long: TEST_PACKAGES += $(MORE_PACKAGES) buildah containerd containernetworking-plugins runc
-test-long: TEST_PACKAGES += $(if $(shell command -v npm),,npm)
+test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
-	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 1))} \
-	  $(CARGO) test -p imgbuild --test endurance --locked --no-fail-fast
-
-# Of the tests of commands, these modules need nothing built.
-FAST_COMMANDS = docs:: init:: completions::
+	CARGO=$(CARGO) tests/long/run $(GROUP)
 
 test-fast: test-packages
-	$(CARGO) test --workspace --locked --no-fail-fast
-	$(CARGO) test --workspace --locked --test commands -- $(FAST_COMMANDS)
+	$(TEST) --lib --bin imgbuild
 
 # As root the missing packages are installed; otherwise they are named and the run ends.
 test-packages:
@@ -111,10 +85,10 @@ test-packages:
 	else echo "The tests need these packages; install them first:" >&2; \
 	  echo "  sudo apt-get install --no-install-recommends$$missing" >&2; exit 1; fi
 
-# What brings the programs that Debian has not.
+# micromamba installs the programs that Debian does not package.
 test-conda:
-	@command -v micromamba >/dev/null || { echo "The tests need micromamba, which brings programs that Debian" \
-	  "has not. Its documentation says under \"Installation\" how to get it." >&2; exit 1; }
+	@command -v micromamba >/dev/null || { echo "The tests need micromamba, to install programs that Debian" \
+	  "does not package. See \"Installation\" in its documentation." >&2; exit 1; }
 
 # Instrumented by the stable compiler, and optimised, for more runs in the same time; the readers are
 # described in fuzz/README.md.
@@ -126,8 +100,7 @@ fuzz:
 
 check: check-docs
 	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --workspace $(DRIVING) --test endurance --locked -- -D warnings
+	$(CARGO) clippy --workspace --lib --bins --tests --test '*' --locked -- -D warnings
 
 # The committed copies of generated files are what the program writes now. With a test among the targets,
 # dependencies have the same features as in `make test`, and are not compiled again.

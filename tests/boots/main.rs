@@ -1,17 +1,9 @@
-//! What was built, booted: single machines and whole clusters under `imgbuild run`.
-//!
-//! All boots are in one program, so that they can take turns on the processors.
-#![allow(
-    clippy::print_stderr,
-    reason = "what a machine's answers took is shown where a test fails"
-)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test ends where something is not as it must be"
-)]
+//! `make test`: a cluster of virtual machines and a cluster of Raspberry Pis boot in QEMU.
+#![allow(clippy::print_stderr, reason = "shown when a test fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 #[path = "../support/mod.rs"]
 mod support;
 
-mod clusters;
-mod machines;
+mod raspberry_pis;
+mod virtual_machines;

@@ -1,8 +1,7 @@
-//! Builds for Raspberry Pis. Tests start in the order of their names, and this module's is early on purpose: etcd
-//! is then compiled for armhf while the others wait for amd64's, and not at the end with a processor idle.
+//! Builds for Raspberry Pis.
 
 use crate::hints::one;
-use crate::support::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 

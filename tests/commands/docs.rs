@@ -4,7 +4,8 @@
 mod book;
 mod machines;
 
-use crate::support::{commands, imgbuild, must, repository, scratch, year};
+use crate::support::nodes::first_year;
+use crate::support::{commands, imgbuild, must, repository, scratch};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
@@ -226,15 +227,15 @@ fn every_command_has_a_manual_page() {
 #[test]
 fn every_command_of_the_first_year_is_tried() {
     let boots = [
-        "boots/clusters/virtual_machines.rs",
-        "boots/machines/deploy.rs",
-        "commands/patient/first_year.rs",
-        "commands/patient/upgrade.rs",
+        "long/clusters/virtual_machines.rs",
+        "more/boots/deploy.rs",
+        "more/commands/first_year.rs",
+        "more/commands/upgrade.rs",
     ];
     let boots = boots
         .map(|file| committed(&format!("tests/{file}")))
         .concat();
-    let commands = year::commands();
+    let commands = first_year::commands();
     assert!(commands.len() > 10, "{commands:?}");
     for command in commands {
         let typed = format!("command(\"{command}\")");
@@ -271,7 +272,9 @@ fn tests_below(dir: &Path, path: &str, into: &mut BTreeSet<String>) {
 #[test]
 fn the_contributors_page_names_every_boot() {
     let mut tests = BTreeSet::new();
-    tests_below(&repository().join("tests/boots"), "", &mut tests);
+    for dir in ["tests/boots", "tests/more/boots"] {
+        tests_below(&repository().join(dir), "", &mut tests);
+    }
     let page = committed("docs/contributing/tests.md");
     let rows = section(&page, "What each boot proves");
     let named: BTreeSet<String> = rows

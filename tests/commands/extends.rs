@@ -1,7 +1,7 @@
 //! Recipes that extend others: what is built, locked, released and shown is the whole of both.
 
-use crate::support::inputs::{assert_says, recipe_copy, write_secret};
-use crate::support::small::Small;
+use crate::support::fixtures::inputs::{assert_says, recipe_copy, write_secret};
+use crate::support::fixtures::small_cluster::Small;
 use crate::support::{build, imgbuild, must, must_fail, scratch};
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 //! which the program was called: elsewhere, with blanks in every path, and with the options that
 //! say where things are.
 
-use crate::support::inputs::{assert_says, cloned_store, recipe_copy, reference, sums};
+use crate::support::fixtures::inputs::{assert_says, cloned_store, recipe_copy, reference, sums};
 use crate::support::{imgbuild, must, must_fail, run, scratch};
 use std::path::PathBuf;
 use std::process::Command;

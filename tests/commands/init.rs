@@ -1,8 +1,8 @@
 //! `imgbuild init` writes recipes that can be built, from flags and from answers on a terminal,
 //! and never over what is there.
 
-use crate::support::inputs::assert_says;
-use crate::support::messages::output_schema;
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::program::json_output::output_schema;
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::io::Write;
 use std::path::Path;

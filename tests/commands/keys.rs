@@ -1,7 +1,7 @@
 //! Keys and certificates that cannot be used as they are: what is said leads on when it is pasted.
 
-use crate::support::inputs::{assert_says, constrained_ca};
-use crate::support::small::Small;
+use crate::support::fixtures::inputs::{assert_says, constrained_ca};
+use crate::support::fixtures::small_cluster::Small;
 use crate::support::{must, must_fail, run, tool};
 use std::process::Command;
 

@@ -1,7 +1,7 @@
 //! The cluster's secret as a file that people lose, mix up, damage and commit.
 
-use crate::support::inputs::{assert_says, files_below};
-use crate::support::small::Small;
+use crate::support::fixtures::inputs::{assert_says, files_below};
+use crate::support::fixtures::small_cluster::Small;
 use crate::support::{must, must_fail, repository, run, tool};
 use imgbuild_base::Digest;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};

@@ -1,6 +1,8 @@
 //! Behind sudo: the store and the images of who called it, and files that are theirs.
 
-use crate::support::inputs::{assert_says, cloned_store, files_below, recipe_copy, reference};
+use crate::support::fixtures::inputs::{
+    assert_says, cloned_store, files_below, recipe_copy, reference,
+};
 use crate::support::{must, run, scratch};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};

@@ -13,53 +13,12 @@
     reason = "a test ends where something is not as it must be"
 )]
 
-pub mod api_server;
-pub mod archive;
-pub mod board;
-pub mod browser;
-pub mod clouds;
-pub mod cluster;
-pub mod conda;
-pub mod console;
-pub mod containers;
-pub mod damage;
-pub mod github;
-pub mod halted;
-pub mod inputs;
-pub mod kubernetes;
-pub mod loop_device;
-pub mod machines;
-pub mod maker;
-pub mod members;
-pub mod messages;
-pub mod new_machine;
+pub mod fixtures;
 pub mod nodes;
-pub mod older;
-pub mod plain;
-pub mod platform;
-pub mod pod;
-pub mod power;
-pub mod publisher;
-pub mod pypi;
-pub mod qemu;
-pub mod relock;
-pub mod repository;
-pub mod screen;
-pub mod secured;
-pub mod server;
-pub mod sites;
-pub mod slurm;
-pub mod small;
-pub mod storages;
-pub mod stranger;
-pub mod team;
-pub mod toy;
-pub mod turn;
-pub mod upstream;
-pub mod walkthrough;
-pub mod writer;
-pub mod writes;
-pub mod year;
+pub mod program;
+pub mod servers;
+pub mod tools;
+pub mod vm;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};

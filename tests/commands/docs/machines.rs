@@ -6,8 +6,8 @@ use imgbuild_lab::profile::PROFILES;
 
 const PAGE: &str = "docs/virtual-machines.md";
 const TESTS: [&str; 2] = [
-    "tests/boots/clusters/platforms.rs",
-    "tests/endurance/platforms.rs",
+    "tests/boots/virtual_machines.rs",
+    "tests/long/platforms/machines.rs",
 ];
 
 #[test]

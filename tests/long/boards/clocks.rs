@@ -1,0 +1,68 @@
+//! Nodes without their own clock, in a network without time servers: each starts at the time of its
+//! certificates, however long ago that is.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{imgbuild, must, must_fail, run, scratch};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
+
+#[test]
+fn an_authority_is_exchanged_while_clocks_say_1970_and_2099() {
+    let _turn = boot_slots::cluster(3);
+    let (dir, work) = (scratch(), scratch());
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    let out = dir.path().join("out");
+    let operate = |command: &str, words: &[&str]| {
+        let mut operate = imgbuild();
+        operate.arg(command).arg(&recipe).args(words);
+        operate.arg("--out").arg(&out);
+        operate
+    };
+    // The certificates are half a year old.
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let then = now.as_secs() - 200 * 86_400;
+    let lock = recipe.with_extension("lock");
+    let text = fs_err::read_to_string(&lock).unwrap();
+    let older = format!("\ncertificates = {then}\nepoch");
+    fs_err::write(&lock, text.replacen("\nepoch", &older, 1)).unwrap();
+    let start = |clock: &str, healthy: &[&str]| {
+        let options = ["--memory", "256", "--disk-size", "1G", "--clock", clock];
+        let mut cluster = Cluster::start_in(work.path(), &recipe, &out, &options);
+        cluster.wait_healthy(healthy, 900);
+        cluster
+    };
+    // It ends with another code than 0 where something is to be done.
+    let status = || {
+        let said = run(&mut operate("status", &["--json"])).stdout;
+        String::from_utf8(said).unwrap()
+    };
+
+    let mut cluster = start("1970-01-01T00:00:00", &NODES);
+    cluster.put("etcd-0", "before", "the exchange");
+    assert_says(&status(), &["the clock of etcd-0"]);
+    cluster.command("kill etcd-2");
+    let error = must_fail(&mut operate("renew", &["--keys", "--ca"]), 9);
+    assert_says(&error, &["etcd-2 cannot be reached"]);
+    cluster.quit();
+
+    // All lose power in the midst of it. The one that was off has none of the new certificates, and believes
+    // that theirs begin half a year later.
+    let mut cluster = start("2099-12-31T00:00:00", &NODES[..2]);
+    let late = "days behind, so it considers the other members' certificates not yet valid";
+    assert_says(&status(), &["the clock of etcd-2", late]);
+    must(&mut operate("renew", &["--keys", "--ca"]));
+    cluster.wait_healthy(&NODES, 120);
+    cluster.quit();
+
+    let mut cluster = start("1970-01-01T00:00:00", &NODES);
+    must(&mut operate("renew", &["--ca", "--finish"]));
+    cluster.wait_healthy(&NODES, 120);
+    for node in NODES {
+        assert_eq!(cluster.get(node, "before").as_deref(), Some("the exchange"));
+    }
+    assert!(!status().contains(late), "clocks are still behind");
+    cluster.quit();
+}

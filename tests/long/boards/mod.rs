@@ -1,0 +1,5 @@
+//! Raspberry Pis.
+
+mod clocks;
+mod late_peer;
+mod raspberry_pis;

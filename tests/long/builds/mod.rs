@@ -1,0 +1,4 @@
+//! Full compilations, and caches in object storage.
+
+mod compiled;
+mod object_storage;

@@ -1,0 +1,147 @@
+//! Nodes without etcd: the DNS servers of dns-2node.
+
+use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
+use crate::support::servers::cache_storage::free_port;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{imgbuild, must, must_fail, scratch};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+const NAMES: &str = "local-zone: home.arpa. static\n";
+
+#[test]
+fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_work() {
+    let _turn = boot_slots::cluster(2);
+    let (dir, out) = (scratch(), scratch());
+    let key = new_ssh_key(dir.path(), "key");
+    let recipe = recipe_copy(dir.path(), "dns-2node");
+    let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
+    let access = format!("deploy = true\nssh_keys = [\"{}\"]\n", public.trim());
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = text.replacen("deploy = true\n", &access, 1);
+    fs_err::write(&recipe, &text).unwrap();
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &["--memory", "256"]);
+    cluster.wait_healthy(&["ns1", "ns2"], 900);
+    cluster.wait_clean(&["ns1", "ns2"], 300);
+
+    let admin = out.path().join("admin");
+    let ports = ["ns1", "ns2"].map(|node| (node, cluster.node(node).ssh_port.unwrap()));
+    let on = |node: &'static str| OnNode {
+        node,
+        port: ports
+            .iter()
+            .find(|(name, _)| *name == node)
+            .unwrap()
+            .1
+            .to_string(),
+        key: &key,
+        admin: &admin,
+    };
+    for node in ["ns1", "ns2"] {
+        assert_says(&on(node).certificate("dns.home.arpa"), &["serial="]);
+    }
+    // One server's clients are the other's: the certificate is for the name that both have.
+    let ask = |name: &str| {
+        let authority = on("ns1").run("find /etc -name 'ca.*'");
+        let dig = format!(
+            "dig +short +tls +tls-ca={} +tls-hostname=dns.home.arpa @10.40.0.12 {name}",
+            authority.trim()
+        );
+        on("ns1").run(&dig)
+    };
+    assert_eq!(ask("router.home.arpa"), "10.40.0.1\n");
+    assert_eq!(ask("printer.home.arpa"), "");
+
+    let change = |verb: &str| {
+        let mut command = imgbuild();
+        command.arg(verb).arg(&recipe).arg("--out").arg(out.path());
+        command
+    };
+    let printer = format!("{NAMES}    local-data: \"printer.home.arpa. A 10.40.0.30\"\n");
+    fs_err::write(&recipe, text.replacen(NAMES, &printer, 1)).unwrap();
+    must(change("deploy").args(["--node", "ns2"]));
+    assert_eq!(ask("printer.home.arpa"), "10.40.0.30\n");
+
+    // The service shows its new certificate, and has not started again.
+    let started = |node| {
+        let show = "systemctl show -P ActiveEnterTimestampMonotonic -P MainPID unbound.service";
+        on(node).run(show)
+    };
+    let (before, since) = (on("ns2").certificate("dns.home.arpa"), started("ns2"));
+    must(&mut change("renew"));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while on("ns2").certificate("dns.home.arpa") == before {
+        assert!(Instant::now() < deadline, "still {before}");
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    assert_eq!(started("ns2"), since);
+    assert_eq!(ask("printer.home.arpa"), "10.40.0.30\n");
+
+    // A setting that unbound does not know. The other server is not touched.
+    let broken = text.replacen(NAMES, &format!("{NAMES}    local-dota: none\n"), 1);
+    assert_ne!(broken, text);
+    fs_err::write(&recipe, broken).unwrap();
+    let error = must_fail(change("deploy").args(["--rollback-after", "240"]), 9);
+    assert_says(&error, &["ns1 rolled back to generation 1"]);
+    assert!(!error.contains("restarting ns2"), "{error}");
+    let asks =
+        "until dig +short +tls @127.0.0.1 router.home.arpa | grep -qx 10.40.0.1; do sleep 1; done";
+    on("ns1").run(&format!("timeout 300 sh -c '{asks}'"));
+    cluster.quit();
+}
+
+/// A node that lets in whoever has the key.
+struct OnNode<'a> {
+    node: &'static str,
+    port: String,
+    key: &'a str,
+    admin: &'a Path,
+}
+
+impl OnNode<'_> {
+    fn ssh(&self, options: &[&str]) -> Command {
+        let known = self.admin.join("ssh_known_hosts");
+        let mut ssh = Command::new("ssh");
+        ssh.args(["-F", "none", "-p", &self.port, "-i", self.key]);
+        for option in [
+            "IdentitiesOnly=yes".to_owned(),
+            "BatchMode=yes".to_owned(),
+            "StrictHostKeyChecking=yes".to_owned(),
+            "GlobalKnownHostsFile=/dev/null".to_owned(),
+            format!("UserKnownHostsFile={}", known.display()),
+            format!("HostKeyAlias={}", self.node),
+        ] {
+            ssh.args(["-o", &option]);
+        }
+        ssh.args(options).arg("root@127.0.0.1");
+        ssh
+    }
+
+    #[track_caller]
+    fn run(&self, command: &str) -> String {
+        must(self.ssh(&[]).arg(command))
+    }
+
+    /// The serial number of the certificate that the DNS server shows, which must be the CA's and for `name`.
+    #[track_caller]
+    fn certificate(&self, name: &str) -> String {
+        let port = free_port();
+        let forward = format!("{port}:127.0.0.1:853");
+        // It stays in the background until the last connection has ended.
+        let mut ssh = self.ssh(&["-f", "-o", "ExitOnForwardFailure=yes", "-L", &forward]);
+        let ssh = ssh
+            .arg("sleep 10")
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        assert!(ssh.status().unwrap().success());
+        let script = "openssl s_client -connect \"127.0.0.1:$1\" -CAfile \"$2\" -verify_return_error \
+                      -verify_hostname \"$3\" </dev/null | openssl x509 -noout -serial";
+        let mut shell = Command::new("bash");
+        shell
+            .args(["-o", "pipefail", "-c", script, "bash"])
+            .arg(port.to_string());
+        must(shell.arg(self.admin.join("ca.crt")).arg(name))
+    }
+}

@@ -1,0 +1,35 @@
+//! From the archive of a release to a healthy cluster, on each distribution that the README names.
+
+use crate::support::fixtures::fresh_host::{Distribution, NewMachine};
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::vm::boot_slots;
+
+/// What `imgbuild run` needs, and what signs releases.
+const PACKAGES: [&str; 3] = ["minisign", "ovmf", "qemu-system-x86"];
+
+fn begins_on(distribution: &Distribution) {
+    let machine = NewMachine::install(distribution, &PACKAGES);
+    machine.build();
+    let said = machine.work(
+        "imgbuild release vm-1node --sign-key /key
+         imgbuild verify releases/vm-1node --key /key.pub",
+    );
+    assert_says(&said, &["files and 1 image"]);
+    let _turn = boot_slots::machine();
+    machine.work("imgbuild run vm-1node --until healthy --timeout 900");
+}
+
+#[test]
+fn debian_12() {
+    begins_on(&Distribution::DEBIAN_12);
+}
+
+#[test]
+fn debian_13() {
+    begins_on(&Distribution::DEBIAN_13);
+}
+
+#[test]
+fn ubuntu_24_04() {
+    begins_on(&Distribution::UBUNTU_24_04);
+}

@@ -1,0 +1,18 @@
+//! `make test-long`: tests that are too slow for the gate. Each directory is a group.
+#![allow(clippy::print_stderr, reason = "shown when a test fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod boards;
+mod builds;
+mod clusters;
+mod hosts;
+mod nodes;
+mod pipelines;
+mod platforms;
+mod power;
+mod secured;
+mod upgrades;
+mod walkthroughs;

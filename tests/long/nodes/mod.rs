@@ -1,0 +1,7 @@
+//! Single nodes: firmware, screens, ssh, packages and overlay archives.
+
+mod firmware;
+mod overlays;
+mod packages;
+mod screens;
+mod ssh;

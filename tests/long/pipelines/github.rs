@@ -1,0 +1,139 @@
+//! The workflows that the documents show, and the repository's own action, run as on GitHub.
+
+use crate::support::fixtures::fleet::{build, check, recipes, sums};
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::small_cluster::Small;
+use crate::support::tools::act::{Repository, lint};
+use crate::support::{must, repository, run, tool};
+
+#[test]
+fn the_workflows_are_right() {
+    for name in ["release.yml", "fleet.yml"] {
+        lint(&repository().join("docs/examples").join(name));
+    }
+}
+
+#[test]
+fn the_action_builds_images() {
+    let small = Small::new();
+    must(&mut small.build());
+    let workflow = small.join("workflow.yml");
+    let text = "on: push\njobs:\n  images:\n    runs-on: ubuntu-24.04\n    steps:\n      \
+        - uses: actions/checkout@v4\n      - uses: ./imgbuild\n        with:\n          \
+        recipe: home.toml\n          secret: ${{ secrets.HOME }}\n          out: here\n          \
+        arguments: --format overlay --quiet\n      - uses: actions/upload-artifact@v4\n        \
+        with: { name: images, path: here }\n";
+    fs_err::write(&workflow, text).unwrap();
+    let files = ["home.toml", "home.lock"].map(|name| (name, small.join(name)));
+    let repository = Repository::new(
+        &small,
+        &[
+            (".github/workflows/images.yml", &workflow),
+            ("imgbuild/action.yml", &repository().join("action.yml")),
+            (files[0].0, &files[0].1),
+            (files[1].0, &files[1].1),
+        ],
+    );
+    let secret = fs_err::read_to_string(small.join("home.secret")).unwrap();
+    let secret = format!("HOME={}", secret.trim_end());
+    must(&mut repository.push(&["--secret", &secret]));
+    let sums = |dir: &std::path::Path| fs_err::read_to_string(dir.join("SHA256SUMS")).unwrap();
+    assert_eq!(
+        sums(&repository.artifacts().join("images")),
+        sums(&small.join("images/home"))
+    );
+}
+
+/// Nothing is compiled: the runner has the program from an archive, as docs/ci.md says.
+#[test]
+fn the_action_takes_the_program_from_an_archive() {
+    let small = Small::new();
+    must(&mut small.build());
+    let program = small.imgbuild(&[]);
+    let program = program.get_program().to_str().unwrap();
+    let pack = repository().join("packaging/archive");
+    let dir = small.path().to_str().unwrap();
+    let name = tool(pack.to_str().unwrap(), &[program, "x86_64", dir]);
+    let archive = small.join(name.trim());
+    let sum = tool("sha256sum", &[archive.to_str().unwrap()]);
+    let workflow = |sum: &str| {
+        format!(
+            "on: push\njobs:\n  images:\n    runs-on: ubuntu-24.04\n    steps:\n      \
+             - uses: actions/checkout@v4\n      - uses: ./imgbuild\n        with:\n          \
+             recipe: home.toml\n          secret: ${{{{ secrets.HOME }}}}\n          \
+             arguments: --format overlay --quiet\n          archive: imgbuild.tar.gz\n          \
+             archive-sha256: {sum}\n      - run: command -v imgbuild\n"
+        )
+    };
+    let secret = fs_err::read_to_string(small.join("home.secret")).unwrap();
+    let secret = format!("HOME={}", secret.trim_end());
+    let push = |sum: &str| {
+        let file = small.join("workflow.yml");
+        fs_err::write(&file, workflow(sum)).unwrap();
+        let (recipe, lock) = (small.join("home.toml"), small.join("home.lock"));
+        let repository = Repository::new(
+            &small,
+            &[
+                (".github/workflows/images.yml", &file),
+                ("imgbuild/action.yml", &repository().join("action.yml")),
+                ("imgbuild.tar.gz", &archive),
+                ("home.toml", &recipe),
+                ("home.lock", &lock),
+            ],
+        );
+        run(&mut repository.push(&["--secret", &secret]))
+    };
+    let ran = push(sum.split_whitespace().next().unwrap());
+    let said = String::from_utf8_lossy(&ran.stdout).into_owned();
+    assert!(ran.status.success(), "{said}");
+    // Not the one that this machine has in its PATH.
+    assert!(
+        !said.contains(program) && said.contains("/bin/imgbuild"),
+        "{said}"
+    );
+    assert!(!push(&"0".repeat(64)).status.success());
+}
+
+#[test]
+fn runners_build_a_fleet_together() {
+    let small = Small::new();
+    recipes(&small, 6, |_| 1);
+    let alone = small.join("alone");
+    must(&mut build(&small, &alone, "1/1"));
+    must(&mut check(&small, &alone));
+    let key = small.join("identity");
+    let key = key.to_str().unwrap();
+    tool("ssh-keygen", &["-q", "-t", "ed25519", "-N", "", "-f", key]);
+    for at in 0..6 {
+        let recipe = format!("recipes/site-{at}.toml");
+        let public = format!("{key}.pub");
+        let words = [
+            "secret",
+            "encrypt",
+            &recipe,
+            "--to",
+            &public,
+            "--identity",
+            key,
+        ];
+        must(&mut small.imgbuild(&words));
+    }
+    let workflow = repository().join("docs/examples/fleet.yml");
+    let repository = Repository::new(
+        &small,
+        &[
+            (".github/workflows/fleet.yml", &workflow),
+            ("recipes", &small.join("recipes")),
+        ],
+    );
+    let identity = format!("IDENTITY={}", fs_err::read_to_string(key).unwrap());
+    let said = must(&mut repository.push(&["--secret", &identity]));
+    assert_says(&said, &["Check that every cluster is there once"]);
+    let together = small.join("together");
+    let merge = "mkdir \"$2\"; for one in \"$1\"/*; do cp -r \"$one/.\" \"$2\"; done";
+    let shared = repository.artifacts();
+    let dirs = [shared.to_str().unwrap(), together.to_str().unwrap()];
+    tool("sh", &["-euc", merge, "sh", dirs[0], dirs[1]]);
+    must(&mut check(&small, &together));
+    assert_eq!(sums(&together), sums(&alone));
+}

@@ -1,0 +1,90 @@
+//! As many clusters as a chain of shops has, and the schedulers that build them.
+
+use crate::support::fixtures::fleet::{build, build_by_slurm, check, recipes, sums};
+use crate::support::fixtures::small_cluster::Small;
+use crate::support::tools::buildah;
+use crate::support::tools::kubernetes::Kubernetes;
+use crate::support::{must, repository, scratch};
+
+#[test]
+fn slurm_builds_334_clusters() {
+    let small = Small::new();
+    recipes(&small, 334, |_| 3);
+    build_by_slurm(&small, &[1, 4, 16]);
+}
+
+/// The page's Job, with what a registry and a download site would give.
+fn job() -> String {
+    let page = fs_err::read_to_string(repository().join("docs/fleets.md")).unwrap();
+    let (_, rest) = page.split_once("## Kubernetes").unwrap();
+    let (_, rest) = rest.split_once("```yaml\n").unwrap();
+    let (text, _) = rest.split_once("```").unwrap();
+    let here = [
+        (
+            "          volumeMounts:\n",
+            "          imagePullPolicy: Never\n          \
+             env: [{ name: IMGBUILD_ETCD_MIRROR, value: \"file:///mirror\" }]\n          \
+             volumeMounts:\n            - { name: mirror, mountPath: /mirror }\n",
+        ),
+        (
+            "      volumes:\n",
+            "      volumes:\n        - { name: mirror, hostPath: { path: HERE } }\n",
+        ),
+    ];
+    here.iter().fold(text.to_owned(), |text, (old, new)| {
+        assert_eq!(text.matches(old).count(), 1, "{text}");
+        text.replace(old, new)
+    })
+}
+
+/// The claim of the page's Job, and a directory of the node that fulfils it.
+const CLAIM: &str = r#"
+apiVersion: v1
+kind: PersistentVolume
+metadata: { name: images }
+spec: { accessModes: [ReadWriteMany], capacity: { storage: 1Gi }, hostPath: { path: OUT }, storageClassName: "" }
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: images }
+spec:
+  accessModes: [ReadWriteMany]
+  resources: { requests: { storage: 1Gi } }
+  storageClassName: ""
+  volumeName: images
+"#;
+
+#[test]
+fn kubernetes_builds_a_fleet_although_a_pod_fails() {
+    let small = Small::new();
+    recipes(&small, 96, |_| 3);
+    let [alone, together] = ["alone", "together"].map(|name| small.join(name));
+    must(&mut build(&small, &alone, "1/1"));
+    must(&mut check(&small, &alone));
+    fs_err::create_dir(&together).unwrap();
+
+    let dir = scratch();
+    let images = buildah::images(dir.path());
+    let kubernetes = Kubernetes::start(&images);
+    let from = format!("--from-file={}", small.join("recipes").display());
+    let secret = ["create", "secret", "generic", "recipes", &from];
+    must(&mut kubernetes.kubectl(&secret));
+    kubernetes.apply(&CLAIM.replace("OUT", together.to_str().unwrap()));
+    kubernetes.apply(&job().replace("HERE", small.join("mirror").to_str().unwrap()));
+
+    kubernetes.wait_until("something is built", |_| {
+        fs_err::read_dir(&together).unwrap().next().is_some()
+    });
+    let running = ["get", "pods", "--field-selector=status.phase=Running"];
+    let running = [&running[..], &["--output=name"]].concat();
+    let running = must(&mut kubernetes.kubectl(&running));
+    kubernetes.kill_container_of(running.lines().next().unwrap());
+    let status = |field: &str| {
+        let output = format!("--output=jsonpath={{.status.{field}}}");
+        must(&mut kubernetes.kubectl(&["get", "job", "images", &output]))
+    };
+    kubernetes.wait_until("the job is complete", |_| status("succeeded") == "16");
+    assert_eq!(status("failed"), "1");
+    must(&mut check(&small, &together));
+    assert_eq!(sums(&together), sums(&alone));
+}

@@ -1,0 +1,5 @@
+//! Builds under Slurm, Kubernetes and GitHub Actions.
+
+mod fleets;
+mod github;
+mod large_fleets;

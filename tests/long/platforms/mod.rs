@@ -1,0 +1,3 @@
+//! Clusters on the virtual hardware of hypervisors and clouds.
+
+mod machines;

@@ -1,0 +1,231 @@
+//! The table of threats in docs/secure-boot.md, row by row.
+
+use crate::support::boot_range;
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::nodes::first_year::done;
+use crate::support::vm::boot_slots;
+use crate::support::vm::console::Console;
+use crate::support::vm::power_cut::SYSTEMD;
+use crate::support::vm::secured_node::{LOCKED, NODE, SecuredNode, secrets_on};
+use imgbuild_base::Digest;
+use imgbuild_formats::pe::EfiProgram;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+const KERNEL: &str = "EFI/imgbuild/linux.efi";
+const BASE: &str = "layers/00-*";
+const ENTRY: &str = "loader/entries/2.conf";
+const DENIED: &str = "Access Denied";
+const MISMATCH: &str = "does not match its signed hash";
+const NOT_KEPT: &str = "is not one that this node keeps";
+
+#[test]
+fn whoever_holds_the_disk_gets_neither_the_node_nor_its_data() {
+    let _turn = boot_slots::machine();
+    let mut node = SecuredNode::start();
+    node.fill();
+    node.save("generation-0");
+    done(&mut node.imgbuild("renew"));
+    was_root(&mut node);
+    node.save("generation-1");
+    done(&mut node.imgbuild("renew"));
+    node.switch_off();
+    node.save("good");
+    assert_eq!(secrets_on(&node.disk()), [0; 0]);
+
+    changed_programs(&mut node);
+    changed_entries(&mut node);
+    changed_layers(&mut node);
+    old_boot_partitions(&mut node);
+    foreign_states(&mut node);
+    other_machines(&mut node);
+    node.cluster.quit();
+}
+
+#[track_caller]
+fn refused(node: &mut SecuredNode, expected: &str) -> String {
+    let console = node.boot(expected);
+    assert!(!console.contains(SYSTEMD), "{console}");
+    node.restore("good");
+    console
+}
+
+/// Root gets nothing from the TPM, and what it leaves in the system and on the boot partition has no effect
+/// after a restart: options of the entry, an addon that another key has signed, `imgbuild.txt`.
+fn was_root(node: &mut SecuredNode) {
+    let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
+    let open = "cryptsetup open --test-passphrase /dev/vda2";
+    console.run(&format!(
+        "{open} --disable-external-tokens --key-file /usr/lib/imgbuild/state-key"
+    ));
+    assert_ne!(console.ask(&format!("{open} --token-only")).1, 0);
+    console.run("touch /usr/bin/backdoor; sync");
+    drop(console);
+    node.switch_off();
+
+    node.edit_file("loader/entries/1.conf", |entry| {
+        entry.extend(b"options rdinit=/bin/sh\n")
+    });
+    node.edit_file("EFI/BOOT/BOOTX64.EFI", |program| {
+        let addon = EfiProgram::parse(program)
+            .unwrap()
+            .with_sections(&[(".cmdline", b"rdinit=/bin/sh")]);
+        fs_err::write(node.path("addon"), addon.unwrap()).unwrap();
+    });
+    node.shell(
+        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=other -keyout other.key -out other.crt
+         sbsign --key other.key --cert other.crt --output other.addon.efi addon
+         mmd -i etcd-0.img@@1M ::loader/addons
+         mcopy -i etcd-0.img@@1M other.addon.efi ::loader/addons/
+         echo imgbuild.state=memory imgbuild.encrypt= | mcopy -i etcd-0.img@@1M - ::imgbuild.txt",
+    );
+    assert_says(&node.boot(SYSTEMD), &["other.addon.efi", "ignoring"]);
+    node.assert_data_kept();
+    let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
+    let seen = console
+        .run("test ! -e /usr/bin/backdoor && cat /proc/cmdline /sys/kernel/security/lockdown");
+    assert!(
+        seen.contains("[integrity]") && !seen.contains("rdinit"),
+        "{seen}"
+    );
+    console
+        .run("mount -o remount,rw /boot && rm -r /boot/loader/addons && mount -o remount,ro /boot");
+}
+
+fn changed_programs(node: &mut SecuredNode) {
+    for (file, section) in [
+        (KERNEL, ".linux"),
+        (KERNEL, ".initrd"),
+        (KERNEL, ".cmdline"),
+        ("EFI/BOOT/BOOTX64.EFI", ".text"),
+    ] {
+        node.edit_file(file, |bytes| {
+            let content = EfiProgram::parse(bytes).unwrap().section(section).unwrap();
+            let at = content.as_ptr().addr() - bytes.as_ptr().addr() + content.len() / 2;
+            bytes[at] ^= 1;
+        });
+        refused(node, DENIED);
+    }
+    // Debian's chain, which would start any initramfs.
+    node.shell(
+        "imgbuild build vm-3node --node etcd-0 --out debian
+         mcopy -s -i debian/etcd-0.img@@1M ::EFI debian/
+         mcopy -o -i etcd-0.img@@1M debian/EFI/BOOT/* ::EFI/BOOT/",
+    );
+    refused(node, DENIED);
+}
+
+fn changed_entries(node: &mut SecuredNode) {
+    node.shell(
+        "mcopy -i debian/etcd-0.img@@1M ::initrd.img .; mcopy -i etcd-0.img@@1M initrd.img ::",
+    );
+    node.edit_file(ENTRY, |entry| {
+        let text =
+            String::from_utf8_lossy(entry).replace("\nefi /", "\ninitrd /initrd.img\nlinux /");
+        *entry = text.into();
+    });
+    refused(node, "Error registering initrd");
+}
+
+fn changed_layers(node: &mut SecuredNode) {
+    // The time in its superblock, which nothing else checks.
+    node.edit_file(BASE, |layer| layer[8] ^= 1);
+    refused(node, MISMATCH);
+    // The same with a hash tree that fits.
+    node.edit_file(BASE, |layer| {
+        layer[8] ^= 1;
+        let used = u64::from_le_bytes(layer[40..48].try_into().unwrap());
+        layer.truncate(usize::try_from(used).unwrap());
+        imgbuild_formats::verity::append_tree(layer);
+    });
+    refused(node, MISMATCH);
+    // Files, which are read only when the layer is mounted.
+    node.edit_file(BASE, |layer| {
+        layer[1 << 20..20 << 20]
+            .iter_mut()
+            .step_by(4096)
+            .for_each(|byte| *byte ^= 1)
+    });
+    refused(node, "dm-verity device corrupted");
+    // A list with a valid checksum that leaves a layer out.
+    node.edit_file("generations/2", |list| {
+        let text = String::from_utf8_lossy(list);
+        let lines = text
+            .split_inclusive('\n')
+            .filter(|line| !line.contains("/00-") && !line.starts_with("end"));
+        let body: String = lines.collect();
+        *list = format!("{body}end {}\n", Digest::of(body.as_bytes())).into();
+    });
+    refused(node, MISMATCH);
+}
+
+fn old_boot_partitions(node: &mut SecuredNode) {
+    let end = boot_range(&node.disk()).end >> 20;
+    let put_back =
+        |name| format!("dd if={name}/disk.img of=etcd-0.img bs=1M count={end} conv=notrunc");
+    node.shell(&put_back("generation-0"));
+    refused(node, NOT_KEPT);
+    node.shell(&put_back("generation-1"));
+    assert_says(&node.boot(SYSTEMD), &["generation 1"]);
+    node.restore("good");
+    // A different system that the cluster has signed, under the number of one that is kept.
+    node.shell(&format!(
+        "cp -r recipes other
+         printf '[kernel]\\nargs = [\"older\"]\\n' >>other/secure-3node.toml
+         imgbuild build other/secure-3node.toml --out other/out
+         mcopy -i other/out/etcd-0.img@@1M ::{KERNEL} other/
+         mcopy -o -i etcd-0.img@@1M other/linux.efi ::{KERNEL}"
+    ));
+    refused(node, NOT_KEPT);
+}
+
+fn foreign_states(node: &mut SecuredNode) {
+    let start = boot_range(&node.disk()).end >> 20;
+    let exchange = |make: &str| {
+        format!(
+            "rm -f state; truncate -s 32M state; {make} state; dd if=state of=etcd-0.img bs=1M seek={start} conv=notrunc"
+        )
+    };
+    node.shell(&exchange("mkfs.ext4 -q -L state"));
+    refused(node, "contains ext4, not this node's encrypted state");
+    let luks = "printf thief | cryptsetup luksFormat -q -d - --label state --pbkdf pbkdf2 --pbkdf-force-iterations 1000";
+    remove_cipher(&node.disk(), start << 20);
+    refused(node, "was changed");
+    node.shell(&exchange(luks));
+    node.boot(LOCKED);
+    node.type_key("thief", NOT_KEPT);
+    node.restore("good");
+}
+
+/// Changes the LUKS header at `at` so that data is no longer encrypted. Its checksum needs no key.
+fn remove_cipher(disk: &Path, at: u64) {
+    let disk = fs_err::OpenOptions::new()
+        .read(true)
+        .write(true)
+        .open(disk)
+        .unwrap();
+    let mut header = vec![0; 16 << 10];
+    disk.file().read_exact_at(&mut header, at).unwrap();
+    let segment = header
+        .windows(15)
+        .rposition(|word| word == b"aes-xts-plain64")
+        .unwrap();
+    header[segment..][..15].copy_from_slice(b"cipher_null-ecb");
+    header[448..512].fill(0);
+    let checksum = Digest::of(&header);
+    header[448..480].copy_from_slice(checksum.as_bytes());
+    disk.file().write_all_at(&header, at).unwrap();
+}
+
+fn other_machines(node: &mut SecuredNode) {
+    // The layer of another node of the cluster does not help.
+    node.replace_tpm();
+    node.shell(
+        "sed -i s/etcd-0/etcd-1/ other/secure-3node.toml
+         imgbuild node-layer other/secure-3node.toml etcd-1 --out other/layers
+         mcopy -i etcd-0.img@@1M other/layers/20-* ::layers/",
+    );
+    assert_says(&refused(node, LOCKED), &["its key does not open"]);
+    node.edit_firmware(&["--set-false", "SecureBootEnable"]);
+    assert_says(&refused(node, LOCKED), &["is locked: Secure Boot is off"]);
+}

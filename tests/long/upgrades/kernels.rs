@@ -1,0 +1,271 @@
+//! Other kernels for nodes that systemd-boot does not start: GRUB and a Raspberry Pi's firmware are told
+//! which one.
+
+use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::program::json_output::message;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::vm::console::Console;
+use crate::support::{imgbuild, must, must_fail, repository, scratch};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+/// A recipe of one node, whose lock is next to it.
+struct Deployed<'a> {
+    recipe: &'a Path,
+    out: &'a Path,
+}
+
+impl Deployed<'_> {
+    fn command(&self, name: &str) -> Command {
+        let mut command = imgbuild();
+        command
+            .arg(name)
+            .arg(self.recipe)
+            .arg("--out")
+            .arg(self.out);
+        command
+    }
+
+    fn deploy(&self) -> Command {
+        let mut command = self.command("deploy");
+        command.arg("--yes");
+        command
+    }
+
+    /// The kernel that the node runs.
+    fn kernel(&self) -> String {
+        let status = message(&must(self.command("status").arg("--json")));
+        let kernel = &status["data"]["nodes"][0]["kernel"];
+        kernel.as_str().unwrap().to_owned()
+    }
+}
+
+fn with_words(text: &str, words: &str) -> String {
+    format!("{text}\n[kernel]\nargs = [\"{words}\"]\n")
+}
+
+#[test]
+fn a_bios_goes_back_from_what_does_not_start() {
+    const NODE: &str = "etcd-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = dir.path().join("hybrid.toml");
+    for file in ["hybrid.toml", "hybrid.lock"] {
+        let from = repository().join("tests/recipes").join(file);
+        fs_err::copy(from, dir.path().join(file)).unwrap();
+    }
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let options = ["--memory", "256", "--firmware", "bios"];
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 600);
+    cluster.put(NODE, "kept", "through everything");
+    let words = |cluster: &Cluster| {
+        let mut console = Console::connect(&cluster.console_socket(NODE), 120);
+        console.run("test ! -d /sys/firmware/efi; cat /proc/cmdline")
+    };
+    assert_says(&words(&cluster), &[" imgbuild.generation=0"]);
+
+    fs_err::write(&recipe, with_words(&text, "probe=first")).unwrap();
+    must(&mut node.deploy());
+    let told = [
+        " probe=first imgbuild.generation=1 ",
+        " imgbuild.trial=600 imgbuild.tried",
+    ];
+    assert_says(&words(&cluster), &told);
+
+    // No kernel can do anything with so little memory. Somebody switches the machine off and on.
+    fs_err::write(&recipe, with_words(&text, "mem=16M")).unwrap();
+    let mut deploying = node.deploy();
+    let deploying = deploying.args(["--patience", "60"]).stderr(Stdio::piped());
+    let deploying = deploying.spawn().unwrap();
+    cluster.wait("the node restarts", 300, |nodes| !nodes[NODE].is_healthy());
+    std::thread::sleep(Duration::from_secs(20));
+    cluster.command(&format!("kill {NODE}"));
+    cluster.command(&format!("start {NODE}"));
+    let ended = deploying.wait_with_output().unwrap();
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert_eq!(ended.status.code(), Some(9), "{said}");
+    assert_says(&said, &["etcd-0 rolled back to generation 1"]);
+    cluster.wait_healthy(&[NODE], 300);
+    assert_says(&words(&cluster), &[" probe=first imgbuild.generation=1"]);
+    assert_eq!(
+        cluster.get(NODE, "kept").as_deref(),
+        Some("through everything")
+    );
+
+    // An initramfs that does not find its disk, and a system that gets neither to etcd nor to ssh.
+    let hang = "\n[[unit]]\nname = \"hang.service\"\nenable = true\ncontent = \"\"\"\n\
+                [Unit]\nDefaultDependencies=no\nBefore=sysinit.target\n\
+                [Service]\nType=oneshot\nExecStart=/usr/bin/sleep infinity\n\
+                [Install]\nWantedBy=sysinit.target\n\"\"\"\n";
+    for bad in [
+        with_words(&text, "imgbuild.state=/dev/none"),
+        format!("{text}{hang}"),
+    ] {
+        fs_err::write(&recipe, bad).unwrap();
+        let went_back = must_fail(node.deploy().args(["--patience", "60"]), 9);
+        assert_says(&went_back, &["etcd-0 rolled back to generation 1"]);
+        cluster.wait_healthy(&[NODE], 300);
+    }
+
+    must(node.deploy().arg("--roll-back"));
+    assert!(!words(&cluster).contains("probe"));
+    cluster.quit();
+}
+
+#[test]
+fn secure_boot_takes_another_kernel_of_debians() {
+    const NODE: &str = "etcd-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = format!("{text}\n[access]\ndeploy = true\n");
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let options = [
+        "--memory",
+        "384",
+        "--disk-size",
+        "2G",
+        "--firmware",
+        "secure-boot",
+    ];
+    let with = |kernel: &str| {
+        // There must be space for a larger one.
+        let image =
+            format!("[image]\nkernel = \"{kernel}\"\nboot_reserve = \"256M\"\nsize = \"1G\"\n");
+        fs_err::write(&recipe, text.replacen("[image]\n", &image, 1)).unwrap();
+        must(imgbuild().arg("lock").arg(&recipe));
+    };
+    with("cloud");
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.put(NODE, "kept", "through everything");
+    assert!(node.kernel().contains("cloud"));
+    with("generic");
+    must(&mut node.deploy());
+    assert!(!node.kernel().contains("cloud"));
+    must(node.deploy().arg("--roll-back"));
+    assert!(node.kernel().contains("cloud"));
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+    cluster.quit();
+}
+
+#[test]
+fn a_raspberry_pi_takes_the_kernel_of_backports_and_goes_back_from_it() {
+    const NODE: &str = "pi-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = dir.path().join("pi.toml");
+    // The first node of a published recipe, under one name whichever it is of.
+    let take = |name: &str, more: &str| {
+        let from = repository().join("recipes").join(name);
+        let text = fs_err::read_to_string(from.with_extension("toml")).unwrap();
+        let named =
+            first_nodes(&text, 1).replacen(&format!("name = \"{name}\""), "name = \"pi\"", 1);
+        // What comes later is larger.
+        let named = named.replacen("[image]\n", "[image]\nboot_reserve = \"512M\"\n", 1);
+        fs_err::write(&recipe, format!("{named}{more}")).unwrap();
+        fs_err::copy(from.with_extension("lock"), recipe.with_extension("lock")).unwrap();
+    };
+    take("pi-3node", "");
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let options = ["--disk-size", "2G"];
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.put(NODE, "kept", "through everything");
+    let first = node.kernel();
+
+    // One that reaches its initramfs, with an etcd that never starts.
+    let broken = "\n[[unit]]\nname = \"etcd.service\"\ndrop_in = \"broken\"\n\
+                  content = \"[Service]\\nExecStartPre=/bin/false\\n\"\n";
+    take("pi5-3node", broken);
+    let refused = must_fail(&mut node.deploy(), 9);
+    assert_says(&refused, &["new kernel", "--allow-kernel-change"]);
+    let mut deploy = node.deploy();
+    let went_back = must_fail(deploy.args(["--other-kernel", "--patience", "120"]), 9);
+    assert_says(&went_back, &["pi-0 rolled back to generation 0"]);
+    cluster.wait_healthy(&[NODE], 600);
+    assert_eq!(node.kernel(), first);
+
+    take("pi5-3node", "");
+    must(node.deploy().arg("--other-kernel"));
+    let second = node.kernel();
+    assert_ne!(second, first);
+    must(node.deploy().arg("--roll-back"));
+    assert_eq!(node.kernel(), first);
+    assert_eq!(
+        cluster.get(NODE, "kept").as_deref(),
+        Some("through everything")
+    );
+    cluster.quit();
+}
+
+/// Seconds after a deploy began: power fails while the node is looked at, while files are sent, and while
+/// they are made to count.
+const WHILE_SENDING: [u64; 7] = [1, 3, 5, 7, 9, 12, 15];
+/// Seconds after the new generation has started, which has still to prove itself.
+const ON_TRIAL: [u64; 5] = [0, 2, 5, 10, 15];
+
+#[test]
+fn power_fails_twelve_times_in_an_update() {
+    const NODE: &str = "etcd-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = first_nodes(&text, 1).to_owned();
+    fs_err::write(&recipe, &text).unwrap();
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let options = ["--memory", "256"];
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 600);
+    cluster.put(NODE, "kept", "through everything");
+
+    let cuts = WHILE_SENDING.map(|seconds| (seconds, false)).into_iter();
+    for (seconds, on_trial) in cuts.chain(ON_TRIAL.map(|seconds| (seconds, true))) {
+        let words = format!("cut={seconds}-{on_trial}");
+        fs_err::write(&recipe, with_words(&text, &words)).unwrap();
+        // Building is not to take the time.
+        must(node.deploy().arg("--dry-run"));
+        let before = cluster.console(NODE).len();
+        let mut deploying = node.deploy();
+        let mut deploying = deploying.stderr(Stdio::null()).spawn().unwrap();
+        if on_trial {
+            cluster.await_console(NODE, before, "generation ", 300);
+        }
+        std::thread::sleep(Duration::from_secs(seconds));
+        cluster.command(&format!("kill {NODE}"));
+        let _ = deploying.kill();
+        deploying.wait().unwrap();
+        cluster.wait("the node off", 60, |nodes| nodes[NODE].state == "off");
+        let before = cluster.console(NODE).len();
+        cluster.command(&format!("start {NODE}"));
+        // Nobody has called the new one well.
+        cluster.await_console(NODE, before, "generation 0", 120);
+        cluster.wait_healthy(&[NODE], 300);
+        let kept = cluster.get(NODE, "kept");
+        assert_eq!(kept.as_deref(), Some("through everything"), "{words}");
+    }
+
+    // The next update works.
+    fs_err::write(&recipe, with_words(&text, "cut=none")).unwrap();
+    must(&mut node.deploy());
+    cluster.quit();
+}

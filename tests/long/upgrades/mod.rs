@@ -1,0 +1,4 @@
+//! New kernels, and nodes that released versions built.
+
+mod kernels;
+mod released;

@@ -1,0 +1,113 @@
+//! A node that runs what a released version has built is operated with this one. The test compiles the
+//! released version, so it needs this repository's history.
+
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::inputs::first_nodes;
+use crate::support::fixtures::released_version::Older;
+use crate::support::nodes::first_year::{Year, done, etcd_started};
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{imgbuild, must, must_fail, scratch};
+use std::process::Command;
+
+const NODE: &str = "etcd-0";
+
+#[test]
+fn a_node_of_1830d8f_is_renewed_and_deployed() {
+    let _turn = boot_slots::machine();
+    let older = Older::compile("1830d8f");
+    let (dir, out, work) = (scratch(), scratch(), scratch());
+    let recipe = older.recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    // The disk has space for the member's data twice.
+    let options = ["--memory", "256", "--disk-size", "1G"];
+    // It ends when it is dropped: `quit` expects the messages of today's version.
+    let mut cluster = Cluster::start_by(
+        older.imgbuild(),
+        work.path(),
+        recipe.to_str().unwrap(),
+        out.path(),
+        &options,
+    );
+    cluster.wait_healthy(&[NODE], 1800);
+    cluster.put(NODE, "kept", "through everything");
+
+    let year = Year::new(&recipe, out.path());
+    must(&mut year.command("imgbuild status vm-3node"));
+    let look = || done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
+    assert_eq!(look()["effect"], "restart");
+
+    // Certificates alone, once and again. The system stays, and etcd goes on.
+    let renew = |cluster: &Cluster| {
+        let (started, old) = (etcd_started(cluster, NODE), cluster.served_until(NODE));
+        let node = done(&mut year.command("imgbuild renew vm-3node"));
+        assert_eq!(node["effect"], "certificates", "{node}");
+        assert!(node["size"].as_u64().unwrap() <= 64 << 10, "{node}");
+        assert_eq!(etcd_started(cluster, NODE), started);
+        let new = cluster.served_until(NODE);
+        assert_ne!(new, old);
+        new
+    };
+    renew(&cluster);
+    let renewed = renew(&cluster);
+    assert_eq!(look()["effect"], "restart", "the system is the old one");
+    cluster.command("restart etcd-0");
+    cluster.wait("the node is off", 300, |nodes| !nodes[NODE].is_healthy());
+    cluster.wait_healthy(&[NODE], 900);
+    assert_eq!(cluster.served_until(NODE), renewed);
+
+    // Then all of it.
+    let node = done(year.command("imgbuild deploy vm-3node").arg("--yes"));
+    assert_eq!(node["effect"], "restart", "{node}");
+    assert_eq!(look()["effect"], "nothing");
+    must(&mut year.command("imgbuild status vm-3node"));
+    assert_eq!(cluster.served_until(NODE), renewed);
+    renew(&cluster);
+    assert_eq!(look()["effect"], "nothing");
+
+    // And back to what the released version has built.
+    let back = done(
+        year.command("imgbuild deploy vm-3node --rollback")
+            .arg("--yes"),
+    );
+    assert_eq!(back["effect"], "restart", "{back}");
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+}
+
+/// A release is intact, and not blamed for what has changed in imgbuild since.
+#[test]
+fn a_release_of_1830d8f_is_verified() {
+    let older = Older::compile("1830d8f");
+    let dir = scratch();
+    let (key, public) = (dir.path().join("key"), dir.path().join("key.pub"));
+    let mut generate = Command::new("minisign");
+    must(
+        generate
+            .args(["-G", "-W", "-p"])
+            .arg(&public)
+            .arg("-s")
+            .arg(&key),
+    );
+    let recipe = older.recipe_copy(dir.path(), "vm-1node");
+    let release = dir.path().join("release");
+    let mut command = older.imgbuild();
+    command.arg("release").arg(&recipe).arg("--quiet");
+    must(
+        command
+            .arg("--out")
+            .arg(&release)
+            .arg("--sign-key")
+            .arg(&key),
+    );
+
+    let verify = || {
+        let mut verify = imgbuild();
+        verify.arg("verify").arg(&release).arg("--key").arg(&public);
+        verify
+    };
+    assert_says(&must(&mut verify()), &["signed by the key"]);
+    let said = must_fail(verify().arg("--rebuild"), 6);
+    assert_says(&said, &["its files are as they were published", "0.1.0"]);
+}

@@ -1,0 +1,59 @@
+//! The clusters of docs/walkthroughs.md with all their nodes.
+
+use crate::support::fixtures::inputs::reference;
+use crate::support::scratch;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::vm::console::Console;
+use crate::support::vm::walkthrough::{
+    DEBIAN, ENVFILE, KUBEADM, Kubeadm, Walkthrough, judge_debian, judge_envfile, judge_kubeadm,
+};
+
+/// The members come up one after the other.
+#[test]
+fn kubeadm_3node() {
+    let _turn = boot_slots::cluster(3);
+    reference();
+    let (dir, out) = (scratch(), scratch());
+    let Kubeadm { recipe, server } = Kubeadm::new(&KUBEADM, dir.path());
+    let there = server.url("");
+    let options = ["--memory", "256", "--hold", "e2", "--hold", "e3"];
+    let options = [&options[..], &["--etcd-mirror", &there]].concat();
+    let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
+    cluster.wait("e1 waits for its peers", 600, |nodes| {
+        nodes
+            .get("e1")
+            .is_some_and(|node| node.report.contains("etcd=activating"))
+    });
+    // A node that waits longer than any service's default is what `latecomer` boots.
+    cluster.command("start e2");
+    cluster.wait("e2 is healthy with e1", 600, |nodes| {
+        nodes["e1"].is_healthy() && nodes["e2"].is_healthy()
+    });
+    cluster.command("start e3");
+    let mut console = KUBEADM.verify(&mut cluster);
+    judge_kubeadm(&cluster, &mut console);
+    cluster.quit();
+}
+
+#[test]
+fn envfile_3node() {
+    all_nodes(&ENVFILE, |_, console| judge_envfile(console));
+}
+
+#[test]
+fn debian_3node() {
+    all_nodes(&DEBIAN, judge_debian);
+}
+
+fn all_nodes(walkthrough: &Walkthrough, judge: impl Fn(&Cluster, &mut Console)) {
+    let _turn = boot_slots::cluster(3);
+    reference();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = walkthrough.open(dir.path(), |text| text);
+    let options = ["--memory", "256"];
+    let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
+    let mut console = walkthrough.verify(&mut cluster);
+    judge(&cluster, &mut console);
+    cluster.quit();
+}

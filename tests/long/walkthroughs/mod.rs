@@ -1,0 +1,5 @@
+//! The recipes of docs/walkthroughs.md.
+
+mod clusters;
+mod first_boot;
+mod static_pod;

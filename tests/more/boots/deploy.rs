@@ -1,0 +1,125 @@
+//! A node that runs becomes another one, and stays what it was where that does not serve. Another etcd on it
+//! is in `tests/long`.
+
+use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::nodes::first_year::{Year, done, etcd_started};
+use crate::support::program::paused::Halted;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{must, must_fail, scratch};
+use std::process::Command;
+
+const NODE: &str = "etcd-0";
+
+#[test]
+fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = first_nodes(&text, 1).to_owned();
+    fs_err::write(&recipe, &text).unwrap();
+    // The disk has space for the member's data twice.
+    let options = [
+        "--memory",
+        "256",
+        "--disk-size",
+        "1G",
+        "--firmware",
+        "secure-boot",
+    ];
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.put(NODE, "kept", "through everything");
+
+    let year = Year::new(&recipe, out.path());
+    let deploy = || year.command("imgbuild deploy vm-3node");
+    // Whoever only looks and presses Ctrl-C leaves nothing behind.
+    let mut look = year.command("imgbuild deploy vm-3node --dry-run");
+    Halted::when(&mut look, "looking at etcd-0", 500).end("INT");
+    let nothing = done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
+    assert_eq!(
+        (&nothing["effect"], &nothing["generation"]),
+        (&"nothing".into(), &0.into())
+    );
+
+    // With Secure Boot, a kernel that is started in another way, and an etcd that never starts, which the
+    // node says. Nobody calls it well, and it is back by itself.
+    let broken = "\n[[unit]]\nname = \"etcd.service\"\ndrop_in = \"broken\"\ncontent = \"\"\"\n\
+                  [Service]\nExecStart=\nExecStart=/usr/bin/systemctl --nonsense\n\"\"\"\n\
+                  [kernel]\nargs = [\"probe=broken\"]\n";
+    fs_err::write(&recipe, format!("{text}{broken}")).unwrap();
+    let error = must_fail(&mut deploy(), 9);
+    assert_says(
+        &error,
+        &["cannot accept writes while etcd-0 restarts", "--yes"],
+    );
+    std::thread::scope(|scope| {
+        let deploying = scope.spawn(|| must_fail(deploy().args(["--yes", "--patience", "240"]), 9));
+        cluster.wait("etcd-0 says why etcd does not start", 600, |nodes| {
+            let state = &nodes[NODE].state;
+            state.starts_with("etcd does not start") && state.contains("'--nonsense'")
+        });
+        let error = deploying.join().unwrap();
+        assert_says(&error, &["etcd-0 rolled back to generation 0"]);
+    });
+    cluster.wait_healthy(&[NODE], 300);
+    fs_err::write(&recipe, &text).unwrap();
+
+    // New certificates: etcd goes on, and shows them.
+    let before = etcd_started(&cluster, NODE);
+    let old = cluster.served_until(NODE);
+    let node = done(&mut year.command("imgbuild renew vm-3node"));
+    assert_eq!(node["effect"], "certificates");
+    assert!(node["size"].as_u64().unwrap() <= 64 << 10, "{node}");
+    assert_ne!(cluster.served_until(NODE), old);
+    assert_eq!(etcd_started(&cluster, NODE), before);
+    assert_eq!(done(&mut deploy())["effect"], "nothing");
+
+    // A setting of etcd's: it alone starts again.
+    let text = text.replacen("[etcd]\n", "[etcd]\nquota = \"1G\"\n", 1);
+    fs_err::write(&recipe, &text).unwrap();
+    // Ctrl-C just as the node gets its new files, and kill -9 while somebody else tries, too.
+    let begins = "restarting etcd on etcd-0";
+    let said = Halted::when(deploy().arg("--yes"), begins, 300).end("INT");
+    assert_says(
+        &said,
+        &[
+            "interrupted: etcd-0 is running its new generation on trial",
+            "To go on: `",
+        ],
+    );
+    let halted = Halted::when(deploy().arg("--yes"), begins, 0);
+    let error = must_fail(deploy().arg("--yes"), 9);
+    assert_says(&error, &["another imgbuild process is changing this node"]);
+    halted.end("KILL");
+    let done_again = done(deploy().arg("--yes"));
+    assert_ne!(done_again["effect"], "nothing", "{done_again}");
+    let metrics = must(&mut cluster.curl(NODE, "/metrics"));
+    assert_says(
+        &metrics,
+        &["\netcd_server_quota_backend_bytes 1.073741824e+09\n"],
+    );
+    assert_eq!(done(&mut deploy())["effect"], "nothing");
+
+    must(
+        year.command("imgbuild defrag vm-3node --compact")
+            .arg("--yes"),
+    );
+
+    // All goes back to a snapshot.
+    let key_file = dir.path().join("snapshots.key");
+    must(Command::new("age-keygen").arg("-o").arg(&key_file));
+    let key = must(Command::new("age-keygen").arg("-y").arg(&key_file));
+    let mut snapshot = year.command("imgbuild snapshot vm-3node first-day.db");
+    must(snapshot.args(["--to", key.trim()]));
+    cluster.put(NODE, "later", "lost");
+    let mut restore = year.command("imgbuild restore vm-3node first-day.db --confirm vm-3node");
+    assert_says(&must_fail(&mut restore, 2), &["--identity FILE"]);
+    must(restore.arg("--identity").arg(&key_file));
+    cluster.wait_healthy(&[NODE], 120);
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+    assert_eq!(cluster.get(NODE, "later"), None);
+    cluster.quit();
+}

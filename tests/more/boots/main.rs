@@ -1,0 +1,12 @@
+//! `make test-more`: single nodes boot in QEMU.
+#![allow(clippy::print_stderr, reason = "shown when a test fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+#[path = "../../support/mod.rs"]
+mod support;
+
+mod deploy;
+mod run;
+mod screen;
+mod secured;
+mod system;

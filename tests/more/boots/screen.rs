@@ -1,0 +1,31 @@
+//! What a person sees who has only a screen.
+
+use crate::support::vm::boot_slots;
+use crate::support::vm::screen::{Pc, boot_error};
+use crate::support::{any_image, boot_offset, build, must, scratch};
+use std::process::Command;
+
+/// An image without a node's layer, as in a release, boots no node. Why is on the screen, and on the
+/// partition that a laptop can read.
+#[test]
+fn a_node_that_cannot_start_says_why_without_a_serial_port() {
+    let _turn = boot_slots::machine();
+    let out = scratch();
+    build("tests/recipes/hybrid.toml", out.path());
+    let disk = any_image(out.path());
+    let drive = format!("{}@@{}", disk.display(), boot_offset(&disk));
+    must(Command::new("mdel").args(["-i", &drive, "::layers/20-*"]));
+    assert_eq!(boot_error(&disk), None);
+
+    let mut pc = Pc::start(&disk);
+    pc.await_text(
+        &["CANNOT START: no node layer on /dev/vda", "rebooting in"],
+        300,
+    );
+    drop(pc);
+    let error = boot_error(&disk).unwrap();
+    assert!(
+        error.starts_with("This node cannot start:\r\n\r\nno node layer on /dev/vda"),
+        "{error}"
+    );
+}

@@ -1,0 +1,347 @@
+//! What a recipe brings for the operating system arrives on a running node: files, units, kernel
+//! settings, packages, a login on the serial console. And what differs between nodes is all
+//! that their images do not share.
+
+use crate::support::fixtures::inputs::{assert_says, own_recipe};
+use crate::support::vm::bit_flips;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::vm::console::Console;
+use crate::support::{build, extract_boot, imgbuild, must, must_fail, run, scratch};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+fn change(recipe: &Path, from: &str, to: &str) {
+    let text = fs_err::read_to_string(recipe).unwrap();
+    assert!(text.contains(from), "{from:?} is not in the recipe");
+    fs_err::write(recipe, text.replacen(from, to, 1)).unwrap();
+}
+
+#[test]
+fn everything_that_a_recipe_brings_is_on_the_running_node() {
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = own_recipe(dir.path(), "system");
+    let damage = bit_flips::recipe_lines(&dir.path().join("files"));
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, text + &damage).unwrap();
+    let recipe = recipe.to_str().unwrap();
+    let mut cluster = Cluster::start(recipe, out.path(), &["--memory", "256"]);
+    cluster.wait_healthy(&["alone"], 900);
+    cluster.wait_clean(&["alone"], 300);
+
+    // etcd got the recipe's users: that is in the journal, for which nobody has to log in.
+    let await_users = |text: &str| {
+        let deadline = Instant::now() + Duration::from_secs(300);
+        let mut logs = imgbuild();
+        logs.args(["run", recipe, "--out"]).arg(out.path());
+        logs.args(["--attach", "logs", "alone", "etcd-users"]);
+        loop {
+            // A busy node may not answer in time.
+            let said = String::from_utf8(run(&mut logs).stdout).unwrap();
+            let behind = said.split_once(text);
+            if behind.is_some_and(|(_, behind)| behind.contains("Deactivated successfully")) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "{said}");
+            std::thread::sleep(Duration::from_secs(2));
+        }
+    };
+    await_users("etcdctl auth enable");
+
+    // root's password, and nothing else, opens the serial console.
+    let mut console = Console::login(
+        &cluster.console_socket("alone"),
+        "root",
+        "correct horse",
+        300,
+    );
+
+    // The page for a screen, which the kernel keeps though this machine has none.
+    let page = "until grep -q 'etcd *healthy' /dev/vcs1; do sleep 1; done; fold -w 80 /dev/vcs1";
+    let page = console.run(page);
+    let shown = [
+        " alone ",
+        "cluster system",
+        "10.44.0.10",
+        "running",
+        "Press Enter",
+    ];
+    assert_says(&page, &shown);
+
+    // Files.
+    assert_eq!(console.run("cat /etc/motd"), "Hello from alone.");
+    assert_eq!(
+        console.run("cat /etc/fstab"),
+        "# the recipe's own\ntmpfs /srv/listed tmpfs size=1M 0 0"
+    );
+    assert_eq!(
+        console.run("stat -f -c %T /srv/listed /srv/scratch"),
+        "tmpfs\ntmpfs"
+    );
+
+    // An account of the recipe's own, for which a service runs.
+    assert_eq!(
+        console.run("stat -c '%U %G' /opt/app/settings /var/lib/app/here"),
+        "app root\napp app"
+    );
+    // The network is there by the only card that a bond has left.
+    assert_eq!(
+        console.run("cat /sys/class/net/bond0/bonding/mode /sys/class/net/bond0/bonding/slaves"),
+        "active-backup 1\neth0"
+    );
+    // An address of the other family, a route by the gateway, and a bridge without a card.
+    console.run("grep '^fd440000000000000000000000000010 .* bond0$' /proc/net/if_inet6");
+    console.run("grep -P '^bond0\\t0000630A\\t01002C0A\\t' /proc/net/route");
+    console.run("test -d /sys/class/net/br0/bridge");
+
+    // A person of the recipe's.
+    assert_eq!(
+        console.run("id -Gn anna; stat -c '%a %U %G' /var/home/anna; /usr/sbin/sshd -t"),
+        "anna systemd-journal\n700 anna anna"
+    );
+    let secret = "stat -c '%a %U %G' /opt/home/secret; cat /opt/home/secret";
+    assert_eq!(console.run(secret), "640 etcd shadow\nfor etcd only");
+    assert_eq!(
+        console.run("stat -c %a /usr/local/bin/hello /root"),
+        "755\n700"
+    );
+
+    // Units: the timer started the service, whose drop-in is the node's.
+    assert_eq!(
+        console.run("cat /run/hello-node /run/hello-wanted"),
+        "hello node\nhello wanted"
+    );
+    console.run("test ! -e /run/hello-cluster");
+    let state = |unit: &str| format!("systemctl is-enabled {unit} || true");
+    assert_eq!(console.run(&state("own.timer")), "enabled");
+    assert_eq!(
+        console.run(&state("systemd-boot-check-no-failures.service")),
+        "enabled"
+    );
+    assert_eq!(console.run(&state("systemd-timesyncd.service")), "masked");
+    let memory = console.run("systemctl show --no-pager -P MemoryHigh etcd.service");
+    assert_eq!(memory, (150 << 20).to_string());
+
+    // The kernel: its command line, settings, modules.
+    let line = console.run("cat /proc/cmdline");
+    let line = line.trim_end_matches(" norandmaps");
+    assert!(line.ends_with(" printk.time=1 imgbuild.wait=55"), "{line}");
+    assert_eq!(console.run("cat /proc/sys/vm/swappiness"), "11");
+    assert_eq!(
+        console.run("cat /proc/sys/net/ipv4/conf/lo/log_martians"),
+        "1"
+    );
+    console.run("test -d /sys/module/dm_crypt && test ! -d /sys/module/dummy");
+    console.run("test -d /sys/module/vmxnet3");
+    console.run("! modprobe 8021q && test ! -d /sys/module/8021q");
+
+    // Packages, and the ssh server that takes keys only.
+    let less = console.run("less --version | head -n 1");
+    assert!(less.starts_with("less "), "{less}");
+    assert_eq!(console.run("systemctl is-active ssh.service"), "active");
+    assert_eq!(
+        console.run("cut -d' ' -f3 /root/.ssh/authorized_keys"),
+        "me"
+    );
+
+    // Other users of etcd while it runs, as `imgbuild deploy` brings them.
+    let users = "/usr/local/lib/imgbuild/etcd-users.txt";
+    let other =
+        format!("{{ cat {users}; echo role other; }} >{users}.new && mv {users}.new {users}");
+    console.run(&other);
+    await_users("etcdctl role add -- other");
+    assert_eq!(console.run("etcdctl role list"), "app\nother\nroot");
+
+    // Snapshots that the node makes by itself; the oldest goes.
+    let dir = "/var/lib/etcd-snapshots";
+    let save = "systemctl start etcd-snapshot && sleep 1";
+    console.run_within(&format!("{save} && {save} && {save}"), 300);
+    assert_eq!(console.run(&format!("ls {dir} | wc -l")), "2");
+    let newest = format!("etcdutl snapshot status -w json $(ls {dir}/*.db | tail -n 1)");
+    assert_says(&console.run(&newest), &["\"hash\":", "\"revision\":"]);
+    let timer =
+        console.run("systemctl show --no-pager -P NextElapseUSecRealtime etcd-snapshot.timer");
+    assert!(timer.contains(" UTC"), "{timer}");
+
+    // Everything stayed as it was: the console's user changed nothing.
+    assert_eq!(console.run("systemctl is-system-running"), "running");
+
+    // Single flipped bits in a layer: this kernel reports errors and reads nothing else. The node
+    // would repeat those errors on this console, in the middle of what the shell answers.
+    console.run("systemctl stop imgbuild-report.service");
+    let at = bit_flips::ON_NODE;
+    let command = format!(
+        "base64 -d {at}/damage.b64 >/run/damage.image && \
+         {at}/bit_flips.sh /run/damage.image {at}/damage.bits; rm -f /run/damage.image"
+    );
+    let said = console.run_within(&command, 900);
+    assert!(said.ends_with(" wrong 0"), "{said}");
+    cluster.quit();
+}
+
+#[test]
+fn nodes_share_what_does_not_differ() {
+    let (dir, out) = (scratch(), scratch());
+    let recipe = own_recipe(dir.path(), "platforms");
+    build(recipe.to_str().unwrap(), out.path());
+    let layers = |node: &str| {
+        let to = dir.path().join(node);
+        extract_boot(&out.path().join(format!("{node}.img")), &to);
+        let mut names: Vec<String> = fs_err::read_dir(to.join("layers"))
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
+        names.sort();
+        names
+    };
+    let (plain, other) = (layers("plain"), layers("other"));
+    assert!(plain[0].starts_with("00-base-amd64-") && other[0].starts_with("00-base-amd64-"));
+    assert_ne!(plain[0], other[0]);
+    assert_eq!(plain[1], other[1], "etcd is the same");
+
+    let has_less = |node: &str, layer: &str| {
+        let file = dir.path().join(node).join("layers").join(layer);
+        let listing = crate::support::tool("unsquashfs", &["-l", file.to_str().unwrap()]);
+        listing.contains("squashfs-root/usr/bin/less\n")
+    };
+    assert!(!has_less("plain", &plain[0]) && has_less("other", &other[0]));
+    let tells = |node: &str| {
+        let boot = dir.path().join(node).join("loader/entries/0.conf");
+        let bytes = fs_err::read(boot).unwrap();
+        bytes.windows(15).any(|window| window == b"mitigations=off")
+    };
+    assert!(!tells("plain") && tells("other"));
+
+    // One node alone is built from the same steps.
+    let again = dir.path().join("again");
+    must(
+        imgbuild()
+            .args(["build", "--quiet", "--node", "other", "--out"])
+            .arg(&again)
+            .arg(&recipe),
+    );
+    let bytes = |dir: &Path| fs_err::read(dir.join("other.img")).unwrap();
+    assert!(bytes(&again) == bytes(out.path()), "the image differs");
+}
+
+/// What a build of the changed recipe says; nothing may be left behind.
+#[track_caller]
+fn refused(dir: &Path, recipe: &Path, says: &[&str]) {
+    let out = dir.join("refused");
+    let mut command = imgbuild();
+    command.arg("build").arg(recipe).arg("--out").arg(&out);
+    assert_says(&must_fail(&mut command, 3), says);
+    assert!(!out.join("alone.img").exists());
+}
+
+#[test]
+fn what_does_not_fit_the_base_is_refused_when_building() {
+    let dir = scratch();
+    let recipe = own_recipe(dir.path(), "system");
+    let good = fs_err::read_to_string(&recipe).unwrap();
+    let cases: [(&str, &str, &[&str]); 11] = [
+        (
+            "replace = true",
+            "",
+            &["/etc/fstab already exists", "replace = true"],
+        ),
+        (
+            "user = \"etcd\"",
+            "user = \"nobody-here\"",
+            &["no such user nobody-here", "root"],
+        ),
+        (
+            "source = \"files/hello\"",
+            "source = \"files/gone\"",
+            &["reading files/gone, which the recipe names"],
+        ),
+        (
+            "name = \"systemd-boot-check-no-failures.service\"",
+            "name = \"cups.service\"",
+            &["no such unit cups.service"],
+        ),
+        (
+            "RemainAfterExit=yes",
+            "User=nobody-here",
+            &[
+                "names the user nobody-here, which is missing",
+                "a [[user]] of this name",
+            ],
+        ),
+        (
+            "MemoryHigh=150M",
+            "Restart=allways",
+            &["line 2: Restart=allways", "did you mean Restart=always?"],
+        ),
+        (
+            "WorkingDirectory=/var/lib/app",
+            "EnvironmentFile=/etc/default/app",
+            &[
+                "app.service reads /etc/default/app, which the node does not have",
+                "EnvironmentFile=-/etc/default/app",
+                "system.toml:",
+            ],
+        ),
+        (
+            "OnBootSec=1s",
+            "OnBootSec=1s\nUnit=gone.service",
+            &["own.timer starts gone.service, which the node does not have"],
+        ),
+        (
+            "content = \"vmxnet3\\n\"",
+            "content = \"no-such\\n\"",
+            &["needs the kernel module no_such", "`kernel.modules`"],
+        ),
+        (
+            "source = \"files/own.service\"",
+            "source = \"files/hello\"",
+            &["own.service of the file files/hello", "outside any section"],
+        ),
+        (
+            "blacklist = [\"8021q\"]",
+            "blacklist = [\"squashfs\"]",
+            &["alone needs squashfs to reach its disk"],
+        ),
+    ];
+    for (from, to, says) in cases {
+        fs_err::write(&recipe, &good).unwrap();
+        change(&recipe, from, to);
+        refused(dir.path(), &recipe, says);
+    }
+    // A file of the recipe's that changed changes the image.
+    fs_err::write(&recipe, &good).unwrap();
+    let layer = || {
+        let out = dir.path().join("out");
+        must(
+            imgbuild()
+                .args(["build", "--quiet", "--out"])
+                .arg(&out)
+                .arg(&recipe),
+        );
+        fs_err::read_to_string(out.join("SHA256SUMS")).unwrap()
+    };
+    let before = layer();
+    assert_eq!(layer(), before);
+    fs_err::write(dir.path().join("files/hello"), "#!/bin/sh\necho other\n").unwrap();
+    assert_ne!(layer(), before);
+}
+
+#[test]
+fn a_module_that_the_kernel_has_not_is_named() {
+    let dir = scratch();
+    let recipe = own_recipe(dir.path(), "system");
+    change(
+        &recipe,
+        "modules = [\"dm-crypt\"]",
+        "modules = [\"no_such_module\"]",
+    );
+    refused(
+        dir.path(),
+        &recipe,
+        &[
+            "has no module no_such_module",
+            "`kernel.modules` can list only",
+        ],
+    );
+}

@@ -1,0 +1,100 @@
+//! What a node's agent is told over a broken line, where there is no space, or by somebody who has got
+//! hold of the cluster's key and wants more than a deploy.
+
+use crate::released::kept;
+use crate::support::nodes::systems::Node;
+use crate::support::{must, repository, scratch};
+use imgbuild_base::Digest;
+use imgbuild_operate::node::NodeState;
+use std::process::Command;
+
+/// None of it leaves anything on the boot partition.
+pub(crate) fn takes_only_what_is_right(node: &Node<'_>) {
+    let before = node.stored();
+    let refused = |words: &str, input: &[u8], why: &str| {
+        let said = node.agent(words, input).expect_err(words);
+        assert!(said.contains(why), "{words}: {why:?} is not in {said}");
+        assert_eq!(node.stored(), before, "{words}");
+    };
+    let content = vec![7; 1 << 20];
+    let digest = Digest::of(&content);
+    let put = format!("put store/new {digest}");
+    refused(&put, &content[..9999], "was damaged in transfer");
+    refused(
+        &format!("list 9 {digest}"),
+        b"layer",
+        "was damaged in transfer",
+    );
+    refused("try 9", b"", "no such generation: 9");
+    for (words, why) in [
+        ("put layers/00-base.squashfs x", "not below store/"),
+        ("put store/a/b x", "not a file in store/"),
+        ("put store/../../etc/shadow x", "invalid argument"),
+        ("put /etc/shadow x", "invalid argument"),
+        ("sums $(reboot)", "invalid argument"),
+        ("sh -c reboot", "unknown command"),
+        ("", "unknown command"),
+    ] {
+        refused(words, b"x", why);
+    }
+    node.set_room(Some(1 << 19));
+    refused(&put, &content, "cannot write new to the boot partition");
+    node.set_room(None);
+
+    node.agent(&put, &content).unwrap();
+    assert_eq!(node.stored().len(), before.len() + 1);
+    node.agent("keep 0", b"").unwrap();
+    assert_eq!(node.stored(), before);
+}
+
+/// Nodes keep the agent that they were built with: those of released versions say the same, and do what they
+/// are told.
+pub(crate) fn released_agents_are_understood(node: &Node<'_>) {
+    let today = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
+    assert!(!today.files.is_empty() && !today.users.is_empty());
+    for script in kept("node/agent") {
+        let script = fs_err::read_to_string(script).unwrap();
+        let ask = |words: &str, input: &[u8]| {
+            let answer = node.agent_by(&["sh", "-c", &script], words, input);
+            answer.unwrap_or_else(|why| panic!("{words}: {why}"))
+        };
+        let state = NodeState::parse(&ask("state", b"")).unwrap();
+        assert_eq!(state.running, today.running);
+        assert_eq!(state.loader, today.loader);
+        assert_eq!(state.users, today.users);
+        // The first do not know loader/cmdline.txt, which their nodes do not have.
+        let unknown = usize::from(!script.contains("loader/cmdline.txt"));
+        assert_eq!(state.files.len() + unknown, today.files.len());
+        NodeState::parse(&ask("health", b"")).unwrap();
+
+        let (before, content) = (node.stored(), b"content");
+        ask(&format!("put store/new {}", Digest::of(content)), content);
+        assert_eq!(node.stored().len(), before.len() + 1);
+        ask("keep 0", b"");
+        assert_eq!(node.stored(), before);
+    }
+}
+
+/// Whatever ends a call, and whenever: the next one finds nothing in its way and does all of it.
+#[test]
+fn a_call_may_end_at_any_moment() {
+    let dir = scratch();
+    let support = repository().join("tests/support/nodes/agent.sh");
+    let agent = repository().join("overlays/base/usr/lib/imgbuild/agent");
+    let mut unshare = Command::new("unshare");
+    unshare.args([
+        "--mount",
+        "--pid",
+        "--fork",
+        "--kill-child",
+        "--mount-proc",
+        "sh",
+    ]);
+    let said = must(unshare.arg(support).arg(dir.path()).arg(agent));
+    let wrong: Vec<&str> = said
+        .lines()
+        .filter(|line| !line.starts_with("done: "))
+        .collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert_eq!(said.lines().count(), 9, "{said}");
+}

@@ -1,0 +1,340 @@
+//! A cache that machines share: what one of them built, the others take over, whatever the cache is
+//! kept on; and whatever somebody does to it, no build gives anything else than a build without it.
+
+mod audit;
+mod servers;
+mod writers;
+
+use crate::support::fixtures::inputs::{assert_says, files_below, isolate, recipe_copy, sums};
+use crate::support::fixtures::shared_cache::Team;
+use crate::support::servers::cache_storage::{KEY, nginx, object_storage};
+use crate::support::servers::http::Server;
+use crate::support::servers::object_storage::{Cloud, shares};
+use crate::support::{imgbuild, must, must_fail, run, scratch, tool};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+#[test]
+fn what_one_machine_built_others_take_over() {
+    let team = Team::new();
+    let dir = scratch();
+    let (web, web_address) = nginx(dir.path());
+    let objects = scratch();
+    let (storage, endpoint) = object_storage(objects.path());
+    let disk = scratch();
+    let in_bucket = |command: &mut Command| {
+        command.env("AWS_ENDPOINT", &endpoint);
+        command.env("AWS_ACCESS_KEY_ID", KEY[0]);
+        command.env("AWS_SECRET_ACCESS_KEY", KEY[1]);
+    };
+    let caches = [
+        disk.path().to_str().unwrap(),
+        &web_address,
+        "s3://bucket/team/cache",
+    ];
+    for cache in caches {
+        let [publisher, other] = [scratch(), scratch()];
+        let mut publish = team.publish(publisher.path(), cache);
+        in_bucket(&mut publish);
+        must(publish.arg("--cache-strict"));
+        let mut build = team.build_without_inputs(other.path(), cache);
+        in_bucket(&mut build);
+        must(build.arg("--cache-strict"));
+        team.judge(other.path());
+        if cache != web_address {
+            // nginx lists nothing for WebDAV.
+            let mut look = team.small.imgbuild(&["cache", "verify", "--cache", cache]);
+            look.arg("--cache-key")
+                .arg(team.keys[0].with_extension("pub"));
+            in_bucket(&mut look);
+            assert_says(&must(&mut look), &["all intact"]);
+        }
+    }
+    // A wrong secret opens nothing.
+    let stranger = scratch();
+    let mut build = team.build_without_inputs(stranger.path(), caches[2]);
+    in_bucket(&mut build);
+    build
+        .env("AWS_SECRET_ACCESS_KEY", "wrong")
+        .arg("--cache-strict");
+    must_fail(&mut build, 6);
+    drop((web, storage));
+
+    // Nothing secret is in there.
+    let secret = fs_err::read_to_string(team.small.join("home.secret")).unwrap();
+    let secret = secret.lines().last().unwrap().trim();
+    let private = aho_corasick::AhoCorasick::new(["PRIVATE KEY", secret]).unwrap();
+    for file in files_below(disk.path()) {
+        let found = private.find(&fs_err::read(&file).unwrap());
+        assert_eq!(found, None, "{}", file.display());
+    }
+}
+
+/// The other providers need larger programs: `tests/long/builds/object_storage.rs`.
+#[test]
+fn googles_object_storage_keeps_a_cache() {
+    shares(&Cloud::google());
+}
+
+#[test]
+fn a_web_server_that_only_reads_is_asked_little() {
+    let team = Team::new();
+    let cache = team.cache();
+    let server = Server::start(cache.path());
+    let machine = scratch();
+    must(&mut team.build_without_inputs(machine.path(), &server.url("")));
+    team.judge(machine.path());
+    let asked = server.asked();
+    let of = |directory: &str| asked.iter().filter(|path| path.contains(directory)).count();
+    // One record and its layer; and etcd's programs, which an overlay archive consists of.
+    assert!((1..=2).contains(&of("ac/")), "{asked:?}");
+    assert_eq!(of("ac/") + of("cas/"), asked.len(), "{asked:?}");
+    assert!(asked.len() <= 8, "{asked:?}");
+}
+
+/// What somebody does to a cache, and what is said of it.
+type Poison = (&'static str, fn(&Path, &Team), &'static str);
+
+fn files(cache: &Path, directory: &str) -> Vec<PathBuf> {
+    files_below(&cache.join(directory))
+}
+
+fn each(cache: &Path, directory: &str, change: impl Fn(Vec<u8>) -> Vec<u8>) {
+    for file in files(cache, directory) {
+        let bytes = fs_err::read(&file).unwrap();
+        fs_err::write(&file, change(bytes)).unwrap();
+    }
+}
+
+const POISONS: [Poison; 8] = [
+    (
+        "a flipped bit in every object",
+        |cache, _| {
+            each(cache, "cas", |mut bytes| {
+                let middle = bytes.len() / 2;
+                bytes[middle] ^= 1;
+                bytes
+            });
+        },
+        "has different content",
+    ),
+    (
+        "objects cut short",
+        |cache, _| each(cache, "cas", |bytes| bytes[..bytes.len() / 2].to_vec()),
+        "has different content",
+    ),
+    (
+        "longer objects",
+        |cache, _| each(cache, "cas", |bytes| [&bytes[..], b"x"].concat()),
+        "has different content",
+    ),
+    (
+        "no objects",
+        |cache, _| fs_err::remove_dir_all(cache.join("cas")).unwrap(),
+        "",
+    ),
+    (
+        "records that are no records",
+        |cache, _| each(cache, "ac", |_| b"\x1b[2J\n".to_vec()),
+        "invalid signature",
+    ),
+    (
+        "a changed record",
+        |cache, _| {
+            each(cache, "ac", |bytes| {
+                let text = String::from_utf8(bytes).unwrap();
+                text.replace("\"len\":", "\"len\":1").into_bytes()
+            });
+        },
+        "invalid signature",
+    ),
+    (
+        "records of other steps",
+        |cache, _| {
+            let records = files(cache, "ac");
+            assert!(records.len() > 1, "{records:?}");
+            let texts: Vec<Vec<u8>> = records
+                .iter()
+                .map(|one| fs_err::read(one).unwrap())
+                .collect();
+            for (at, file) in records.iter().enumerate() {
+                fs_err::write(file, &texts[(at + 1) % texts.len()]).unwrap();
+            }
+        },
+        "it belongs to ",
+    ),
+    (
+        "a stranger's signature under the publisher's name",
+        |cache, team| {
+            for file in files(cache, "ac") {
+                let text = fs_err::read_to_string(&file).unwrap();
+                let line = text.lines().next().unwrap();
+                let signed = cache.join("line");
+                fs_err::write(&signed, line).unwrap();
+                let key = team.keys[1].to_str().unwrap();
+                let name = signed.to_str().unwrap();
+                tool("minisign", &["-S", "-W", "-s", key, "-m", name]);
+                let signature = fs_err::read_to_string(cache.join("line.minisig")).unwrap();
+                fs_err::write(&file, format!("{line}\n{signature}")).unwrap();
+            }
+        },
+        "it was made with the key",
+    ),
+];
+
+#[test]
+fn a_poisoned_cache_changes_no_build() {
+    let team = Team::new();
+    for (what, poison, says) in POISONS {
+        let cache = team.cache();
+        let address = cache.path().to_str().unwrap();
+        poison(cache.path(), &team);
+        let machine = scratch();
+        let built = run(&mut team.build(machine.path(), address));
+        let said = String::from_utf8_lossy(&built.stderr);
+        assert!(built.status.success(), "{what}: {said}");
+        assert!(
+            said.contains(says) && !said.contains('\x1b'),
+            "{what}: {said}"
+        );
+        team.judge(machine.path());
+        if !says.is_empty() {
+            let strict = scratch();
+            let mut build = team.build(strict.path(), address);
+            let said = must_fail(build.arg("--cache-strict"), 6);
+            assert!(said.contains(says), "{what}: {said}");
+        }
+    }
+}
+
+#[test]
+fn a_cache_that_is_away_costs_a_warning() {
+    let team = Team::new();
+    let closed = TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let machine = scratch();
+    let built = run(&mut team.build(machine.path(), &format!("http://{closed}/")));
+    let said = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{said}");
+    assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
+    team.judge(machine.path());
+
+    // One that takes the connection and says nothing.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("http://{}/", silent.local_addr().unwrap());
+    let machine = scratch();
+    let built = run(&mut team.build(machine.path(), &address));
+    let said = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{said}");
+    assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
+    team.judge(machine.path());
+
+    // Who publishes needs a key, and an address is one.
+    let mut push = team.build(machine.path(), "/srv/cache");
+    assert_says(&must_fail(push.arg("--cache-push"), 2), &["--cache-sign"]);
+    let wrong = team
+        .build(machine.path(), "ftp://example.org")
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&wrong.stderr);
+    assert_says(&said, &["expected https://"]);
+}
+
+#[test]
+fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
+    let team = Team::new();
+    let cache = team.cache();
+    let address = cache.path().to_str().unwrap();
+    let on_cache = |words: &[&str]| {
+        let mut command = team.small.imgbuild(&[&["cache"], words].concat());
+        command.args(["--cache", address, "--cache-key"]);
+        command.arg(team.keys[0].with_extension("pub"));
+        command
+    };
+    assert_says(&must(&mut on_cache(&["du"])), &["results and", "objects"]);
+    // What is young stays, however old the rest may be.
+    let before = files_below(cache.path()).len();
+    let said = must(&mut on_cache(&["gc", "--older-than", "1h"]));
+    assert_says(&said, &["removed 0 results"]);
+    assert_eq!(files_below(cache.path()).len(), before);
+    for file in files_below(cache.path()) {
+        tool("touch", &["-d", "2020-01-01", file.to_str().unwrap()]);
+    }
+    let tried = must(&mut on_cache(&["gc", "--dry-run"]));
+    assert_says(&tried, &["would remove"]);
+    assert_eq!(files_below(cache.path()).len(), before);
+
+    // A machine that took something over forgets it, and builds it itself.
+    let machine = scratch();
+    must(&mut team.build_without_inputs(machine.path(), address));
+    let mut revoke = team.small.imgbuild(&["cache", "revoke"]);
+    revoke.arg(team.keys[0].with_extension("pub"));
+    revoke.arg("--store").arg(machine.path().join("store"));
+    assert!(!must(&mut revoke).contains("discarded 0 "));
+    let mut alone = team.small.build();
+    alone.arg("--store").arg(machine.path().join("store"));
+    alone
+        .args(["--json", "--out"])
+        .arg(machine.path().join("out"));
+    let built: serde_json::Value = serde_json::from_str(must(&mut alone).trim()).unwrap();
+    assert_ne!(built["data"]["steps"]["done"], 0, "{built}");
+    team.judge(machine.path());
+
+    // Damage is found, and what is old goes.
+    each(cache.path(), "cas", |bytes| [&bytes[..], b"x"].concat());
+    assert_says(
+        &must_fail(&mut on_cache(&["verify"]), 6),
+        &["content does not match the name"],
+    );
+    for file in files_below(cache.path()) {
+        tool("touch", &["-d", "2020-01-01", file.to_str().unwrap()]);
+    }
+    must(&mut on_cache(&["gc"]));
+    assert_eq!(files_below(cache.path()).len(), 1, "only its mark is left");
+}
+
+/// The whole of vm-3node comes from the cache: no package, compiler or source is to be had otherwise.
+#[test]
+fn an_empty_machine_gets_three_results_and_no_more() {
+    let (dir, cache) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let [public, key] = ["key.pub", "key"].map(|name| dir.path().join(name));
+    let files = [public.to_str().unwrap(), key.to_str().unwrap()];
+    tool("minisign", &["-G", "-W", "-p", files[0], "-s", files[1]]);
+    let build = |out: &str, cache: &str| {
+        let mut build = imgbuild();
+        build
+            .arg("build")
+            .arg(&recipe)
+            .arg("--out")
+            .arg(dir.path().join(out));
+        build.args(["--cache", cache, "--cache-key", files[0]]);
+        build
+    };
+    let mut publish = build("publisher", cache.path().to_str().unwrap());
+    must(publish.args(["--cache-push", "--cache-sign", files[1]]));
+
+    let server = Server::start(cache.path());
+    let mut other = build("other", &server.url(""));
+    isolate(&mut other, &dir.path().join("store"), None);
+    must(other.arg("--cache-strict"));
+    assert_eq!(
+        sums(&dir.path().join("publisher")),
+        sums(&dir.path().join("other"))
+    );
+    let asked = server.asked();
+    let of = |directory: &str| asked.iter().filter(|path| path.contains(directory)).count();
+    // The base layer, the boot partition's files with what a BIOS starts before it, etcd's layer.
+    assert_eq!((of("ac/"), of("cas/")), (3, 5), "{asked:?}");
+    let size = |path: &String| fs_err::metadata(cache.path().join(path)).unwrap().len();
+    let bytes: u64 = asked
+        .iter()
+        .filter(|path| path.contains('/'))
+        .map(size)
+        .sum();
+    eprintln!("{bytes} bytes in {} answers", asked.len());
+    assert!(bytes < 70 << 20, "{bytes} bytes: {asked:?}");
+}

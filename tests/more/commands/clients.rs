@@ -1,0 +1,68 @@
+//! Clients of running nodes go on while certificates and the CA change.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::program::json_output::message;
+use crate::support::tools::kube_apiserver::ApiServer;
+use crate::support::{build, must, run, scratch, tool};
+use std::path::{Path, PathBuf};
+
+#[test]
+fn a_kubernetes_goes_on_while_its_etcd_changes() {
+    let dir = scratch();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Machines::start(&recipe, &out, 3);
+    let admin = nodes.admin();
+    let mut kubernetes = ApiServer::start(nodes.inside(), &nodes.endpoints(), &admin);
+    kubernetes.stores("before");
+
+    let renewed = must(nodes.imgbuild("renew").arg("--json"));
+    let copies = message(&renewed)["data"]["copies"].to_string();
+    assert_says(
+        &copies,
+        &["apiserver-etcd-client.crt", "prometheus/alerts.yml"],
+    );
+    kubernetes.copy(&admin);
+    kubernetes.stores("renewed");
+
+    let old = copy(&admin, "old");
+    let said = must(&mut nodes.imgbuild("renew --keys --ca"));
+    assert_says(
+        &said,
+        &["kubeadm/pki/apiserver-etcd-client.crt", "--ca --switch"],
+    );
+    let status = must(&mut nodes.imgbuild("status"));
+    assert_says(
+        &status,
+        &["the CA is being replaced", "kubeadm/pki/etcd/ca.crt"],
+    );
+    // Nobody has the new files yet.
+    assert!(is_served(&nodes, &old));
+    kubernetes.stores("introduced");
+
+    let new = copy(&admin, "new");
+    kubernetes.copy(&new);
+    kubernetes.restart();
+    kubernetes.stores("copied");
+    must(&mut nodes.imgbuild("renew --ca --switch"));
+    assert!(is_served(&nodes, &new) && !is_served(&nodes, &old));
+    kubernetes.stores("switched");
+    must(&mut nodes.imgbuild("renew --ca --finish"));
+    kubernetes.stores("finished");
+    assert!(is_served(&nodes, &new) && is_served(&nodes, &admin));
+}
+
+/// The admin bundle as clients have it that got their files now.
+fn copy(admin: &Path, name: &str) -> PathBuf {
+    let to = admin.with_file_name(name);
+    let paths = [admin, &to].map(|path| path.to_str().unwrap());
+    tool("cp", &["-r", paths[0], paths[1]]);
+    to
+}
+
+/// Whether a client with the files in `admin` is served.
+fn is_served(nodes: &Machines, admin: &Path) -> bool {
+    let output = run(&mut nodes.curl(0, admin, "/health"));
+    String::from_utf8_lossy(&output.stdout).contains(r#""health":"true""#)
+}

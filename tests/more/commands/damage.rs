@@ -1,0 +1,218 @@
+//! What a failing disk does to the store: a build notices every damaged object when it reads it,
+//! makes it again, says so, and gives the same images.
+
+use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
+use crate::support::fixtures::inputs::{
+    assert_says, cloned_store, files_below, isolate, mirror, object, recipe_copy, reference,
+    scratch_beside_store, store_with_bundles, sums,
+};
+use crate::support::servers::debian_archive::Archive;
+use crate::support::servers::http::Server;
+use crate::support::{imgbuild, must, must_fail, run};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// A kind of damage, and how it is done. The file may be another name of the shared store's, and
+/// must not be written to.
+type Damage = (&'static str, fn(&Path));
+
+const DAMAGES: [Damage; 5] = [
+    ("a flipped bit", |path| {
+        let mut bytes = fs_err::read(path).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        replace(path, &bytes);
+    }),
+    ("cut short", |path| {
+        let bytes = fs_err::read(path).unwrap();
+        replace(path, &bytes[..bytes.len() / 2]);
+    }),
+    ("empty", |path| replace(path, b"")),
+    ("a link", |path| {
+        let target = path.with_extension("moved");
+        fs_err::rename(path, &target).unwrap();
+        fs_err::os::unix::fs::symlink(&target, path).unwrap();
+    }),
+    ("a directory", |path| {
+        fs_err::remove_file(path).unwrap();
+        fs_err::create_dir(path).unwrap();
+    }),
+];
+
+fn replace(path: &Path, bytes: &[u8]) {
+    fs_err::remove_file(path).unwrap();
+    fs_err::write(path, bytes).unwrap();
+}
+
+/// A recipe with etcd from a release, so that nothing is compiled, with places from which
+/// packages and the archive can be fetched again.
+struct Case {
+    dir: tempfile::TempDir,
+    recipe: PathBuf,
+    store: PathBuf,
+    server: Server,
+    mirror: PathBuf,
+}
+
+impl Case {
+    fn new() -> Self {
+        reference();
+        let dir = scratch_beside_store();
+        let recipe = release_recipe(dir.path());
+        let file = recipe.with_extension("lock");
+        let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
+        let server = Server::start(&release_site(&dir.path().join("upstream")));
+        must(&mut lock(
+            &recipe,
+            &archive,
+            &["--etcd-mirror", &server.url("")],
+        ));
+        let store = dir.path().join("store");
+        cloned_store(&store, |_| false);
+        Self {
+            mirror: mirror(&dir.path().join("mirror"), &file),
+            dir,
+            recipe,
+            store,
+            server,
+        }
+    }
+
+    fn out(&self) -> PathBuf {
+        self.dir.path().join("out")
+    }
+
+    /// A build into a directory where nothing is yet: everything shared is read.
+    fn build(&self) -> Command {
+        let _ = fs_err::remove_dir_all(self.out());
+        let mut command = imgbuild();
+        command.arg("build").arg(&self.recipe);
+        command.arg("--out").arg(self.out());
+        command.args(["--etcd-mirror", &self.server.url("")]);
+        isolate(
+            &mut command,
+            &self.store,
+            Some(self.mirror.to_str().unwrap()),
+        );
+        command
+    }
+
+    /// The file of an object that the last build used.
+    fn output(&self, step: &str, name: &str) -> PathBuf {
+        let digest = output(&self.store, &key(&self.out(), step), step, name);
+        object(&self.store, &digest)
+    }
+
+    /// The file of an input, from the digest that its step is described by.
+    fn input(&self, step: &str) -> PathBuf {
+        let built = built(&self.out());
+        let digest = built["steps"][step]["decided_by"]["sha256"].as_str();
+        object(&self.store, digest.unwrap_or_else(|| panic!("no {step}")))
+    }
+}
+
+/// What a build says of itself.
+fn built(out: &Path) -> serde_json::Value {
+    let text = fs_err::read_to_string(out.join("build.json")).unwrap();
+    serde_json::from_str(&text).unwrap()
+}
+
+/// The key of a step of the last build.
+fn key(out: &Path, step: &str) -> String {
+    let key = built(out)["steps"][step]["key"].as_str().map(str::to_owned);
+    key.unwrap_or_else(|| panic!("there is no {step}"))
+}
+
+/// The digest of an object that a step gave.
+fn output(store: &Path, key: &str, step: &str, name: &str) -> String {
+    let (kind, _) = step.split_once(':').unwrap();
+    let text = fs_err::read_to_string(store.join("results").join(kind).join(key)).unwrap();
+    let result: serde_json::Value = serde_json::from_str(&text).unwrap();
+    let digest = result["outputs"][name]["digest"].as_str();
+    digest
+        .unwrap_or_else(|| panic!("{step} has no {name}"))
+        .to_owned()
+}
+
+#[test]
+fn every_damaged_object_is_made_anew_and_the_images_stay_the_same() {
+    let case = Case::new();
+    must(&mut case.build());
+    let good = sums(&case.out());
+    let archive = "fetch:etcd-v3.6.16-linux-amd64.tar.gz";
+    // That the store sees each damage of each object is shown next to its code. Here every object
+    // is damaged twice, each time in another way than its neighbours.
+    for round in 0..2 {
+        // Layers and boot files lead to the base, that to a package, and that to its file; the
+        // etcd layer leads to its programs, and those to the archive.
+        let objects = [
+            ("base-layer:amd64", case.output("base-layer:amd64", "layer")),
+            ("boot:vm", case.output("boot:vm", "boot")),
+            ("etcd-layer:amd64", case.output("etcd-layer:amd64", "layer")),
+            ("unpack:libc6", case.output("unpack:libc6", "package")),
+            ("fetch:libc6", case.input("fetch:libc6")),
+            (
+                "etcd:release-amd64",
+                case.output("etcd:release-amd64", "etcdctl"),
+            ),
+            (archive, case.input(archive)),
+        ];
+        let bytes = objects
+            .each_ref()
+            .map(|(_, path)| fs_err::read(path).unwrap());
+        let damages = DAMAGES.iter().cycle().skip(3 * round);
+        for ((_, path), (_, inflict)) in objects.iter().zip(damages.clone()) {
+            inflict(path);
+        }
+        let done = run(&mut case.build());
+        let said = String::from_utf8_lossy(&done.stderr).into_owned();
+        assert!(done.status.success(), "{said}");
+        assert_eq!(sums(&case.out()), good, "{said}");
+        for (((step, path), bytes), (damage, _)) in objects.iter().zip(&bytes).zip(damages) {
+            let warned = said.lines().any(|line| {
+                line.contains(step)
+                    && line.contains("damaged")
+                    && line.contains("disk may be failing")
+            });
+            assert!(warned, "{damage}, {step}: {said}");
+            assert_eq!(&fs_err::read(path).unwrap(), bytes, "{damage}, {step}");
+        }
+    }
+    // Nothing is said any more, and nothing is done.
+    let done = run(&mut case.build());
+    let said = String::from_utf8_lossy(&done.stderr).into_owned();
+    assert!(done.status.success() && !said.contains("damaged"), "{said}");
+    assert_eq!(sums(&case.out()), good);
+}
+
+#[test]
+fn a_damaged_toolchain_is_no_silent_compilation() {
+    reference();
+    for (damage, inflict) in DAMAGES {
+        let dir = scratch_beside_store();
+        let recipe = recipe_copy(dir.path(), "vm-1node");
+        let text = fs_err::read_to_string(recipe.with_extension("lock")).unwrap();
+        let pinned: toml::Table = text.parse().unwrap();
+        let toolchain = &pinned["etcd"]["build"]["go"]["toolchain"]["bundles"]["linux-amd64"];
+        let store = dir.path().join("store");
+        store_with_bundles(&store, &recipe.with_extension("lock"));
+        inflict(&object(&store, toolchain.as_str().unwrap()));
+        let mut build = imgbuild();
+        build
+            .arg("build")
+            .arg(&recipe)
+            .args(["--format", "overlay", "--offline"]);
+        build.arg("--out").arg(dir.path().join("out"));
+        isolate(&mut build, &store, None);
+        let said = must_fail(&mut build, 5);
+        assert_says(
+            &said,
+            &["go-toolchain", "damaged", "disk may be failing", "offline"],
+        );
+        assert!(!said.contains("compiling"), "{damage}: {said}");
+        assert!(
+            files_below(&store.join("results")).is_empty(),
+            "{damage}: nothing was compiled"
+        );
+    }
+}

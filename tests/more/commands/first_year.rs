@@ -1,0 +1,68 @@
+//! docs/first-year.md on three nodes: what `machines::deploy` does with one.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::nodes::writing_client::Writer;
+use crate::support::program::json_output::message;
+use crate::support::{build, must, must_fail, run, scratch, tool};
+
+#[test]
+fn three_nodes_go_back_get_another_ca_and_another_kernel() {
+    let dir = scratch();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Machines::start(&recipe, &out, 3);
+
+    // All go back to a snapshot.
+    must(&mut nodes.imgbuild("etcdctl put third three"));
+    must(&mut nodes.imgbuild("snapshot first-day.db"));
+    must(&mut nodes.imgbuild("etcdctl put fourth four"));
+    must(&mut nodes.imgbuild("restore first-day.db --confirm vm-3node"));
+    nodes.wait();
+    assert_eq!([nodes.get("third"), nodes.get("fourth")], ["three", ""]);
+
+    replace_authority(&nodes);
+
+    // Another kernel's command line for the leader, while somebody writes.
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = format!("{text}\n[kernel]\nargs = [\"printk.time=1\"]\n");
+    fs_err::write(&recipe, text).unwrap();
+    let status = message(&must(nodes.imgbuild("status").arg("--json")));
+    let leader = status["data"]["leader"].as_str().unwrap().to_owned();
+    let writer = Writer::start(&nodes, &[0, 1, 2], "kernel/");
+    let done = must(nodes.imgbuild("deploy --json --node").arg(&leader));
+    let written = writer.end();
+    let done = &message(&done)["data"]["nodes"][0];
+    assert_eq!(done["effect"], "restart", "{done}");
+    assert!(done["size"].as_u64().unwrap() < 16 << 20, "{done}");
+    written.assert_kept(&nodes);
+    nodes.wait();
+}
+
+/// Another CA for all members, while somebody writes.
+fn replace_authority(nodes: &Machines) {
+    let (admin, before) = (nodes.admin(), nodes.admin().with_file_name("before"));
+    let paths = [&admin, &before].map(|path| path.to_str().unwrap());
+    tool("cp", &["-r", paths[0], paths[1]]);
+    let is_served = |admin| run(&mut nodes.curl(0, admin, "/health")).status.success();
+    let writer = Writer::start(nodes, &[0, 1], "authority/");
+
+    // One member is off. The others get what does not need it, and wait for it with the rest.
+    nodes.switch_off("etcd-2");
+    let error = must_fail(&mut nodes.imgbuild("renew --keys --ca"), 9);
+    assert_says(
+        &error,
+        &["etcd-2 cannot be reached", "run the same command again"],
+    );
+    nodes.switch_on("etcd-2");
+    nodes.wait();
+    let said = must(&mut nodes.imgbuild("renew --keys --ca"));
+    assert_says(&said, &["client.crt", "--ca --switch"]);
+    // Nobody has the new files yet, and everybody is served.
+    assert!(is_served(&before));
+    must(&mut nodes.imgbuild("renew --ca --switch"));
+    must(&mut nodes.imgbuild("renew --ca --finish"));
+    nodes.wait();
+    writer.end().assert_kept(nodes);
+    assert!(is_served(&admin) && !is_served(&before));
+}

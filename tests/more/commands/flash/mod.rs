@@ -1,0 +1,416 @@
+//! Cards: what an image says of itself, and writing one so that it can be trusted. Everything
+//! runs against files, which take the same way as devices; where the machine gives loop devices,
+//! against those, too.
+
+mod deployed;
+mod interrupted;
+mod refusals;
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::tools::loop_device::Loop;
+use crate::support::{
+    boot_offset, extract_boot, imgbuild, must, must_fail, run, scratch, shared_scratch, tool,
+};
+use std::io::Write as _;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
+
+const MIB: u64 = 1 << 20;
+
+/// A recipe with its secret, and its images, built once.
+struct Built {
+    recipe: PathBuf,
+    out: PathBuf,
+}
+
+fn built() -> &'static Built {
+    static BUILT: OnceLock<Built> = OnceLock::new();
+    BUILT.get_or_init(|| {
+        let dir = shared_scratch();
+        let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
+        let out = dir.join("out");
+        must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
+        Built { recipe, out }
+    })
+}
+
+impl Built {
+    fn image(&self) -> PathBuf {
+        self.out.join("etcd-0.img")
+    }
+
+    fn flash(&self, device: &Path) -> Command {
+        let mut command = imgbuild();
+        command.arg("flash").arg(&self.recipe).arg("etcd-0");
+        command.arg(device).arg("--yes");
+        command
+    }
+}
+
+/// A used card: a file of that many MiB in which nothing is zero.
+fn card(dir: &Path, mib: u64) -> PathBuf {
+    let path = dir.join("card");
+    let mut file = fs_err::File::create(&path).unwrap();
+    let piece = vec![0xEE; 1 << 20];
+    (0..mib).for_each(|_| file.write_all(&piece).unwrap());
+    path
+}
+
+fn bytes(path: &Path, at: u64, length: u64) -> Vec<u8> {
+    let mut bytes = vec![0; usize::try_from(length).unwrap()];
+    let file = fs_err::File::open(path).unwrap();
+    file.file().read_exact_at(&mut bytes, at).unwrap();
+    bytes
+}
+
+fn is_zero(path: &Path, at: u64, length: u64) -> bool {
+    bytes(path, at, length).iter().all(|&byte| byte == 0)
+}
+
+/// That the device begins with all of the image.
+#[track_caller]
+fn assert_holds(device: &Path, image: &Path) {
+    let size = fs_err::metadata(image).unwrap().len().to_string();
+    let text = |path: &Path| path.to_str().unwrap().to_owned();
+    tool("cmp", &["-n", &size, &text(device), &text(image)]);
+}
+
+fn json(command: &mut Command, kind: &str) -> serde_json::Value {
+    let printed = must(command.arg("--json"));
+    let mut lines = printed
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap());
+    let line: serde_json::Value = lines
+        .find(|line: &serde_json::Value| line["type"] == kind)
+        .unwrap_or_else(|| panic!("no {kind} in {printed}"));
+    line["data"].clone()
+}
+
+/// An image without any node's layer, as mtools leaves it.
+fn blank(dir: &Path) -> PathBuf {
+    let path = dir.join("blank.img");
+    fs_err::copy(built().image(), &path).unwrap();
+    let drive = format!("{}@@{}", path.display(), boot_offset(&path));
+    tool("mdel", &["-i", &drive, "::layers/20-*"]);
+    path
+}
+
+#[test]
+fn an_image_says_what_it_is() {
+    let dir = scratch();
+    let image = built().image();
+    let found = json(imgbuild().arg("inspect").arg(&image), "inspect");
+    assert_eq!(found["board"], "vm");
+    assert_eq!(found["arch"], "amd64");
+    assert_eq!(found["table"], "GPT");
+    assert_eq!(found["node"]["node"], "etcd-0");
+    assert_eq!(found["node"]["cluster"], "vm-3node");
+    assert!(found["debian"].as_str().unwrap().starts_with("13"));
+    assert!(found["etcd"].as_str().unwrap().starts_with('3'), "{found}");
+    let pki = json(imgbuild().arg("pki").arg(&built().recipe), "pki");
+    let rows = pki.as_array().unwrap();
+    for one in found["certificates"].as_array().unwrap() {
+        let same = |row: &serde_json::Value| {
+            (&row["subject"], &row["until"]) == (&one["subject"], &one["until"])
+        };
+        assert!(rows.iter().any(same), "{one} is not in {pki}");
+    }
+    assert!(!found["certificates"].as_array().unwrap().is_empty());
+    let layers = found["layers"].as_array().unwrap();
+    assert_eq!(layers.len(), 3);
+    for layer in layers {
+        let name = layer["name"].as_str().unwrap();
+        let file = crate::support::extract_layer(&built().out, name, dir.path());
+        assert_eq!(
+            layer["sha256"],
+            crate::support::fixtures::inputs::sha256(&file),
+            "{name}"
+        );
+    }
+    let text = must(imgbuild().arg("inspect").arg(&image));
+    assert_says(&text, &["etcd-0", "amd64", "the first expires on"]);
+
+    // Compressed by foreign tools, it is the same.
+    let path = image.to_str().unwrap();
+    let (zst, xz) = (dir.path().join("a"), dir.path().join("b"));
+    tool("zstd", &["-q", "-1", path, "-o", zst.to_str().unwrap()]);
+    fs_err::write(&xz, run(Command::new("xz").args(["-0c", path])).stdout).unwrap();
+    for packed in [zst, xz] {
+        let again = json(imgbuild().arg("inspect").arg(packed), "inspect");
+        assert_eq!(again, found);
+    }
+
+    // Without the node's layer it is nobody's; with a damaged layer it is refused.
+    let blank = blank(dir.path());
+    let found = json(imgbuild().arg("inspect").arg(&blank), "inspect");
+    assert!(found["node"].is_null() && found["certificates"] == serde_json::json!([]));
+    let whole = fs_err::read(&blank).unwrap();
+    let base = whole.windows(4).position(|four| four == b"hsqs").unwrap();
+    let file = fs_err::OpenOptions::new().write(true).open(&blank).unwrap();
+    let middle = base as u64 + 5 * MIB;
+    file.file().write_all_at(b"damage", middle).unwrap();
+    let said = must_fail(imgbuild().arg("inspect").arg(&blank), 6);
+    assert_says(&said, &["is damaged", "write the image again"]);
+    let noise = dir.path().join("noise");
+    fs_err::write(&noise, vec![7; 4096]).unwrap();
+    let said = must_fail(imgbuild().arg("inspect").arg(&noise), 6);
+    assert_says(&said, &["does not contain an imgbuild image", "55 aa"]);
+}
+
+#[test]
+fn a_used_card_becomes_the_built_image() {
+    let dir = scratch();
+    let image = built().image();
+    let size = fs_err::metadata(&image).unwrap().len();
+    // What was not written before has zeros where the image has holes.
+    let fresh = dir.path().join("fresh");
+    fs_err::File::create(&fresh).unwrap().set_len(size).unwrap();
+    must(&mut built().flash(&fresh));
+    assert_holds(&fresh, &image);
+
+    let card = card(dir.path(), 520);
+    let done = json(&mut built().flash(&card), "flash");
+    assert!(done["written"].as_u64().unwrap() < size);
+    let found = json(imgbuild().arg("inspect").arg(&card), "inspect");
+    assert_eq!(found["node"]["node"], "etcd-0");
+    let drive = format!("{}@@{}", card.display(), boot_offset(&card));
+    let boot = dir.path().join("boot");
+    fs_err::create_dir(&boot).unwrap();
+    tool(
+        "mcopy",
+        &[
+            "-s",
+            "-n",
+            "-Q",
+            "-i",
+            &drive,
+            "::*",
+            boot.to_str().unwrap(),
+        ],
+    );
+    let reference = dir.path().join("reference");
+    crate::support::extract_boot(&image, &reference);
+    tool(
+        "diff",
+        &["-r", boot.to_str().unwrap(), reference.to_str().unwrap()],
+    );
+    // No old table at the end, no old /var: neither its first superblock nor the spare one.
+    let json = tool("sfdisk", &["--json", card.to_str().unwrap()]);
+    let table: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let part = &table["partitiontable"]["partitions"][0];
+    let end = (part["start"].as_u64().unwrap() + part["size"].as_u64().unwrap()) * 512;
+    let state = end.next_multiple_of(MIB);
+    assert!(is_zero(&card, 519 * MIB, MIB));
+    assert!(is_zero(&card, state, MIB));
+    assert!(is_zero(&card, state + 128 * MIB, MIB));
+
+    // Straight from a compressed file: then all of the image is on it.
+    let packed = dir.path().join("etcd-0.img.zst");
+    let (from, to) = (image.to_str().unwrap(), packed.to_str().unwrap());
+    tool("zstd", &["-q", "-1", from, "-o", to]);
+    let used = self::card(dir.path(), 520);
+    must(
+        imgbuild()
+            .args(["flash", "--image"])
+            .arg(&packed)
+            .arg(&used)
+            .arg("--yes"),
+    );
+    assert_holds(&used, &image);
+}
+
+/// What a person at a terminal sees who gives these answers.
+fn at_a_terminal(command: &Command, answers: &str) -> (bool, String) {
+    let words: Vec<String> = std::iter::once(command.get_program())
+        .chain(command.get_args())
+        .map(|word| format!("'{}'", word.to_str().unwrap()))
+        .collect();
+    let mut script = Command::new("script");
+    script.args(["-qec", &words.join(" "), "/dev/null"]);
+    for (name, value) in command.get_envs() {
+        if let Some(value) = value {
+            script.env(name, value);
+        }
+    }
+    script.current_dir(crate::support::repository());
+    let mut child = script
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut input = child.stdin.take().unwrap();
+    input.write_all(answers.as_bytes()).unwrap();
+    // The terminal stays until the program has ended.
+    let output = child.wait_with_output().unwrap();
+    drop(input);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    (output.status.success(), text)
+}
+
+#[test]
+fn a_person_is_asked_once_for_each_card() {
+    let dir = scratch();
+    let card = card(dir.path(), 400);
+    let mut command = imgbuild();
+    command
+        .arg("flash")
+        .arg(&built().recipe)
+        .arg("etcd-1")
+        .arg(&card);
+    let (done, text) = at_a_terminal(&command, "n\n");
+    assert!(!done && text.contains("was not changed"), "{text}");
+    assert!(!is_zero(&card, 0, MIB));
+    let (done, text) = at_a_terminal(&command, "y\n");
+    assert!(done, "{text}");
+    assert_eq!(text.matches("[y/N]").count(), 1, "{text}");
+    let found = json(imgbuild().arg("inspect").arg(&card), "inspect");
+    assert_eq!(found["node"]["node"], "etcd-1");
+
+    let mut command = imgbuild();
+    command
+        .arg("flash")
+        .arg(&built().recipe)
+        .arg("--all")
+        .arg(&card);
+    let (done, text) = at_a_terminal(&command, "\ny\n\ny\n\ny\n");
+    assert!(done, "{text}");
+    for node in NODES {
+        let says = format!("Insert the card for {node}");
+        assert!(text.contains(&says), "{text}");
+    }
+    let found = json(imgbuild().arg("inspect").arg(&card), "inspect");
+    assert_eq!(found["node"]["node"], "etcd-2");
+}
+
+#[test]
+fn a_loop_device_is_written() {
+    let dir = scratch();
+    let card = card(dir.path(), 400);
+    let device = Loop::of(&card, 512);
+    let path = Path::new(&device.0);
+    let said = must_fail(&mut built().flash(path), 10);
+    assert_says(&said, &["it is a fixed disk", "--allow-fixed"]);
+    let said = must_fail(&mut built().flash(&card), 10);
+    assert_says(&said, &["is part of"]);
+    assert!(!is_zero(&card, 0, MIB));
+    must(built().flash(path).arg("--allow-fixed"));
+    let found = json(imgbuild().arg("inspect").arg(path), "inspect");
+    assert_eq!(found["node"]["node"], "etcd-0");
+    let image = built().image();
+    must(
+        imgbuild()
+            .args(["flash", "--yes", "--allow-fixed", "--image"])
+            .arg(&image)
+            .arg(path),
+    );
+    assert_holds(path, &image);
+
+    // A file system on it, mounted: it is in use.
+    tool("mkfs.ext4", &["-q", "-F", &device.0]);
+    let place = dir.path().join("place");
+    fs_err::create_dir(&place).unwrap();
+    let place = place.to_str().unwrap();
+    tool("mount", &[&device.0, place]);
+    let refused = run(built().flash(path).arg("--allow-fixed"));
+    tool("umount", &[place]);
+    assert_eq!(refused.status.code(), Some(10));
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert_says(&said, &["in use", "is mounted at"]);
+    tool("e2fsck", &["-fn", &device.0]);
+}
+
+/// A card as a node leaves it: with a state partition behind the boot partition. Where that begins, and
+/// what is in it.
+fn card_with_state(dir: &Path) -> (PathBuf, u64, Vec<u8>) {
+    let card = card(dir, 700);
+    must(&mut built().flash(&card));
+    let path = card.to_str().unwrap();
+    let table = tool("sfdisk", &["--json", path]);
+    let table: serde_json::Value = serde_json::from_str(&table).unwrap();
+    let boot = &table["partitiontable"]["partitions"][0];
+    let end = boot["start"].as_u64().unwrap() + boot["size"].as_u64().unwrap();
+    let start = end.next_multiple_of(2048);
+    let script =
+        format!("echo 'start={start}, type=linux, name=state' | sfdisk --quiet --append \"$0\"");
+    must(Command::new("sh").args(["-c", &script, path]));
+    let state = dir.join("state");
+    tool(
+        "mke2fs",
+        &["-q", "-t", "ext4", state.to_str().unwrap(), "32M"],
+    );
+    let state = fs_err::read(state).unwrap();
+    let file = fs_err::OpenOptions::new().write(true).open(&card).unwrap();
+    file.file().write_all_at(&state, start * 512).unwrap();
+    (card, start * 512, state)
+}
+
+#[test]
+fn a_nodes_data_stay_on_its_disk() {
+    let dir = scratch();
+    let (card, state, data) = card_with_state(dir.path());
+    let other = |node: &str, device: &Path| {
+        let mut flash = imgbuild();
+        flash
+            .arg("flash")
+            .arg(&built().recipe)
+            .arg(node)
+            .arg(device);
+        flash.args(["--yes", "--keep-state"]);
+        flash
+    };
+    let before = bytes(&card, 0, state);
+    let error = must_fail(&mut other("etcd-1", &card), 10);
+    assert_says(
+        &error,
+        &["disk of etcd-0 of the cluster vm-3node, not of etcd-1"],
+    );
+    assert!(bytes(&card, 0, state) == before, "it was written to");
+
+    // Another system for the same node.
+    let changed = recipe_copy(&dir.path().join("changed"), "vm-3node");
+    let text = fs_err::read_to_string(&changed).unwrap();
+    fs_err::write(&changed, text + "\n[kernel]\nargs = [\"quiet\"]\n").unwrap();
+    let image = dir.path().join("out/etcd-0.img");
+    let mut build = imgbuild();
+    build
+        .arg("build")
+        .arg(&changed)
+        .args(["--node", "etcd-0", "--out"]);
+    must(build.arg(image.parent().unwrap()));
+    let mut flash = imgbuild();
+    flash.arg("flash").arg(&changed).arg("etcd-0").arg(&card);
+    must(flash.args(["--yes", "--keep-state"]));
+    assert!(bytes(&card, state, data.len() as u64) == data);
+    let path = card.to_str().unwrap();
+    let verified = tool("sgdisk", &["--verify", path]);
+    assert_says(&verified, &["No problems found"]);
+    assert!(tool("sfdisk", &["--list", path]).contains("Linux filesystem"));
+    let [new, wanted] = ["new", "wanted"].map(|name| dir.path().join(name));
+    extract_boot(&card, &new);
+    extract_boot(&image, &wanted);
+    tool(
+        "diff",
+        &["-r", new.to_str().unwrap(), wanted.to_str().unwrap()],
+    );
+
+    // A card without a node's data has nothing that could stay.
+    let empty = dir.path().join("empty");
+    fs_err::copy(built().image(), &empty).unwrap();
+    let error = must_fail(&mut other("etcd-0", &empty), 10);
+    assert_says(&error, &["no state partition", "without --keep-state"]);
+}
+
+fn kill_tree(child: &mut Child) {
+    // strace's child is the flash itself; killing strace alone would let it go on.
+    let children = tool("pgrep", &["-P", &child.id().to_string()]);
+    for process in children.split_whitespace() {
+        tool("kill", &["-9", process]);
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+}

@@ -1,0 +1,54 @@
+//! `make test-more`: tests of the built program that take longer or need more tools. Nothing boots here.
+#![allow(clippy::print_stderr, reason = "shown when a test fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+#[path = "../../support/mod.rs"]
+mod support;
+
+mod agent;
+mod architectures;
+mod authority;
+mod base_layer;
+mod cache;
+mod certificates;
+mod clients;
+mod damage;
+mod device_trees;
+mod dist;
+mod etcd_options;
+mod etcd_tls;
+mod first_start;
+mod first_year;
+mod flash;
+mod formats;
+mod interruptions;
+mod judges;
+mod kubeadm;
+mod moving;
+mod names;
+mod operate;
+mod others;
+mod overrides;
+mod page;
+mod pictures;
+mod pipelines;
+mod pki;
+mod platforms;
+mod publishing;
+mod refusals;
+mod released;
+mod releases;
+mod repositories;
+mod reproduce;
+mod reproducible;
+mod rights;
+mod secret_encrypted;
+mod secrets;
+mod secure_boot;
+mod store;
+mod terminals;
+mod troubles;
+mod typed;
+mod updates;
+mod upgrade;
+mod wifi;

@@ -1,0 +1,141 @@
+//! A release's page, as Chromium shows it, with its scripts and without.
+
+use super::{IMAGE, published, text};
+use crate::support::fixtures::inputs::{assert_says, sha256, write_secret};
+use crate::support::{extract_boot, must, scratch, shared_store};
+use std::path::Path;
+use std::process::Command;
+
+/// The document as the browser has it after loading `address`.
+fn browse(profile: &Path, address: &str) -> String {
+    let mut browser = Command::new("chromium");
+    browser
+        .args([
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--dump-dom",
+        ])
+        .arg(format!("--user-data-dir={}", profile.display()))
+        .arg(address);
+    must(&mut browser)
+}
+
+/// The texts of the elements that begin with `tag`, without what marks them up.
+fn elements(page: &str, tag: &str, end: &str) -> Vec<String> {
+    let found = page.split(tag).skip(1);
+    let texts = found.map(|rest| rest.split(end).next().unwrap());
+    let plain = |text: &str| text.replace("&lt;", "<").replace("&gt;", ">");
+    texts
+        .map(|text| plain(text).replace("&amp;", "&"))
+        .collect()
+}
+
+#[test]
+fn a_browser_shows_what_is_in_a_release() {
+    let published = published();
+    let (profile, dir) = (scratch(), scratch());
+    let release = dir.path().join("release");
+    must(
+        Command::new("cp")
+            .arg("-r")
+            .arg(&published.release)
+            .arg(&release),
+    );
+    let address = format!("file://{}/index.html", release.display());
+
+    // Everything is there without scripts, but for the search that would need them. The browser gives
+    // its document only where it may run scripts.
+    let source = text(&release.join("index.html"));
+    let (before, rest) = source.split_once("<script>").unwrap();
+    let (_, after) = rest.split_once("</script>").unwrap();
+    let plain = dir.path().join("plain.html");
+    fs_err::write(&plain, format!("{before}{after}")).unwrap();
+    let plain = browse(profile.path(), &format!("file://{}", plain.display()));
+    let sum = sha256(&release.join(IMAGE)).to_string();
+    assert_says(
+        &plain,
+        &["vm-1node", IMAGE, &sum, "libssl3t64", "go.etcd.io/etcd"],
+    );
+    assert_says(&plain, &["aria-label=\"Search\" hidden=\"\""]);
+    let rows = |page: &str, begin: &str| elements(page, begin, "</tr>").len();
+    let all = rows(&plain, "<tr><td>") - 1;
+    assert_says(&plain, &[&format!("{all} packages and modules")]);
+
+    // An address that ends with words shows the packages that have them.
+    let found = browse(profile.path(), &format!("{address}#ssl%20apache"));
+    let shown = elements(&found, "<tr><td>", "</tr>");
+    assert!(
+        shown.iter().any(|row| row.starts_with("libssl3t64")),
+        "{shown:?}"
+    );
+    assert!(rows(&found, "<tr hidden=\"\"><td>") > all / 2);
+    assert!(!found.contains("aria-label=\"Search\" hidden"));
+
+    // The commands are what a shell takes. Those for a device are left out.
+    let commands = elements(&plain, "<pre class=\"all\">", "</pre>").join("\n");
+    // Next to the program are others, which have names of tools.
+    let programs = scratch();
+    let program = env!("CARGO_BIN_EXE_imgbuild");
+    std::os::unix::fs::symlink(program, programs.path().join("imgbuild")).unwrap();
+    let path = std::env::var("PATH").unwrap();
+    let path = format!("{}:{path}", programs.path().display());
+    let in_release = |command: &str| {
+        let mut shell = Command::new("sh");
+        let shell = shell.args(["-c", command]).env("PATH", &path);
+        shell.env("IMGBUILD_STORE", shared_store());
+        must(shell.current_dir(&release))
+    };
+    let tried = commands
+        .lines()
+        .filter(|command| !command.contains("/dev/sdX") && !command.contains("--rebuild"));
+    // `verify` refuses what is not part of the release, and the other commands make images in it.
+    let (verify, others): (Vec<_>, Vec<_>) =
+        tried.partition(|command| command.contains("imgbuild verify"));
+    for command in &verify {
+        in_release(command);
+    }
+    write_secret(&release.join("vm-1node.secret"));
+    for command in &others {
+        in_release(command);
+    }
+    assert!(verify.len() + others.len() >= 15, "{commands}");
+    // The disk of the node has its layer, and is in the file of each platform.
+    let raw = release.join("etcd-0.img");
+    extract_boot(&raw, &dir.path().join("boot"));
+    let layers = fs_err::read_dir(dir.path().join("boot/layers")).unwrap();
+    assert_eq!(layers.count(), 3);
+    let files = ["qcow2", "vmdk", "vhdx", "vhd"];
+    for (suffix, format) in files.into_iter().zip(["qcow2", "vmdk", "vhdx", "vpc"]) {
+        must(
+            Command::new("qemu-img")
+                .args(["compare", "-F", format])
+                .arg(&raw)
+                .arg(release.join(format!("etcd-0.{suffix}"))),
+        );
+    }
+    let packed = in_release("tar -tzf etcd-0.gcp.tar.gz");
+    assert_eq!(packed, "disk.raw\n");
+
+    // What follows on a platform is for a shell, too. libvirt's is tried with its driver for tests.
+    let mut there = elements(&plain, "<pre class=\"all there\">", "</pre>");
+    there.retain(|commands| !commands.contains("New-VM"));
+    assert!(there.len() >= 11, "{there:?}");
+    for commands in &there {
+        must(Command::new("sh").args(["-n", "-c", commands]));
+        if commands.starts_with("virt-install") {
+            let tried = format!(
+                "{} --connect test:///default --dry-run --print-xml",
+                commands.trim_end()
+            );
+            assert_says(&in_release(&tried), &["etcd-0.qcow2", "<domain"]);
+        }
+    }
+
+    // It loads nothing from anywhere.
+    assert!(
+        !source.contains("http:") && !source.contains("https:"),
+        "{source}"
+    );
+}

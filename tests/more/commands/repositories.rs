@@ -1,0 +1,293 @@
+//! Packages of other makers' repositories are locked, with every byte verified, and built.
+
+use crate::support::fixtures::etcd_archive::lock;
+use crate::support::fixtures::inputs::{
+    assert_says, isolated_build, link, object, package, recipe_copy, reference,
+    scratch_beside_store,
+};
+use crate::support::servers::apt_repository::{Made, Repository};
+use crate::support::servers::debian_archive::{Archive, now};
+use crate::support::servers::http::Server;
+use crate::support::{extract_layer, imgbuild, must, must_fail, run, shared_store, tool};
+use std::path::PathBuf;
+
+const RECIPE: &str = r#"
+[cluster]
+name = "acme"
+etcd = false
+
+[image]
+board = "vm"
+essential = false
+kernel_modules = "needed"
+size = "384M"
+packages = ["acme-agent"]
+
+[network]
+subnet = "10.40.0.0/24"
+
+[[repository]]
+name = "acme"
+url = "http://127.0.0.1/"
+suite = "stable"
+signed_by = "acme.asc"
+
+[[node]]
+name = "n1"
+address = "10.40.0.11"
+"#;
+
+const SUITE: &str = "suite = \"stable\"";
+
+/// As makers build their packages: with a service that its script enables.
+const AGENT: Made<'_> = Made {
+    name: "acme-agent",
+    version: "2.1",
+    fields: "Depends: acme-common (>= 2), gcc-14-base\n",
+    files: &[
+        (
+            "lib/systemd/system/acme-agent.service",
+            "[Unit]\nDescription=Acme\n\n[Service]\nDynamicUser=yes\nExecStart=/usr/bin/acme-agent\n\n\
+             [Install]\nWantedBy=multi-user.target\n",
+        ),
+        ("usr/bin/acme-agent", "#!/bin/sh\nexec sleep infinity\n"),
+        (
+            "DEBIAN/postinst",
+            "#!/bin/sh\nset -e\nif [ \"$1\" = configure ]; then\n\
+             install -d -m 750 /etc/acme/keys\nsystemctl enable acme-agent.service\nfi\n",
+        ),
+    ],
+};
+
+const COMMON: Made<'_> = Made {
+    name: "acme-common",
+    version: "2.0",
+    fields: "",
+    files: &[("etc/acme/settings", "level=info\n")],
+};
+
+/// Debian's package of this name is older.
+const BASE: Made<'_> = Made {
+    name: "gcc-14-base",
+    version: "9:9",
+    fields: "Essential: yes\nPriority: required\n",
+    files: &[("usr/share/doc/gcc-14-base/acme", "")],
+};
+
+const ALL: [&str; 3] = ["pool/agent.deb", "pool/common.deb", "pool/base.deb"];
+
+struct Case {
+    dir: tempfile::TempDir,
+    recipe: PathBuf,
+    archive: Archive,
+    repository: Repository,
+    server: Server,
+}
+
+impl Case {
+    fn new() -> Self {
+        reference();
+        let dir = scratch_beside_store();
+        let recipe = recipe_copy(&dir.path().join("recipe"), "vm-1node");
+        let file = recipe.with_extension("lock");
+        let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
+        fs_err::remove_file(&file).unwrap();
+        let site = dir.path().join("site");
+        let repository = Repository::new(&site, 11);
+        for (path, made) in ALL.iter().zip([AGENT, COMMON, BASE]) {
+            repository.make(path, &made);
+        }
+        repository.publish("stable", &ALL, now() + 86_400);
+        repository.save_key(&recipe.with_file_name("acme.asc"));
+        let case = Self {
+            server: Server::start(&site),
+            dir,
+            recipe,
+            archive,
+            repository,
+        };
+        case.write(|text| text);
+        case
+    }
+
+    fn write(&self, change: impl FnOnce(String) -> String) {
+        let text = RECIPE.replace("http://127.0.0.1/", &self.server.url(""));
+        fs_err::write(&self.recipe, change(text)).unwrap();
+    }
+
+    #[track_caller]
+    fn refused(&self, code: i32, says: &[&str]) {
+        assert_says(
+            &must_fail(&mut lock(&self.recipe, &self.archive, &[]), code),
+            says,
+        );
+    }
+
+    fn file(&self) -> PathBuf {
+        self.recipe.with_extension("lock")
+    }
+
+    #[track_caller]
+    fn locked(&self, name: &str) -> (String, String) {
+        let package = package(&self.file(), name);
+        (package.suite, package.version)
+    }
+}
+
+fn pair(suite: &str, version: &str) -> (String, String) {
+    (suite.to_owned(), version.to_owned())
+}
+
+#[test]
+fn packages_of_another_maker_are_locked_and_built() {
+    let case = Case::new();
+    let said = run(&mut lock(&case.recipe, &case.archive, &[]));
+    let said = String::from_utf8_lossy(&said.stderr).into_owned();
+    assert_says(
+        &said,
+        &[
+            "acme-agent, acme-common from the repository acme",
+            "store or cache",
+        ],
+    );
+    assert_eq!(case.locked("acme-agent"), pair("acme", "2.1"));
+    assert_eq!(case.locked("acme-common"), pair("acme", "2.0"));
+    assert_eq!(case.locked("gcc-14-base").0, "trixie");
+    let first = fs_err::read(case.file()).unwrap();
+    must(&mut lock(&case.recipe, &case.archive, &[]));
+    assert_eq!(fs_err::read(case.file()).unwrap(), first);
+
+    let (out, store) = (case.dir.path().join("out"), shared_store());
+    let build = || isolated_build(&case.recipe, &out, &store, Some(&case.archive.mirror()));
+    must(&mut build());
+    let base = extract_layer(&out, "00-", case.dir.path());
+    let list = tool("unsquashfs", &["-lln", base.to_str().unwrap()]);
+    for path in [
+        "/usr/bin/acme-agent",
+        "/etc/acme/settings",
+        "/etc/acme/keys",
+        "/etc/systemd/system/multi-user.target.wants/acme-agent.service",
+    ] {
+        assert!(list.contains(path), "{path}");
+    }
+
+    // The maker has deleted what is locked, and no store has it.
+    let agent = package(&case.file(), "acme-agent");
+    fs_err::remove_file(object(&store, &agent.sha256)).unwrap();
+    fs_err::rename(case.repository.file(ALL[0]), case.dir.path().join("kept")).unwrap();
+    let error = must_fail(build().arg("--check"), 5);
+    assert_says(
+        &error,
+        &["repository acme no longer has acme-agent", "imgbuild lock"],
+    );
+
+    // By name, another package than Debian's.
+    fs_err::rename(case.dir.path().join("kept"), case.repository.file(ALL[0])).unwrap();
+    case.write(|text| text + "[[package]]\nname = \"gcc-14-base\"\nrepository = \"acme\"\n");
+    must(&mut lock(&case.recipe, &case.archive, &[]));
+    assert_eq!(case.locked("gcc-14-base"), pair("acme", "9:9"));
+}
+
+#[test]
+fn repositories_without_suites_are_read() {
+    let case = Case::new();
+    case.repository
+        .save_key(&case.recipe.with_file_name("acme.gpg"));
+    case.write(|text| text.replace(SUITE, "suite = \"/\"").replace(".asc", ".gpg"));
+    case.repository.publish_flat(&ALL, now() + 86_400);
+    must(&mut lock(&case.recipe, &case.archive, &[]));
+    let agent = package(&case.file(), "acme-agent");
+    assert_eq!(
+        (agent.suite.as_str(), agent.path.as_str()),
+        ("acme", ALL[0])
+    );
+}
+
+#[test]
+fn what_another_maker_has_not_signed_is_refused() {
+    let case = Case::new();
+    let key = case.recipe.with_file_name("acme.asc");
+    let good = fs_err::read(&key).unwrap();
+    fs_err::remove_file(&key).unwrap();
+    case.refused(3, &["acme.asc, the key of the repository acme, is missing"]);
+    fs_err::write(&key, "<html>404</html>").unwrap();
+    case.refused(3, &["acme.asc", "not a web page"]);
+    Repository::new(case.dir.path(), 12).save_key(&key);
+    case.refused(6, &["not validly signed by the key in acme.asc", "new key"]);
+    fs_err::write(&key, good).unwrap();
+
+    case.repository.publish("stable", &ALL, now() - 60);
+    case.refused(6, &["repository acme was valid until", "newer one"]);
+    case.repository.publish("stable", &ALL, now() + 86_400);
+    for list in ["Packages", "Packages.gz"] {
+        let list = format!("dists/stable/main/binary-amd64/{list}");
+        let list = case.repository.file(&list);
+        let mut bytes = fs_err::read(&list).unwrap();
+        bytes[40] ^= 1;
+        fs_err::write(&list, bytes).unwrap();
+    }
+    case.refused(6, &["do not match its signed list"]);
+    case.repository.publish("stable", &ALL, now() + 86_400);
+    fs_err::write(case.repository.file(ALL[1]), "another").unwrap();
+    case.refused(6, &["acme-common"]);
+
+    case.write(|text| text.replace(SUITE, "suite = \"testing\""));
+    case.refused(5, &["dists/testing/InRelease", "`url` and `suite`"]);
+    case.write(|text| text.replace(SUITE, "suite = \"stable\"\ncomponents = [\"extra\"]"));
+    case.refused(3, &["extra/binary-amd64/Packages", "components main"]);
+}
+
+/// A DNS server from its own makers, with the service and user of its scripts; Debian has none here.
+#[test]
+fn a_real_package_of_a_repository_is_installed() {
+    let dir = scratch_beside_store();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "dns-2node");
+    let file = recipe.with_extension("lock");
+    let out = dir.path().join("out");
+    // The shared store has its packages then.
+    must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
+    let unbound = package(&file, "unbound");
+    let text = fs_err::read_to_string(&file).unwrap();
+    let (before, entry) = text
+        .split_once("\n[[debian.package]]\nname = \"unbound\"\n")
+        .unwrap();
+    let (_, after) = entry.split_once("\n[[").unwrap_or_default();
+    fs_err::write(&file, format!("{before}\n[[{after}")).unwrap();
+    let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
+    fs_err::remove_file(&file).unwrap();
+
+    let site = dir.path().join("site");
+    let repository = Repository::new(&site, 13);
+    let path = "pool/main/u/unbound.deb";
+    link(
+        &object(&shared_store(), &unbound.sha256),
+        &repository.file(path),
+    );
+    repository.publish("trixie", &[path], now() + 86_400);
+    repository.save_key(&recipe.with_file_name("nlnetlabs.asc"));
+    let server = Server::start(&site);
+    let section = format!(
+        "\n[[repository]]\nname = \"nlnetlabs\"\nurl = \"{}\"\nsuite = \"trixie\"\n\
+         signed_by = \"nlnetlabs.asc\"\n",
+        server.url("")
+    );
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, text + &section).unwrap();
+    must(&mut lock(&recipe, &archive, &[]));
+    let locked = package(&file, "unbound");
+    assert_eq!(
+        (locked.suite.as_str(), locked.sha256),
+        ("nlnetlabs", unbound.sha256)
+    );
+
+    must(&mut isolated_build(&recipe, &out, &shared_store(), None));
+    let base = extract_layer(&out, "00-", dir.path());
+    let base = base.to_str().unwrap();
+    let list = tool("unsquashfs", &["-lln", base]);
+    assert!(
+        list.contains("/multi-user.target.wants/unbound.service"),
+        "{list}"
+    );
+    let users = tool("unsquashfs", &["-cat", base, "etc/passwd"]);
+    assert!(users.contains("\nunbound:"), "{users}");
+}

@@ -1,0 +1,340 @@
+//! A build can be looked into before and after it is done, and what the store keeps of it can be
+//! measured, collected and mended: `show`, `why`, `graph` and `store`.
+
+use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
+use crate::support::fixtures::inputs::{
+    assert_says, cloned_store, digests, files_below, isolate, isolated_build, object, packages,
+    recipe_copy, reference, scratch_beside_store, sums,
+};
+use crate::support::servers::debian_archive::Archive;
+use crate::support::servers::http::Server;
+use crate::support::{imgbuild, must, must_fail, scratch};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// A recipe and its own store that has everything but the base layer.
+struct Case {
+    _dir: tempfile::TempDir,
+    recipe: PathBuf,
+    out: PathBuf,
+    store: PathBuf,
+}
+
+impl Case {
+    fn new() -> Self {
+        reference();
+        let dir = scratch_beside_store();
+        let store = dir.path().join("store");
+        cloned_store(&store, |what| what.starts_with("base-layer:"));
+        Self {
+            recipe: recipe_copy(dir.path(), "vm-1node"),
+            out: dir.path().join("out"),
+            store,
+            _dir: dir,
+        }
+    }
+
+    /// A command with the store, and without a network.
+    fn command(&self, words: &[&str]) -> Command {
+        let mut command = imgbuild();
+        command.args(words);
+        isolate(&mut command, &self.store, None);
+        command
+    }
+
+    /// A command about the recipe's build.
+    fn about(&self, verb: &str, words: &[&str]) -> Command {
+        let mut command = self.command(&[verb]);
+        command.arg(&self.recipe).args(words);
+        command.arg("--out").arg(&self.out);
+        command
+    }
+
+    fn build(&self) -> Command {
+        isolated_build(&self.recipe, &self.out, &self.store, None)
+    }
+
+    /// A row of the table of `show`: how many steps of a kind are to be done.
+    fn to_be_done(&self, kind: &str) -> String {
+        let shown = must(&mut self.about("show", &[]));
+        let (recipe, rows) = shown.split_once("# what a build does").unwrap();
+        let recipe: toml::Table = recipe.parse().unwrap();
+        assert_eq!(recipe["cluster"]["name"].as_str(), Some("vm-1node"));
+        let row = rows.lines().find_map(|line| {
+            let line = line.strip_prefix("# ")?.strip_prefix(kind)?;
+            line.strip_suffix(" steps to run").map(str::trim)
+        });
+        row.unwrap_or_else(|| panic!("no {kind} in {rows}"))
+            .to_owned()
+    }
+
+    /// The digest of the base layer.
+    fn base_layer(&self) -> String {
+        let results = files_below(&self.store.join("results/base-layer"));
+        assert_eq!(results.len(), 1, "{results:?}");
+        let text = fs_err::read_to_string(&results[0]).unwrap();
+        let result: serde_json::Value = serde_json::from_str(&text).unwrap();
+        result["outputs"]["layer"]["digest"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    }
+}
+
+#[test]
+fn a_build_is_explained_before_and_after() {
+    let case = Case::new();
+    assert_eq!(case.to_be_done("base-layer"), "1 of 1");
+    assert_eq!(case.to_be_done("etcd-layer"), "0 of 1");
+    let why = must(&mut case.about("why", &["base-layer:amd64"]));
+    assert_says(
+        &why,
+        &[
+            "not built yet",
+            "compose:amd64 = ",
+            "not part of the last build",
+        ],
+    );
+
+    // Every arrow of the graph leads from one of its steps to another.
+    let graph = must(&mut case.about("graph", &[]));
+    let mut steps = BTreeSet::new();
+    let mut arrows = Vec::new();
+    for line in graph.lines().filter(|line| line.starts_with("  \"")) {
+        let names: Vec<&str> = line.split('"').skip(1).step_by(2).collect();
+        match names[..] {
+            [from, to] => arrows.push((from, to)),
+            [name] => assert!(steps.insert(name), "{name} is there twice"),
+            _ => panic!("{line}"),
+        }
+    }
+    assert!(graph.starts_with("digraph \"vm-1node\" {\n") && graph.ends_with("}\n"));
+    assert!(arrows.len() >= steps.len() - 1, "{graph}");
+    for (from, to) in &arrows {
+        assert!(steps.contains(from) && steps.contains(to), "{from} -> {to}");
+    }
+    assert!(arrows.contains(&("base-layer:amd64", "disk:etcd-0")));
+    let lock = fs_err::read_to_string(case.recipe.with_extension("lock")).unwrap();
+    let lock: toml::Table = lock.parse().unwrap();
+    let go = &lock["etcd"]["build"]["go"];
+    let version = go["toolchain"]["version"].as_str().unwrap();
+    let toolchain = format!("go-toolchain:{version}");
+    let modules = "go-modules:3.6.16";
+    for arrow in [
+        (toolchain.as_str(), modules),
+        (toolchain.as_str(), "etcd:build-amd64"),
+        (modules, "etcd:build-amd64"),
+    ] {
+        assert!(arrows.contains(&arrow), "{arrow:?}: {graph}");
+    }
+    let why = must(&mut case.about("why", &[modules]));
+    let sha256 = format!("sha256 = {}", go["modules"].as_str().unwrap());
+    assert_says(&why, &["is in the store", &sha256]);
+    let why = must(&mut case.about("why", &[&toolchain]));
+    let bundle = go["toolchain"]["bundles"]["linux-amd64"].as_str().unwrap();
+    assert_says(&why, &["is in the store", bundle]);
+    assert!(
+        graph.contains("\"etcd:build-amd64\" [style=filled];"),
+        "{graph}"
+    );
+    assert!(
+        graph.contains("\"base-layer:amd64\" [style=solid];"),
+        "{graph}"
+    );
+    assert!(
+        graph.contains("\"node-layer:etcd-0\" [style=dashed];"),
+        "{graph}"
+    );
+
+    must(&mut case.build());
+    assert_eq!(case.to_be_done("base-layer"), "0 of 1");
+    let why = must(&mut case.about("why", &["base-layer:amd64"]));
+    assert_says(&why, &["is in the store", "unchanged since the last build"]);
+
+    let text = fs_err::read_to_string(&case.recipe).unwrap();
+    fs_err::write(&case.recipe, text.replace("10.41.0.10", "10.41.0.11")).unwrap();
+    let why = must(&mut case.about("why", &["node-layer:etcd-0"]));
+    let (_, changes) = why.split_once("changed since the last build:").unwrap();
+    assert_says(changes, &["node: was ", "10.41.0.10", "10.41.0.11"]);
+    let why = must(&mut case.about("why", &["base-layer:amd64"]));
+    assert_says(&why, &["unchanged since the last build"]);
+    let error = must_fail(&mut case.about("why", &["nonesuch"]), 2);
+    assert_says(&error, &["no step", "imgbuild graph"]);
+}
+
+#[test]
+fn a_damaged_store_is_mended_and_a_large_one_made_smaller() {
+    let case = Case::new();
+    must(&mut case.build());
+    let good = sums(&case.out);
+    assert_eq!(good, reference());
+
+    // The size is what lies on the disk.
+    let printed = must(&mut case.command(&["store", "du", "--json"]));
+    let du: serde_json::Value = serde_json::from_str(printed.trim()).unwrap();
+    let rows = du["data"].as_array().unwrap();
+    let all = rows.iter().find(|row| row["kind"] == "all").unwrap();
+    let objects = files_below(&case.store.join("objects"));
+    let bytes: u64 = objects
+        .iter()
+        .map(|it| fs_err::metadata(it).unwrap().len())
+        .sum();
+    assert_eq!(all["count"].as_u64().unwrap(), objects.len() as u64);
+    assert_eq!(all["bytes"].as_u64().unwrap(), bytes);
+
+    // A bit flips in the base layer: it is found, removed, and made again by the next build.
+    let layer = case.base_layer();
+    spoil(&object(&case.store, &layer));
+    let error = must_fail(&mut case.command(&["store", "verify"]), 6);
+    assert_says(&error, &["1 of ", &layer, "the next build recreates"]);
+    assert!(!object(&case.store, &layer).exists());
+    must(&mut case.command(&["store", "verify"]));
+    fs_err::remove_dir_all(&case.out).unwrap();
+    must(&mut case.build());
+    assert_eq!(sums(&case.out), good);
+    assert_eq!(case.base_layer(), layer);
+
+    // What the last build of a recipe used stays, however old; without the recipe it goes.
+    let gc = |words: &[&str]| {
+        let days = ["store", "gc", "--older-than", "0"];
+        must(&mut case.command(&[&days[..], words].concat()))
+    };
+    let before = files_below(&case.store);
+    let said = gc(&["--forget", "vm-1node", "--dry-run"]);
+    assert_says(&said, &["would remove", "0 B remain"]);
+    assert_eq!(files_below(&case.store), before);
+    gc(&[]);
+    assert!(object(&case.store, &layer).exists());
+    fs_err::remove_dir_all(&case.out).unwrap();
+    must(case.build().arg("--offline"));
+    assert_eq!(sums(&case.out), good);
+    gc(&["--forget", "vm-1node"]);
+    assert_eq!(
+        files_below(&case.store.join("objects")),
+        Vec::<PathBuf>::new()
+    );
+    let error = must_fail(
+        &mut case.command(&["store", "gc", "--forget", "vm-1node"]),
+        7,
+    );
+    assert_says(&error, &["vm-1node", "has no results", "no roots"]);
+}
+
+/// Collects everything that no root keeps.
+fn collect(case: &Case) {
+    must(&mut case.command(&["store", "gc", "--older-than", "0"]));
+}
+
+#[test]
+fn collecting_keeps_the_inputs_of_the_last_build() {
+    let case = Case::new();
+    must(&mut case.build());
+    let lock = fs_err::read_to_string(case.recipe.with_extension("lock")).unwrap();
+    // The toolchain for other machines may be in the shared store, and is of no use here.
+    let foreign = match std::env::consts::ARCH {
+        "aarch64" => "linux-amd64",
+        _ => "linux-arm64",
+    };
+    let lines = lock.lines().filter(|line| !line.starts_with(foreign));
+    let pinned: Vec<PathBuf> = digests(&lines.collect::<Vec<_>>().join("\n"))
+        .iter()
+        .map(|digest| object(&case.store, digest))
+        .filter(|path| path.exists())
+        .collect();
+    // Every package, the toolchain for this machine, the modules.
+    assert!(pinned.len() > packages(&case.recipe.with_extension("lock")).len() + 1);
+    collect(&case);
+    for path in pinned {
+        assert!(path.exists(), "{} was collected", path.display());
+    }
+}
+
+#[test]
+fn a_second_build_works_offline_after_collecting() {
+    reference();
+    let dir = scratch_beside_store();
+    let recipe = release_recipe(dir.path());
+    let file = recipe.with_extension("lock");
+    let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
+    let server = Server::start(&release_site(&dir.path().join("upstream")));
+    let there = server.url("");
+    must(&mut lock(&recipe, &archive, &["--etcd-mirror", &there]));
+    let store = dir.path().join("store");
+    cloned_store(&store, |_| false);
+    let build = |options: &[&str]| {
+        let mut command = imgbuild();
+        command.arg("build").arg(&recipe).args(options);
+        command.arg("--out").arg(dir.path().join("out"));
+        isolate(&mut command, &store, None);
+        command
+    };
+    must(&mut build(&["--etcd-mirror", &there]));
+    drop(server);
+    let mut gc = imgbuild();
+    gc.args(["store", "gc", "--older-than", "0"]);
+    isolate(&mut gc, &store, None);
+    must(&mut gc);
+    must(&mut build(&["--check", "--offline"]));
+}
+
+#[test]
+fn what_is_kept_for_a_recipe_does_not_shrink_or_change_hands() {
+    let case = Case::new();
+    must(&mut case.build());
+    // A build of less than everything keeps the rest.
+    must(case.build().args(["--format", "overlay"]));
+    collect(&case);
+    assert_eq!(case.to_be_done("base-layer"), "0 of 1");
+
+    // A recipe of the same name in another directory is another one, and its name may have a
+    // space.
+    let there = case.store.with_file_name("another directory");
+    let other = recipe_copy(&there, "vm-1node");
+    let text = fs_err::read_to_string(&other).unwrap();
+    let text = format!("{text}\n[kernel]\nargs = [\"quiet\"]\n");
+    fs_err::write(&other, text).unwrap();
+    let out = there.join("out");
+    must(&mut isolated_build(&other, &out, &case.store, None));
+    let spaced = there.join("my cluster.toml");
+    for extension in ["toml", "lock", "secret"] {
+        let from = other.with_extension(extension);
+        fs_err::copy(from, spaced.with_extension(extension)).unwrap();
+    }
+    must(&mut isolated_build(&spaced, &out, &case.store, None));
+    collect(&case);
+    assert_eq!(case.to_be_done("boot"), "0 of 1");
+
+    let gc = |name: &str| case.command(&["store", "gc", "--older-than", "0", "--forget", name]);
+    let error = must_fail(&mut gc("vm-1node"), 7);
+    let path = |recipe: &Path| fs_err::canonicalize(recipe).unwrap().display().to_string();
+    assert_says(&error, &["2 recipes", &path(&case.recipe), &path(&other)]);
+    must(&mut gc(&path(&other)));
+    must(&mut gc("my cluster"));
+    assert_eq!(case.to_be_done("boot"), "0 of 1");
+    must(&mut gc("vm-1node"));
+    assert_eq!(case.to_be_done("boot"), "1 of 1");
+}
+
+/// Changes a byte of a store's object, which is another name of the shared store's file.
+fn spoil(object: &Path) {
+    let mut bytes = fs_err::read(object).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs_err::remove_file(object).unwrap();
+    fs_err::write(object, bytes).unwrap();
+}
+
+/// A name that was typed wrong is not an empty store that is sound.
+#[test]
+fn a_store_that_is_not_there_is_not_made_to_be_looked_after() {
+    let dir = scratch();
+    let store = dir.path().join("none");
+    for command in ["verify", "du", "gc"] {
+        let mut look = imgbuild();
+        look.args(["store", command, "--store"]).arg(&store);
+        let said = must_fail(&mut look, 7);
+        assert!(said.contains("there is no store"), "{said}");
+    }
+    assert!(!store.exists());
+}

@@ -1,0 +1,195 @@
+//! Whatever is at the other ends: readers that go away, full disks, terminals that can do little,
+//! directories for temporary files that are not there.
+
+use crate::support::fixtures::inputs::{
+    assert_says, isolated_build, recipe_copy, reference, store_with_etcd, sums,
+};
+use crate::support::{imgbuild, must, must_fail, run, scratch};
+use serde_json::Value;
+use std::path::Path;
+use std::process::Command;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_imgbuild");
+
+/// Runs a script in which `$imgbuild` is the program, with the shared store.
+fn script(dir: &Path, script: &str) -> Command {
+    let mut command = Command::new("bash");
+    command.args(["-c", script]).current_dir(dir);
+    for (name, value) in imgbuild().get_envs() {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    command.env("imgbuild", PROGRAM);
+    command
+}
+
+#[test]
+fn a_reader_that_leaves_ends_nothing_but_the_reading() {
+    reference();
+    let dir = scratch();
+    recipe_copy(dir.path(), "vm-1node");
+    for (at, options) in ["", "--json", "--quiet"].iter().enumerate() {
+        let out = format!("out{at}");
+        let line = format!(
+            "\"$imgbuild\" build ./vm-1node.toml --out {out} {options} 2>&1 | head -n 1 >first; \
+             echo \"${{PIPESTATUS[0]}}\""
+        );
+        let said = must(&mut script(dir.path(), &line));
+        assert_eq!(said, "0\n", "{options}");
+        assert_eq!(sums(&dir.path().join(out)), reference(), "{options}");
+    }
+    let shown = "\"$imgbuild\" graph ./vm-1node.toml | head -n 1; echo \"${PIPESTATUS[0]}\"";
+    let output = run(&mut script(dir.path(), shown));
+    assert_eq!(output.stdout, b"digraph \"vm-1node\" {\n0\n");
+    assert_eq!(output.stderr, b"");
+}
+
+#[test]
+fn what_cannot_be_written_does_not_stop_a_build() {
+    reference();
+    let dir = scratch();
+    recipe_copy(dir.path(), "vm-1node");
+    for (at, to) in ["2>/dev/full", ">/dev/full", ">/dev/full 2>&1", ">&- 2>&-"]
+        .iter()
+        .enumerate()
+    {
+        let out = format!("out{at}");
+        let line = format!("\"$imgbuild\" build ./vm-1node.toml --out {out} {to}");
+        must(&mut script(dir.path(), &line));
+        assert_eq!(sums(&dir.path().join(out)), reference(), "{to}");
+    }
+    // A result that is lost is told.
+    let error = must_fail(
+        &mut script(dir.path(), "\"$imgbuild\" recipes >/dev/full"),
+        7,
+    );
+    assert_says(&error, &["standard output", "No space left"]);
+    must_fail(
+        &mut script(dir.path(), "\"$imgbuild\" recipes --json >/dev/full"),
+        7,
+    );
+}
+
+#[test]
+fn a_missing_directory_for_temporary_files_is_replaced() {
+    reference();
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let out = dir.path().join("out");
+    let mut build = imgbuild();
+    build
+        .arg("build")
+        .arg(recipe)
+        .args(["--format", "img.zst", "--out"]);
+    must(build.arg(&out));
+    // It is unpacked to a temporary file.
+    let mut inspect = imgbuild();
+    inspect.env("TMPDIR", "/nowhere/at all").arg("inspect");
+    let output = run(inspect.arg(out.join("etcd-0.img.zst")));
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{said}");
+    assert_says(&said, &["warning: TMPDIR is /nowhere/at all", "/tmp"]);
+}
+
+/// What script(1) shows of a command on its own terminal.
+fn on_a_terminal(dir: &Path, variables: &[(&str, &str)], line: &str) -> String {
+    let mut command = Command::new("script");
+    command.args(["--quiet", "--return", "--command"]);
+    command.arg(format!("'{PROGRAM}' {line}")).arg("/dev/null");
+    command.current_dir(dir);
+    for (name, value) in imgbuild().get_envs() {
+        if let Some(value) = value {
+            command.env(name, value);
+        }
+    }
+    command.env("LC_ALL", "C.UTF-8").env("TERM", "xterm");
+    command.envs(variables.iter().copied());
+    String::from_utf8_lossy(&run(&mut command).stdout).into_owned()
+}
+
+#[test]
+fn terminals_get_what_they_can_show() {
+    let dir = scratch();
+    fs_err::write(dir.path().join("wrong.toml"), "[cluster]\nnam = \"a\"\n").unwrap();
+    let shown =
+        |variables: &[(&str, &str)]| on_a_terminal(dir.path(), variables, "show wrong.toml");
+    let all = shown(&[]);
+    assert!(all.contains('\u{1b}') && all.contains('╭'), "{all}");
+    let plain = shown(&[("NO_COLOR", "1")]);
+    assert!(!plain.contains('\u{1b}') && plain.contains('╭'), "{plain}");
+    let dumb = shown(&[("TERM", "dumb")]);
+    assert!(!dumb.contains('\u{1b}'), "{dumb}");
+    let ascii = shown(&[("LC_ALL", "C"), ("TERM", "dumb")]);
+    assert!(ascii.is_ascii(), "{ascii}");
+    assert_says(&ascii, &["wrong.toml"]);
+
+    let recipe = recipe_copy(dir.path(), "vm-1node");
+    reference();
+    let line = format!("build {} --out out", recipe.display());
+    let dumb = on_a_terminal(dir.path(), &[("TERM", "dumb"), ("LC_ALL", "C")], &line);
+    assert!(dumb.is_ascii() && !dumb.contains('\u{1b}'), "{dumb}");
+    assert_says(&dumb, &["writing images", "0 steps done"]);
+}
+
+/// A variable that is set to nothing says nothing.
+#[test]
+fn empty_variables_count_as_unset() {
+    let mut show = imgbuild();
+    for name in [
+        "IMGBUILD_STORE",
+        "IMGBUILD_CACHE",
+        "IMGBUILD_CACHE_KEY",
+        "IMGBUILD_CACHE_SIGN",
+        "IMGBUILD_IDENTITY",
+        "IMGBUILD_ETCD_MIRROR",
+        "SOURCE_DATE_EPOCH",
+        "TMPDIR",
+        "XDG_CACHE_HOME",
+    ] {
+        show.env(name, "");
+    }
+    let output = run(show
+        .args(["show", "vm-1node"])
+        .env("HOME", scratch().path()));
+    assert!(
+        output.status.success() && output.stderr.is_empty(),
+        "{output:?}"
+    );
+}
+
+/// A step that fails is not called done.
+#[test]
+fn only_what_is_done_is_called_so() {
+    reference();
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let store = dir.path().join("store");
+    store_with_etcd(&store);
+    // No package can be had.
+    let mut build = isolated_build(&recipe, &dir.path().join("out"), &store, Some("/nowhere"));
+    let output = run(build.arg("--json"));
+    assert_eq!(output.status.code(), Some(5));
+    let said = String::from_utf8_lossy(&output.stderr);
+    let events = said
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()["data"].clone());
+    let events: Vec<Value> = events.collect();
+    let of = |kind: &str| -> Vec<&Value> {
+        let events = events.iter().filter(|event| event["event"] == kind);
+        events.map(|event| &event["id"]).collect()
+    };
+    let is_fetch = |event: &&Value| {
+        let what = event["what"].as_str().unwrap_or_default();
+        event["event"] == "started" && what.starts_with("fetching ")
+    };
+    let begun: Vec<&Value> = events
+        .iter()
+        .filter(is_fetch)
+        .map(|event| &event["id"])
+        .collect();
+    assert!(!begun.is_empty(), "{said}");
+    let finished = of("finished");
+    assert!(!begun.iter().any(|id| finished.contains(id)), "{said}");
+}

@@ -1,0 +1,65 @@
+//! Running nodes are changed although something is wrong, and what the program recommends then works.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::program::paused::Halted;
+use crate::support::{build, must, must_fail, run, scratch};
+
+#[test]
+fn what_was_interrupted_goes_on_and_what_is_full_gets_room() {
+    let dir = scratch();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let quota = |size: &str| text.replace("[etcd]\n", &format!("[etcd]\nquota = \"{size}\"\n"));
+    fs_err::write(&recipe, quota("16M")).unwrap();
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Machines::start(&recipe, &out, 3);
+
+    // A database that is full gets a larger quota, by a deploy that has to do without a write.
+    nodes.fill();
+    let advice = || {
+        let output = run(&mut nodes.imgbuild("status"));
+        assert_eq!(output.status.code(), Some(9));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert_says(&advice(), &["has reached its quota", "raise etcd.quota"]);
+    let text = quota("64M");
+    fs_err::write(&recipe, &text).unwrap();
+    must(&mut nodes.imgbuild("deploy"));
+    assert!(nodes.put_large("2000"));
+    must(&mut nodes.imgbuild("status"));
+
+    // A deploy was interrupted, and the recipe changes before it goes on.
+    let write = |argument: &str| {
+        let kernel = format!("\n[kernel]\nargs = [\"probe={argument}\"]\n");
+        fs_err::write(&recipe, format!("{text}{kernel}")).unwrap();
+    };
+    write("first");
+    let mut deploy = nodes.imgbuild("deploy --node etcd-1");
+    Halted::when(&mut deploy, "restarting etcd-1", 0).end("KILL");
+    write("second");
+    let error = must_fail(&mut nodes.imgbuild("deploy"), 9);
+    assert_says(
+        &error,
+        &[
+            "etcd-1 is trying generation",
+            "--node etcd-1 --rollback`, then deploy again",
+        ],
+    );
+    must(&mut nodes.imgbuild("deploy --node etcd-1 --rollback"));
+    must(&mut nodes.imgbuild("deploy"));
+
+    // All get the data of one member. Whoever is interrupted at the first node goes on with them: no member
+    // answers any more.
+    must(&mut nodes.imgbuild("etcdctl put kept everywhere"));
+    let restore = || nodes.imgbuild("restore --from-survivor --confirm vm-3node");
+    let begins = "starting etcd on etcd-0 with the restored data";
+    Halted::when(&mut restore(), begins, 0).end("KILL");
+    assert_says(&advice(), &["a restore was interrupted", "survivor.db`"]);
+    let output = run(&mut restore());
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{said}");
+    assert_says(&said, &["going on with the data in", "survivor.db"]);
+    nodes.wait();
+    assert_eq!(nodes.get("kept"), "everywhere");
+}

@@ -1,0 +1,147 @@
+//! Every block of shell commands in the documents is typed here, or says why not in a word after its
+//! language (docs/contributing/style.md).
+
+use crate::support::fixtures::inputs::{files_below, recipe_copy, reference};
+use crate::support::nodes::first_year;
+use crate::support::{imgbuild, must, repository, scratch, shared_store, tool};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// A block of shell commands.
+#[derive(Debug)]
+struct Block {
+    /// The document and the line that it begins on.
+    place: String,
+    why_not: Option<String>,
+    script: String,
+}
+
+/// The page that has the words.
+const STYLE: &str = "docs/contributing/style.md";
+/// Before the path of tests that run the same.
+const TESTS: &str = "tests/";
+
+fn blocks(file: &Path, into: &mut Vec<Block>) {
+    let text = fs_err::read_to_string(repository().join(file)).unwrap();
+    let mut lines = text.lines().enumerate();
+    while let Some((at, line)) = lines.next() {
+        let Some(fence) = line.strip_prefix("```") else {
+            continue;
+        };
+        let inside = lines.by_ref().take_while(|(_, line)| *line != "```");
+        let script: String = inside.flat_map(|(_, line)| [line, "\n"]).collect();
+        let (language, word) = fence.split_once(' ').unwrap_or((fence, ""));
+        let place = format!("{}:{}", file.display(), at + 1);
+        let others = ["", "json", "powershell", "ruby", "text", "toml", "yaml"];
+        if language != "sh" {
+            assert!(
+                others.contains(&language),
+                "{place}: {language:?} is called `sh`"
+            );
+            continue;
+        }
+        into.push(Block {
+            place,
+            why_not: (!word.is_empty()).then(|| word.to_owned()),
+            script,
+        });
+    }
+}
+
+/// All blocks but those of the first year, which is tried on booted clusters.
+fn documented() -> Vec<Block> {
+    let mut files = vec![PathBuf::from("README.md")];
+    for file in files_below(&repository().join("docs")) {
+        let file = file.strip_prefix(repository()).unwrap().to_owned();
+        if file.extension().is_some_and(|end| end == "md") && file != Path::new(first_year::PAGE) {
+            files.push(file);
+        }
+    }
+    let mut all = Vec::new();
+    files.iter().for_each(|file| blocks(file, &mut all));
+    assert!(all.len() > 30, "only {} blocks", all.len());
+    all
+}
+
+/// What tells a command from others: imgbuild's own commands, else the programs.
+fn commands(script: &str) -> impl Iterator<Item = &str> {
+    let lines = script.lines().filter(|line| !line.starts_with([' ', '#']));
+    lines.filter_map(|line| {
+        let mut words = line.split_whitespace().filter(|word| *word != "sudo");
+        match words.next()? {
+            "imgbuild" => words.next(),
+            // It reads a file of settings.
+            "." => None,
+            program => Some(program),
+        }
+    })
+}
+
+/// A reason is one of those that are explained; tests that are named run the same commands.
+#[test]
+fn a_block_that_is_not_typed_says_why() {
+    let style = fs_err::read_to_string(repository().join(STYLE)).unwrap();
+    let rows = style.lines().filter_map(|line| line.strip_prefix("| `"));
+    let reasons: BTreeSet<&str> = rows.filter_map(|row| row.split('`').next()).collect();
+    assert!(reasons.contains("asks"), "{reasons:?}");
+    for block in documented() {
+        let (place, Some(word)) = (&block.place, &block.why_not) else {
+            continue;
+        };
+        if !word.starts_with(TESTS) {
+            assert!(reasons.contains(&**word), "{place}: {STYLE} lacks {word:?}");
+            continue;
+        }
+        let path = repository().join(word);
+        assert!(path.exists(), "{place}: there is no {word}");
+        let files = match path.is_dir() {
+            true => files_below(&path),
+            false => vec![path],
+        };
+        let tests = files
+            .iter()
+            .map(|file| fs_err::read_to_string(file).unwrap());
+        let tests: String = tests.collect();
+        let words: BTreeSet<&str> = tests
+            .split(|c: char| !c.is_alphanumeric() && !"-.".contains(c))
+            .collect();
+        for command in commands(&block.script) {
+            assert!(words.contains(command), "{place}: {word} runs no {command}");
+        }
+    }
+}
+
+#[test]
+fn what_the_documents_show_works() {
+    // The shared store then has what is built.
+    reference();
+    let mut typed = 0;
+    for block in documented() {
+        if block.why_not.is_some() {
+            continue;
+        }
+        let dir = scratch();
+        recipe_copy(&dir.path().join("recipes"), "vm-3node");
+        let key = dir.path().join(".ssh/id_ed25519");
+        fs_err::create_dir(key.parent().unwrap()).unwrap();
+        tool(
+            "ssh-keygen",
+            &["-q", "-t", "ed25519", "-N", "", "-f", key.to_str().unwrap()],
+        );
+        let like = imgbuild();
+        let programs = Path::new(like.get_program()).parent().unwrap();
+        let path = std::env::var("PATH").unwrap();
+        eprintln!("{}:\n{}", block.place, block.script);
+        must(
+            Command::new("bash")
+                .args(["-euo", "pipefail", "-c", &block.script])
+                .current_dir(dir.path())
+                .env("HOME", dir.path())
+                .env("IMGBUILD_STORE", shared_store())
+                .env("PATH", format!("{}:{path}", programs.display())),
+        );
+        typed += 1;
+    }
+    assert!(typed > 7, "only {typed} blocks are typed");
+}

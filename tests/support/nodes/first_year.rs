@@ -1,0 +1,67 @@
+//! `docs/first-year.md`, whose commands are run on booted clusters.
+
+use crate::support::program::json_output::message;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{imgbuild, must, repository};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+pub const PAGE: &str = "docs/first-year.md";
+/// The cluster that it is about.
+const NAME: &str = "vm-3node";
+
+/// A cluster that goes through the year.
+pub struct Year {
+    recipe: PathBuf,
+    out: PathBuf,
+}
+
+/// The commands of the page, in their order.
+pub fn commands() -> Vec<String> {
+    let text = fs_err::read_to_string(repository().join(PAGE)).unwrap();
+    let blocks = text.split("```sh\n").skip(1);
+    let blocks = blocks.map(|block| block.split("```").next().unwrap());
+    blocks.flat_map(str::lines).map(str::to_owned).collect()
+}
+
+impl Year {
+    /// A cluster of a recipe, built into `out`.
+    pub fn new(recipe: &Path, out: &Path) -> Self {
+        Self {
+            recipe: recipe.to_owned(),
+            out: out.to_owned(),
+        }
+    }
+
+    /// A line of the page as it is typed next to the recipe, for this cluster.
+    #[track_caller]
+    pub fn command(&self, line: &str) -> Command {
+        assert!(
+            commands().iter().any(|known| known == line),
+            "{PAGE} lacks {line}"
+        );
+        let mut words = line.split(' ').skip(1);
+        let mut command = imgbuild();
+        command.current_dir(self.recipe.parent().unwrap());
+        command.arg(words.next().unwrap());
+        assert_eq!(words.next(), Some(NAME));
+        command.arg(&self.recipe).args(words);
+        command.arg("--out").arg(&self.out);
+        command
+    }
+}
+
+/// What became of the only node.
+#[track_caller]
+pub fn done(command: &mut Command) -> Value {
+    message(&must(command.arg("--json")))["data"]["nodes"][0].clone()
+}
+
+/// When etcd was started, as it says itself.
+pub fn etcd_started(cluster: &Cluster, node: &str) -> String {
+    let metrics = must(&mut cluster.curl(node, "/metrics"));
+    let mut lines = metrics.lines();
+    let line = lines.find(|line| line.starts_with("process_start_time_seconds "));
+    line.unwrap().to_owned()
+}

@@ -1,0 +1,194 @@
+//! Members on loopback with the certificates that their images would have.
+
+use crate::support::fixtures::inputs::{recipe_copy, secret};
+use crate::support::program::json_output::message;
+use crate::support::servers::debian_archive::now;
+use crate::support::{etcd_binaries, imgbuild, run, scratch};
+use imgbuild_base::{Epoch, Kind};
+use imgbuild_cluster::{Composer, RecipeFiles};
+use imgbuild_recipe::Recipe;
+use serde_json::Value;
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// A database of so many bytes is soon full.
+pub const QUOTA: u64 = 16 << 20;
+
+/// A member; it ends with the test.
+pub struct Member {
+    pub name: String,
+    pub client: u16,
+    pub peer: u16,
+    pub child: Option<Child>,
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+impl Member {
+    pub fn kill(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+pub struct Cluster {
+    pub dir: tempfile::TempDir,
+    pub recipe: PathBuf,
+    pub epoch: u64,
+    pub members: Vec<Member>,
+}
+
+impl Cluster {
+    /// Three members of `vm-3node`, and ports for one more.
+    pub fn start() -> Self {
+        let dir = scratch();
+        let recipe = recipe_copy(dir.path(), "vm-3node");
+        let text = fs_err::read_to_string(&recipe).unwrap();
+        let nodes = imgbuild_recipe::load(&text, "vm-3node.toml").unwrap().nodes;
+        let mut names: Vec<String> = nodes.iter().map(|node| node.name.to_string()).collect();
+        names.push("more".to_owned());
+        let members = names.into_iter().map(|name| {
+            let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+            let [client, peer] = sockets.map(|socket| socket.local_addr().unwrap().port());
+            Member {
+                name,
+                client,
+                peer,
+                child: None,
+            }
+        });
+        let mut cluster = Self {
+            members: members.collect(),
+            epoch: now(),
+            dir,
+            recipe,
+        };
+        cluster.certificates(&text);
+        for at in 0..3 {
+            cluster.boot(at, "new", 3);
+        }
+        cluster
+    }
+
+    /// The first node's certificates, which hold for 127.0.0.1: all members are there.
+    fn certificates(&self, recipe: &str) {
+        let recipe: Recipe = imgbuild_recipe::load(recipe, "vm-3node.toml").unwrap();
+        let (secret, sources) = (secret(), RecipeFiles::default());
+        let epoch = Epoch::try_from(self.epoch).unwrap();
+        let composer = Composer::new(&recipe, &secret, epoch, &sources).unwrap();
+        let node = composer.certificates(&recipe.nodes[0]).unwrap();
+        for (tree, below) in [(node, "node"), (composer.admin().unwrap(), "admin")] {
+            for (path, entry) in tree.iter() {
+                if let Kind::File(body) = &entry.kind {
+                    let to = self.dir.path().join(below).join(path.as_str());
+                    fs_err::create_dir_all(to.parent().unwrap()).unwrap();
+                    fs_err::write(to, body.bytes()).unwrap();
+                }
+            }
+        }
+    }
+
+    /// Starts a member of a cluster that has so many.
+    pub fn boot(&mut self, at: usize, state: &str, count: usize) {
+        let pki = self.dir.path().join("node/etc/kubernetes/pki/etcd");
+        let url = |port: u16| format!("https://127.0.0.1:{port}");
+        let peers = self.members[..count].iter();
+        let peers = peers.map(|member| format!("{}={}", member.name, url(member.peer)));
+        let peers: Vec<String> = peers.collect();
+        let Member {
+            name, client, peer, ..
+        } = &self.members[at];
+        let log = fs_err::File::create(self.dir.path().join(format!("{name}.log"))).unwrap();
+        let mut etcd = Command::new(etcd_binaries().join("etcd"));
+        for (option, value) in [
+            ("name", name.clone()),
+            ("data-dir", self.dir.path().join(name).display().to_string()),
+            ("listen-client-urls", url(*client)),
+            ("advertise-client-urls", url(*client)),
+            ("listen-peer-urls", url(*peer)),
+            ("initial-advertise-peer-urls", url(*peer)),
+            ("initial-cluster", peers.join(",")),
+            ("initial-cluster-state", state.to_owned()),
+            ("quota-backend-bytes", QUOTA.to_string()),
+            ("cert-file", pki.join("server.crt").display().to_string()),
+            ("key-file", pki.join("server.key").display().to_string()),
+            ("trusted-ca-file", pki.join("ca.crt").display().to_string()),
+            ("client-cert-auth", "true".to_owned()),
+            ("peer-cert-file", pki.join("peer.crt").display().to_string()),
+            ("peer-key-file", pki.join("peer.key").display().to_string()),
+            (
+                "peer-trusted-ca-file",
+                pki.join("ca.crt").display().to_string(),
+            ),
+            ("peer-client-cert-auth", "true".to_owned()),
+        ] {
+            etcd.arg(format!("--{option}={value}"));
+        }
+        let child = etcd
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log.into_parts().0)
+            .spawn();
+        self.members[at].child = Some(child.unwrap());
+    }
+
+    /// `imgbuild COMMAND` of the first `count` members.
+    pub fn imgbuild(&self, words: &[&str], count: usize) -> Command {
+        let members = self.members[..count].iter();
+        let urls = members.map(|member| format!("https://127.0.0.1:{}", member.client));
+        let mut command = imgbuild();
+        command
+            .args(&words[..1])
+            .arg(&self.recipe)
+            .args(&words[1..])
+            .args(["--endpoints", &urls.collect::<Vec<_>>().join(",")])
+            .env("SOURCE_DATE_EPOCH", self.epoch.to_string());
+        command
+    }
+
+    /// What `status --json` says, and whether it is content.
+    pub fn status(&self, count: usize) -> (Value, bool) {
+        let output = run(&mut self.imgbuild(&["status", "--json"], count));
+        let said = String::from_utf8(output.stdout).unwrap();
+        let first = said.lines().next().unwrap_or_default();
+        let value = message(first);
+        assert_eq!(value["type"], "status", "{said}");
+        (value["data"].clone(), output.status.success())
+    }
+
+    /// Asks again until `holds`, for as long as elections may take.
+    #[track_caller]
+    pub fn wait(&self, count: usize, holds: impl Fn(&Value) -> bool) -> (Value, bool) {
+        let deadline = Instant::now() + Duration::from_secs(90);
+        loop {
+            let (status, well) = self.status(count);
+            if holds(&status) {
+                return (status, well);
+            }
+            assert!(Instant::now() < deadline, "{status:#}");
+            std::thread::sleep(Duration::from_millis(300));
+        }
+    }
+
+    /// etcd's own client, at the first member that lives.
+    pub fn ctl(&self, words: &[&str]) -> Command {
+        let admin = self.dir.path().join("admin");
+        let mut members = self.members.iter();
+        let alive = members.find(|member| member.child.is_some()).unwrap();
+        let mut ctl = Command::new(etcd_binaries().join("etcdctl"));
+        ctl.arg(format!("--endpoints=https://127.0.0.1:{}", alive.client))
+            .arg(format!("--cacert={}", admin.join("ca.crt").display()))
+            .arg(format!("--cert={}", admin.join("client.crt").display()))
+            .arg(format!("--key={}", admin.join("client.key").display()))
+            .args(words);
+        ctl
+    }
+}

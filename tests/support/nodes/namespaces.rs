@@ -1,0 +1,197 @@
+//! The nodes of vm-3node, or of a similar recipe, without machines: they start within seconds, and `imgbuild deploy` and its like change
+//! them over ssh. See `namespaces.sh`.
+
+use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
+use nix::sched::{CloneFlags, setns};
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// Names and addresses, as the recipe has them.
+const NODES: [(&str, &str); 3] = [
+    ("etcd-0", "10.40.0.10"),
+    ("etcd-1", "10.40.0.11"),
+    ("etcd-2", "10.40.0.12"),
+];
+
+/// Running nodes. They end where this is dropped.
+pub struct Machines {
+    dir: tempfile::TempDir,
+    /// Holds the namespaces.
+    holder: Child,
+    recipe: PathBuf,
+    out: PathBuf,
+}
+
+impl Machines {
+    /// Starts the first `count` nodes of a recipe, whose images are in `out`, and waits until they serve.
+    #[track_caller]
+    pub fn start(recipe: &Path, out: &Path, count: usize) -> Self {
+        Self::start_nodes(recipe, out, &NODES[..count])
+    }
+
+    /// The same for nodes with these names and addresses.
+    #[track_caller]
+    pub fn start_nodes(recipe: &Path, out: &Path, nodes: &[(&str, &str)]) -> Self {
+        let dir = scratch();
+        let mut holder = Command::new("unshare");
+        holder.args(["--net", "--mount", "--pid", "--fork", "--kill-child"]);
+        holder.args(["--mount-proc", "sh"]);
+        holder.arg(repository().join("tests/support/nodes/namespaces.sh"));
+        holder.arg(dir.path()).arg("10.40.0.1");
+        for (name, address) in nodes {
+            let boot = dir.path().join(format!("{name}.boot"));
+            extract_boot(&out.join(format!("{name}.img")), &boot);
+            holder.arg(format!("{name}={address}={}", boot.display()));
+        }
+        let holder = holder.stdin(Stdio::null()).spawn().unwrap();
+        let machines = Self {
+            dir,
+            holder,
+            recipe: recipe.to_owned(),
+            out: out.to_owned(),
+        };
+        let deadline = Instant::now() + Duration::from_secs(300);
+        while !machines.dir.path().join("ready").exists() {
+            assert!(Instant::now() < deadline, "the nodes do not start");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        machines.wait();
+        machines
+    }
+
+    /// A program on the nodes' network.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let inside = self.inside();
+        let mut command = Command::new(&inside[0]);
+        command.args(&inside[1..]).arg(program);
+        command
+    }
+
+    /// What such a command begins with.
+    pub fn inside(&self) -> Vec<String> {
+        let words = ["nsenter", "--target", &self.inmate(), "--net", "--"];
+        words.map(str::to_owned).into()
+    }
+
+    /// Does something on that network without a program of its own.
+    pub fn visit<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
+        let network = fs_err::File::open(format!("/proc/{}/ns/net", self.inmate())).unwrap();
+        std::thread::scope(|scope| {
+            // Only this thread, and those that it starts, are there.
+            let visitor = scope.spawn(move || {
+                setns(network, CloneFlags::CLONE_NEWNET).unwrap();
+                act()
+            });
+            visitor.join().unwrap()
+        })
+    }
+
+    /// The process whose namespaces these are: the only child of `unshare`.
+    fn inmate(&self) -> String {
+        let children = format!("/proc/{0}/task/{0}/children", self.holder.id());
+        let children = fs_err::read_to_string(children).unwrap();
+        children.trim().to_owned()
+    }
+
+    /// `imgbuild COMMAND RECIPE WORDS...` there.
+    pub fn imgbuild(&self, line: &str) -> Command {
+        let program = imgbuild();
+        let mut command = self.command(program.get_program());
+        command.current_dir(self.recipe.parent().unwrap());
+        for (name, value) in program.get_envs() {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        let (verb, words) = line.split_once(' ').unwrap_or((line, ""));
+        command.arg(verb).arg(&self.recipe).arg("--out");
+        command.arg(&self.out).args(words.split_whitespace());
+        command
+    }
+
+    /// Switches a node off.
+    pub fn switch_off(&self, name: &str) {
+        fs_err::write(self.dir.path().join(name).join("off"), "").unwrap();
+    }
+
+    /// Switches it on again.
+    pub fn switch_on(&self, name: &str) {
+        fs_err::remove_file(self.dir.path().join(name).join("off")).unwrap();
+    }
+
+    /// Waits until `status` finds nothing that is urgent.
+    #[track_caller]
+    pub fn wait(&self) {
+        let deadline = Instant::now() + Duration::from_secs(300);
+        loop {
+            let output = run(&mut self.imgbuild("status"));
+            if output.status.success() {
+                return;
+            }
+            let said = String::from_utf8_lossy(&output.stdout).into_owned();
+            assert!(Instant::now() < deadline, "{said}");
+            std::thread::sleep(Duration::from_millis(500));
+        }
+    }
+
+    /// Asks a member by HTTP with the credentials of the bundle in `admin`.
+    pub fn curl(&self, number: usize, admin: &Path, path: &str) -> Command {
+        let mut curl = self.command("curl");
+        curl.args(["--silent", "--fail", "--max-time", "20", "--noproxy", "*"]);
+        for (option, file) in [
+            ("--cacert", "ca.crt"),
+            ("--cert", "client.crt"),
+            ("--key", "client.key"),
+        ] {
+            curl.arg(option).arg(admin.join(file));
+        }
+        curl.arg(format!("https://{}:2379{path}", NODES[number].1));
+        curl
+    }
+
+    /// Where all members serve.
+    pub fn endpoints(&self) -> String {
+        NODES
+            .map(|(_, address)| format!("https://{address}:2379"))
+            .join(",")
+    }
+
+    pub fn admin(&self) -> PathBuf {
+        self.out.join("admin")
+    }
+
+    /// Writes a megabyte to a key of base64. Returns whether etcd accepts it.
+    pub fn put_large(&self, key: &str) -> bool {
+        let file = self.dir.path().join("value");
+        let body = format!(r#"{{"key":"{key}","value":"{}"}}"#, "x".repeat(1_000_000));
+        fs_err::write(&file, body).unwrap();
+        let mut curl = self.curl(0, &self.admin(), "/v3/kv/put");
+        let output = run(curl.args(["--data", &format!("@{}", file.display())]));
+        output.status.success()
+    }
+
+    /// Writes until etcd accepts nothing more.
+    #[track_caller]
+    pub fn fill(&self) {
+        let is_full = (1000..1100).any(|at| !self.put_large(&at.to_string()));
+        assert!(is_full, "the quota was never reached");
+    }
+
+    /// The value of a key.
+    #[track_caller]
+    pub fn get(&self, key: &str) -> String {
+        let said = must(&mut self.imgbuild(&format!("etcdctl get --print-value-only {key}")));
+        said.trim().to_owned()
+    }
+}
+
+impl Drop for Machines {
+    fn drop(&mut self) {
+        // All processes and mounts of the namespaces end with their first process.
+        let _ = self.holder.kill();
+        let _ = self.holder.wait();
+    }
+}

@@ -1,0 +1,466 @@
+//! Nodes without machines: each one's real system, from its image, in namespaces of this machine. What
+//! firmware, boot loader and initramfs do at a start is followed as systemd-boot(7) and
+//! `overlays/initramfs/init` describe it, and systemd starts etcd and what judges updates. So many nodes
+//! can update themselves at once, and be off when it matters, for the price of their processes.
+
+use crate::support::fixtures::inputs::files_below;
+use crate::support::{extract_boot, must, run, unsquash};
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+/// The network that they share, with the router's address on it, and all that is mounted.
+pub struct Site {
+    dir: tempfile::TempDir,
+    holder: Child,
+    /// Layers that were unpacked, by their names.
+    unpacked: Mutex<BTreeSet<String>>,
+    away: AtomicUsize,
+    /// The most that ever were.
+    most: AtomicUsize,
+}
+
+impl Site {
+    /// A network whose router has this address.
+    pub fn new(dir: tempfile::TempDir, router: &str) -> Self {
+        let script = r#"
+            mkdir -p /run/netns
+            mount -t tmpfs names /run/netns
+            ip link set lo up
+            ip addr add "$2/32" dev lo
+            echo 1 >/proc/sys/net/ipv4/ip_forward
+            touch "$1"
+            exec sleep infinity
+        "#;
+        let ready = dir.path().join("ready");
+        let holder = Command::new("unshare")
+            .args([
+                "--net",
+                "--mount",
+                "--pid",
+                "--fork",
+                "--kill-child",
+                "--mount-proc",
+            ])
+            .args(["sh", "-euc", script, "sh"])
+            .arg(&ready)
+            .arg(router)
+            .stdin(Stdio::null())
+            .spawn()
+            .unwrap();
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while !ready.exists() {
+            assert!(Instant::now() < deadline, "no namespaces within 20 s");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Self {
+            dir,
+            holder,
+            unpacked: Mutex::default(),
+            away: AtomicUsize::new(0),
+            most: AtomicUsize::new(0),
+        }
+    }
+
+    pub fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// The process whose namespaces these are: the only child of `unshare`.
+    fn inmate(&self) -> u32 {
+        let children = format!("/proc/{0}/task/{0}/children", self.holder.id());
+        let children = fs_err::read_to_string(children).unwrap();
+        children.split_whitespace().next().unwrap().parse().unwrap()
+    }
+
+    /// A command on that network.
+    pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
+        let mut command = Command::new("nsenter");
+        command
+            .args(["--target", &self.inmate().to_string()])
+            .args(["--net", "--mount", "--pid", "--"])
+            .arg(program);
+        command
+    }
+
+    /// The same, with all that a prepared command says.
+    pub fn inside(&self, prepared: &Command) -> Command {
+        let mut command = self.command(prepared.get_program());
+        command.args(prepared.get_args());
+        if let Some(dir) = prepared.get_current_dir() {
+            command.current_dir(dir);
+        }
+        for (name, value) in prepared.get_envs() {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        command
+    }
+
+    /// How many nodes were away at once since this was asked last.
+    pub fn most_away(&self) -> usize {
+        self.most.swap(0, Ordering::SeqCst)
+    }
+
+    /// What each member said last.
+    fn logs(&self) -> String {
+        let script = "tail -n 3 \"$1\"/*/etcd.log";
+        must(
+            Command::new("sh")
+                .args(["-c", script, "sh"])
+                .arg(self.path()),
+        )
+    }
+
+    fn unpack(&self, layer: &Path) -> PathBuf {
+        let name = layer.file_name().unwrap().to_str().unwrap().to_owned();
+        fs_err::create_dir_all(self.path().join("layers")).unwrap();
+        let to = self.path().join("layers").join(&name);
+        let mut unpacked = self.unpacked.lock().unwrap();
+        if unpacked.insert(name) {
+            unsquash(layer, &to);
+        }
+        to
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        // All processes and mounts of the namespaces end with their first process.
+        let _ = self.holder.kill();
+        let _ = self.holder.wait();
+    }
+}
+
+/// A node, switched on or off.
+pub struct Node<'a> {
+    site: &'a Site,
+    pub name: String,
+    dir: PathBuf,
+    etcd: Option<Child>,
+    pub generation: u32,
+    pub words: String,
+    /// An older script for updates, with which it was built: releases replace only the agent.
+    pub older: Option<PathBuf>,
+}
+
+/// Words of the script that would make a test long, and what stands in their place.
+const PATIENCE: [(&str, &str); 4] = [
+    ("\nTRIAL=900\n", "\nTRIAL=10\n"),
+    ("\nRESTARTS=600\n", "\nRESTARTS=2\n"),
+    ("\nPAUSE=15\n", "\nPAUSE=1\n"),
+    ("\nSILENCE=60\n", "\nSILENCE=2\n"),
+];
+
+impl<'a> Node<'a> {
+    /// A node that has never started, from its image, and its cable.
+    pub fn new(site: &'a Site, name: &str, address: &str, image: &Path) -> Self {
+        let dir = site.path().join(name);
+        extract_boot(image, &dir.join("card"));
+        for empty in ["boot", "root", "var"] {
+            fs_err::create_dir_all(dir.join(empty)).unwrap();
+        }
+        // A file system of its own, which can be remounted.
+        let script = r#"
+            mount -t tmpfs boot "$1/boot"
+            cp -r "$1/card/." "$1/boot"
+            ip netns add "$2"
+            ip link add "$2" type veth peer name eth0 netns "$2"
+            ip link set "$2" up
+            ip route add "$3" dev "$2"
+            router=$(ip -o -4 addr show dev lo scope global)
+            router=${router#*inet }
+            router=${router%%/*}
+            on() { nsenter --net="/run/netns/$node" "$@"; }
+            node=$2
+            on ip link set lo up
+            on ip addr add "$3/32" dev eth0
+            on ip link set eth0 up
+            on ip route add "$router" dev eth0
+            on ip route add default via "$router"
+        "#;
+        let mut plug = site.command("sh");
+        plug.args(["-euc", script, "sh"]).arg(&dir);
+        must(plug.args([name, address]));
+        fs_err::remove_dir_all(dir.join("card")).unwrap();
+        Self {
+            site,
+            name: name.to_owned(),
+            dir,
+            etcd: None,
+            generation: 0,
+            words: String::new(),
+            older: None,
+        }
+    }
+
+    /// The boot partition, as this machine sees it.
+    fn boot(&self) -> PathBuf {
+        let below = self.dir.strip_prefix("/").unwrap();
+        let root = format!("/proc/{}/root", self.site.inmate());
+        Path::new(&root).join(below).join("boot")
+    }
+
+    /// Chooses what starts as systemd-boot does, and counts the try. Returns whether it is on trial.
+    fn choose(&mut self) -> bool {
+        let entries = self.boot().join("loader/entries");
+        let names = fs_err::read_dir(&entries).unwrap();
+        let mut found: Vec<(bool, u32, String)> = names
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .filter_map(|name| {
+                let plain = name.strip_suffix(".conf")?;
+                let (number, tries) = plain.split_once('+').unwrap_or((plain, "-"));
+                Some((!tries.starts_with('0'), number.parse().ok()?, name))
+            })
+            .collect();
+        found.sort();
+        let (_, number, name) = found.pop().unwrap();
+        let on_trial = name.contains('+');
+        let mut path = entries.join(&name);
+        if on_trial {
+            assert!(name.contains("+1."), "{name}: one try is given");
+            let counted = entries.join(format!("{number}+0-1.conf"));
+            fs_err::rename(&path, &counted).unwrap();
+            path = counted;
+        }
+        let entry = fs_err::read_to_string(path).unwrap();
+        let words = entry.lines().find_map(|line| line.strip_prefix("options "));
+        self.words = words.unwrap().to_owned();
+        self.generation = number;
+        on_trial
+    }
+
+    /// The layers of the generation that was chosen, lowest first.
+    fn layers(&self) -> Vec<PathBuf> {
+        let boot = self.boot();
+        if self.generation == 0 {
+            let entries = fs_err::read_dir(boot.join("layers")).unwrap();
+            let mut layers: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
+            layers.sort();
+            return layers;
+        }
+        let list = boot.join(format!("generations/{}", self.generation));
+        let list = fs_err::read_to_string(list).unwrap();
+        let layers = list.lines().filter_map(|line| line.strip_prefix("layer "));
+        layers
+            .map(|line| boot.join(line.split_once(' ').unwrap().1))
+            .collect()
+    }
+
+    /// Switches it on. A kernel that is told `broken` stops, which restarts the machine.
+    pub fn start(&mut self) {
+        // The firmware writes where the system has left it read only.
+        let mut writable = self.site.command("mount");
+        must(
+            writable
+                .args(["-o", "remount,rw"])
+                .arg(self.dir.join("boot")),
+        );
+        let mut on_trial = self.choose();
+        while self.words.contains("broken") {
+            on_trial = self.choose();
+        }
+        let layers = self.layers();
+        let lower: Vec<String> = layers
+            .iter()
+            .rev()
+            .map(|layer| self.site.unpack(layer).display().to_string())
+            .collect();
+        let script = r#"
+            cd "$1"
+            mkdir -p changes
+            mount -t tmpfs changes changes
+            mkdir changes/upper changes/work
+            mount -t overlay -o "lowerdir=$2,upperdir=changes/upper,workdir=changes/work" root root
+            mount --rbind /dev root/dev
+            mount -t proc proc root/proc
+            mount --bind var root/var
+            mount -t tmpfs run root/run
+            mkdir -p root/run/initramfs/boot root/run/imgbuild root/sys/firmware/efi root/tmp
+            mount --bind boot root/run/initramfs/boot
+            echo "$3" >root/run/imgbuild/generation
+            [ "$4" = false ] || : >root/run/imgbuild/trial
+            printf '#!/bin/sh\ncase "$*" in *reboot) : >/run/reboot ;; is-system-running) echo running ;; esac\n' >changes/systemctl
+            chmod 755 changes/systemctl
+            mount --bind changes/systemctl root/usr/bin/systemctl
+        "#;
+        must(
+            self.site
+                .command("sh")
+                .args(["-euc", script, "sh"])
+                .arg(&self.dir)
+                .arg(lower.join(":"))
+                .args([&self.generation.to_string(), &on_trial.to_string()]),
+        );
+        self.shorten();
+        self.start_etcd();
+    }
+
+    /// Has its script wait for seconds where it waits for minutes.
+    fn shorten(&self) {
+        let script = self.root().join("usr/local/lib/imgbuild/update");
+        let from = self.older.as_ref().unwrap_or(&script);
+        let mut text = fs_err::read_to_string(from).unwrap();
+        for (long, short) in PATIENCE {
+            assert!(text.contains(long), "{long:?}");
+            text = text.replace(long, short);
+        }
+        fs_err::write(script, text).unwrap();
+    }
+
+    /// Its root directory, as this machine sees it.
+    fn root(&self) -> PathBuf {
+        self.boot().with_file_name("root")
+    }
+
+    fn start_etcd(&mut self) {
+        let program = self.program_of("etcd.service");
+        let log = fs_err::File::create(self.dir.join("etcd.log")).unwrap();
+        let mut etcd = self.chroot();
+        etcd.args(["sh", "-c"]);
+        etcd.arg(format!("mkdir -p -m 700 /var/lib/etcd; exec {program}"));
+        etcd.stdin(Stdio::null()).stdout(Stdio::null());
+        self.etcd = Some(etcd.stderr(log.into_parts().0).spawn().unwrap());
+    }
+
+    /// What a unit of the node's own starts.
+    pub fn program_of(&self, unit: &str) -> String {
+        let unit = self.root().join("etc/systemd/system").join(unit);
+        let unit = fs_err::read_to_string(unit).unwrap().replace("\\\n", " ");
+        let mut lines = unit.lines();
+        let program = lines.find_map(|line| line.strip_prefix("ExecStart="));
+        program.unwrap().to_owned()
+    }
+
+    fn chroot(&self) -> Command {
+        let mut command = self.site.command("nsenter");
+        command.arg(format!("--net=/run/netns/{}", self.name));
+        command.arg("chroot").arg(self.dir.join("root"));
+        command.env("PATH", "/usr/local/sbin:/usr/sbin:/usr/bin");
+        command
+    }
+
+    /// Runs a command on the node as root.
+    pub fn run(&self, words: &[&str]) -> Output {
+        run(self.chroot().args(words))
+    }
+
+    /// What its agent answers to words that come over ssh, or why it refuses.
+    pub fn agent(&self, words: &str, input: &[u8]) -> Result<String, String> {
+        self.agent_by(&["/usr/lib/imgbuild/agent"], words, input)
+    }
+
+    /// The same of another agent.
+    pub fn agent_by(&self, program: &[&str], words: &str, input: &[u8]) -> Result<String, String> {
+        let mut agent = self.chroot();
+        agent.env("SSH_ORIGINAL_COMMAND", words);
+        agent.args(program).stdin(Stdio::piped());
+        agent.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut agent = agent.spawn().unwrap();
+        // It may refuse without reading.
+        let _ = agent.stdin.take().unwrap().write_all(input);
+        let output = agent.wait_with_output().unwrap();
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        match output.status.success() {
+            true => Ok(text(&output.stdout)),
+            false => Err(text(&output.stderr)),
+        }
+    }
+
+    /// The files of its boot partition.
+    pub fn stored(&self) -> BTreeSet<PathBuf> {
+        files_below(&self.boot()).into_iter().collect()
+    }
+
+    /// Leaves so many bytes free on its boot partition, or as many as there are.
+    pub fn set_room(&self, free: Option<u64>) {
+        let files = files_below(&self.boot());
+        let sizes = files.iter().map(|file| fs_err::metadata(file).unwrap());
+        // Memory is given out by pages.
+        let used: u64 = sizes.map(|file| file.len().next_multiple_of(4096)).sum();
+        let size = free.map_or(0, |free| used + free);
+        let mut mount = self.site.command("mount");
+        mount.args(["-o", &format!("remount,size={size}")]);
+        must(mount.arg(self.dir.join("boot")));
+    }
+
+    /// What its script says.
+    pub fn update(&self, words: &[&str]) -> String {
+        let output = self.run(&[&["/usr/local/lib/imgbuild/update"], words].concat());
+        let said = String::from_utf8_lossy(&output.stdout).into_owned();
+        let wrong = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{}: {said}{wrong}", self.name);
+        said
+    }
+
+    /// Waits until its member serves.
+    #[track_caller]
+    pub fn wait(&self) {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while !self.run(&["etcdctl", "get", "x"]).status.success() {
+            assert!(
+                Instant::now() < deadline,
+                "no quorum:\n{}",
+                self.site.logs()
+            );
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    /// Waits until its member says that it serves. etcdctl may notice that seconds later, when another
+    /// node has seen it and gone.
+    fn await_member(&self) {
+        let log = self.dir.join("etcd.log");
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while !fs_err::read_to_string(&log).is_ok_and(|log| log.contains("ready to serve client")) {
+            assert!(Instant::now() < deadline, "{}", self.site.logs());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    pub fn stop(&mut self) {
+        let script = r#"
+            for process in /proc/[0-9]*; do
+                [ "$(readlink "$process/root")" != "$1/root" ] || kill -9 "${process#/proc/}"
+            done
+            cd "$1"
+            umount -R -l root
+            umount -l changes
+        "#;
+        must(
+            self.site
+                .command("sh")
+                .args(["-uc", script, "sh"])
+                .arg(&self.dir),
+        );
+        if let Some(mut etcd) = self.etcd.take() {
+            let _ = etcd.wait();
+        }
+    }
+
+    /// Whether it has asked to be restarted.
+    pub fn restarts(&self) -> bool {
+        self.root().join("run/reboot").exists()
+    }
+
+    /// Switches it off, and on again after `later`; what is to be judged after a start is.
+    pub fn restart(&mut self, later: impl FnOnce()) {
+        let away = self.site.away.fetch_add(1, Ordering::SeqCst) + 1;
+        self.site.most.fetch_max(away, Ordering::SeqCst);
+        self.stop();
+        later();
+        self.start();
+        self.await_member();
+        self.site.away.fetch_sub(1, Ordering::SeqCst);
+        self.wait();
+        self.update(&["judge"]);
+        // Nobody would have called it well.
+        assert!(!self.root().join("run/imgbuild/trial").exists());
+    }
+}

@@ -1,0 +1,54 @@
+//! Commands that are halted in the midst of their work, and then go on or end by a signal.
+
+use crate::support::{must, run};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::time::Duration;
+
+/// A command that stands still.
+pub struct Halted {
+    child: Child,
+    events: BufReader<ChildStderr>,
+}
+
+impl Halted {
+    /// Halts a command so many milliseconds after its events say that it has begun with something.
+    #[track_caller]
+    pub fn when(command: &mut Command, begins: &str, after: u64) -> Self {
+        let command = command.arg("--json").stdin(Stdio::null());
+        let command = command.stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut events = BufReader::new(child.stderr.take().unwrap());
+        let mut said = String::new();
+        loop {
+            let before = said.len();
+            events.read_line(&mut said).unwrap();
+            assert!(said.len() > before, "ended before {begins:?}:\n{said}");
+            let event: Value = serde_json::from_str(&said[before..]).unwrap();
+            let event = &event["data"];
+            if event["event"] == "started" && event["what"] == begins {
+                break;
+            }
+        }
+        std::thread::sleep(Duration::from_millis(after));
+        assert_eq!(child.try_wait().unwrap(), None, "ended by itself");
+        let halted = Self { child, events };
+        halted.signal("STOP");
+        halted
+    }
+
+    fn signal(&self, name: &str) {
+        must(Command::new("sh").args(["-c", &format!("kill -{name} {}", self.child.id())]));
+    }
+
+    /// Ends it by a signal, and returns what it had to say.
+    pub fn end(mut self, signal: &str) -> String {
+        self.signal(signal);
+        run(Command::new("sh").args(["-c", &format!("kill -CONT {}", self.child.id())]));
+        let mut said = String::new();
+        self.events.read_to_string(&mut said).unwrap();
+        self.child.wait().unwrap();
+        said
+    }
+}

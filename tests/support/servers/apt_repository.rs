@@ -1,0 +1,146 @@
+//! An apt repository of another maker than Debian, signed with a key of its own.
+
+use crate::support::fixtures::inputs::sha256;
+use crate::support::servers::debian_archive::{date, key, now};
+use crate::support::{scratch, tool};
+use pgp::composed::{ArmorOptions, CleartextSignedMessage, DetachedSignature, SignedSecretKey};
+use pgp::crypto::hash::HashAlgorithm;
+use pgp::ser::Serialize as _;
+use pgp::types::Password;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use std::path::{Path, PathBuf};
+
+/// A package of its maker's: its control fields besides the usual ones, its scripts and files.
+pub struct Made<'a> {
+    pub name: &'a str,
+    pub version: &'a str,
+    /// Further lines of its control file.
+    pub fields: &'a str,
+    /// Files by their paths, `DEBIAN/postinst` and its like among them.
+    pub files: &'a [(&'a str, &'a str)],
+}
+
+pub struct Repository {
+    dir: PathBuf,
+    key: SignedSecretKey,
+}
+
+impl Repository {
+    /// An empty one; keys differ by their seeds.
+    pub fn new(dir: &Path, seed: u64) -> Self {
+        fs_err::create_dir_all(dir).unwrap();
+        Self {
+            dir: dir.to_owned(),
+            key: key(seed),
+        }
+    }
+
+    /// Saves its key, in the form that the file's name says.
+    pub fn save_key(&self, to: &Path) {
+        let key = self.key.to_public_key();
+        let bytes = match to.extension().is_some_and(|it| it == "gpg") {
+            true => key.to_bytes().unwrap(),
+            false => key.to_armored_bytes(ArmorOptions::default()).unwrap(),
+        };
+        fs_err::write(to, bytes).unwrap();
+    }
+
+    pub fn file(&self, path: &str) -> PathBuf {
+        self.dir.join(path)
+    }
+
+    /// Makes a package, for all architectures, at a path below the repository.
+    pub fn make(&self, path: &str, made: &Made<'_>) {
+        let dir = scratch();
+        let root = dir.path().join("root");
+        let control = format!(
+            "Package: {}\nVersion: {}\nArchitecture: all\nMaintainer: Acme <acme@example.org>\n\
+             Description: made by the tests\n{}",
+            made.name, made.version, made.fields
+        );
+        for (path, text) in [("DEBIAN/control", control.as_str())]
+            .iter()
+            .chain(made.files)
+        {
+            let file = root.join(path);
+            fs_err::create_dir_all(file.parent().unwrap()).unwrap();
+            fs_err::write(&file, text).unwrap();
+            if text.starts_with("#!") {
+                tool("chmod", &["755", file.to_str().unwrap()]);
+            }
+        }
+        let deb = self.file(path);
+        fs_err::create_dir_all(deb.parent().unwrap()).unwrap();
+        let words = ["-Znone", "--root-owner-group", "--build"];
+        let files = [root.to_str().unwrap(), deb.to_str().unwrap()];
+        tool("dpkg-deb", &[&words[..], &files].concat());
+    }
+
+    /// The list of these packages: what dpkg reads from each, and where it is.
+    fn index(&self, packages: &[&str], before: &str) -> String {
+        let stanza = |path: &&str| {
+            let file = self.file(path);
+            let fields = tool("dpkg-deb", &["--field", file.to_str().unwrap()]);
+            let size = fs_err::metadata(&file).unwrap().len();
+            format!(
+                "{}\nFilename: {before}{path}\nSize: {size}\nSHA256: {}\n\n",
+                fields.trim_end(),
+                sha256(&file)
+            )
+        };
+        packages.iter().map(stanza).collect()
+    }
+
+    /// Lists packages in the component `main` of a suite, and signs that: valid until `until`.
+    pub fn publish(&self, suite: &str, packages: &[&str], until: u64) {
+        let dir = self.file(&format!("dists/{suite}"));
+        let list = dir.join("main/binary-amd64/Packages");
+        fs_err::create_dir_all(list.parent().unwrap()).unwrap();
+        fs_err::write(&list, self.index(packages, "")).unwrap();
+        let path = list.to_str().unwrap();
+        tool("gzip", &["--keep", "--force", "--no-name", path]);
+        let files = [
+            "main/binary-amd64/Packages",
+            "main/binary-amd64/Packages.gz",
+        ];
+        let fields = format!("Suite: {suite}\nComponents: main\nArchitectures: amd64 arm64\n");
+        let release = release(&dir, &fields, &files, until);
+        let signer = &self.key.secret_subkeys[0].key;
+        let rng = StdRng::seed_from_u64(3);
+        let signed = CleartextSignedMessage::sign(rng, &release, signer, &Password::empty());
+        let armored = signed.unwrap().to_armored_bytes(ArmorOptions::default());
+        fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
+    }
+
+    /// Lists packages next to each other, as `dpkg-scanpackages .` does, with the signature in a file of its
+    /// own.
+    pub fn publish_flat(&self, packages: &[&str], until: u64) {
+        fs_err::write(self.file("Packages"), self.index(packages, "./")).unwrap();
+        let release = release(&self.dir, "", &["Packages"], until);
+        fs_err::write(self.file("Release"), &release).unwrap();
+        let signature = DetachedSignature::sign_binary_data(
+            StdRng::seed_from_u64(4),
+            &self.key.secret_subkeys[0].key,
+            &Password::empty(),
+            HashAlgorithm::Sha512,
+            release.as_bytes(),
+        );
+        let armored = signature.unwrap().to_armored_bytes(ArmorOptions::default());
+        fs_err::write(self.file("Release.gpg"), armored.unwrap()).unwrap();
+    }
+}
+
+fn release(dir: &Path, fields: &str, files: &[&str], until: u64) -> String {
+    let files = files.iter().map(|path| {
+        let file = dir.join(path);
+        let len = fs_err::metadata(&file).unwrap().len();
+        format!(" {} {len} {path}\n", sha256(&file))
+    });
+    let files: String = files.collect();
+    format!(
+        "Origin: Acme\n{fields}Date: {}\nValid-Until: {}\nSHA256:\n{files}",
+        date(now() - 3600),
+        date(until)
+    )
+}

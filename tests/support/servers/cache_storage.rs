@@ -1,0 +1,97 @@
+//! Servers on which a cache may be kept.
+
+use crate::support::tools::conda;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// A program that serves until the test is over.
+pub struct Service(Child);
+
+impl Service {
+    /// Ends the program when it is dropped.
+    pub fn new(program: Child) -> Self {
+        Self(program)
+    }
+}
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Debian's nginx, which lets files be written below `dir`.
+pub fn nginx(dir: &Path) -> (Service, String) {
+    let port = free_port();
+    let data = dir.join("data");
+    fs_err::create_dir(&data).unwrap();
+    let text = format!(
+        "daemon off; master_process off; pid {0}/pid; error_log {0}/errors; user root;\n\
+         events {{}}\n\
+         http {{\n  access_log off; client_max_body_size 0; client_body_temp_path {0}/parts;\n  \
+         server {{\n    listen 127.0.0.1:{port}; root {0}/data;\n    \
+         location / {{ dav_methods PUT DELETE MKCOL; create_full_put_path on; }}\n  }}\n}}\n",
+        dir.display()
+    );
+    fs_err::write(dir.join("nginx.conf"), text).unwrap();
+    let server = Command::new("nginx")
+        .arg("-c")
+        .arg(dir.join("nginx.conf"))
+        .arg("-p")
+        .arg(dir)
+        .spawn();
+    let service = Service(server.expect("nginx is installed"));
+    wait_for(port);
+    (service, format!("http://127.0.0.1:{port}/cache"))
+}
+
+/// A port of this machine that nobody listens on.
+pub fn free_port() -> u16 {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    port.local_addr().unwrap().port()
+}
+
+/// Waits until somebody listens on it.
+pub fn wait_for(port: u16) {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
+        assert!(Instant::now() < deadline, "the server does not respond");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// The package with rclone: Debian's serves no object storage.
+pub const RCLONE: &str = "rclone=1.73.3";
+
+/// The key that opens the bucket, and its secret.
+pub const KEY: [&str; 2] = [
+    "AKIAIOSFODNN7EXAMPLE",
+    "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
+];
+
+/// rclone's object storage, with a bucket below `dir`: it takes only what is signed for its key. The
+/// address of its endpoint.
+pub fn object_storage(dir: &Path) -> (Service, String) {
+    serve_bucket(dir, &["--auth-key", &KEY.join(",")])
+}
+
+/// The same for everybody.
+pub fn open_storage(dir: &Path) -> (Service, String) {
+    serve_bucket(dir, &[])
+}
+
+fn serve_bucket(dir: &Path, options: &[&str]) -> (Service, String) {
+    fs_err::create_dir(dir.join("bucket")).unwrap();
+    let port = free_port();
+    let mut rclone = Command::new(conda::program(RCLONE, "rclone"));
+    rclone.args(["serve", "s3", "--config", "/dev/null"]);
+    rclone.args(options);
+    rclone.args(["--addr", &format!("127.0.0.1:{port}")]);
+    let quiet = rclone.arg(dir).stdout(Stdio::null()).stderr(Stdio::null());
+    let service = Service(quiet.spawn().unwrap());
+    wait_for(port);
+    (service, format!("http://127.0.0.1:{port}"))
+}

@@ -1,0 +1,113 @@
+//! A browser that a test steers: Chromium, by the WebDriver protocol (W3C WebDriver).
+
+use crate::support::{must, run};
+use serde_json::{Value, json};
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// The key under which an element's reference is (WebDriver 11).
+const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
+
+/// A page in a browser, which ends with it.
+pub struct Browser {
+    driver: Child,
+    session: String,
+}
+
+impl Drop for Browser {
+    fn drop(&mut self) {
+        let mut end = Command::new("curl");
+        end.args(["--silent", "--noproxy", "*", "-X", "DELETE", &self.session]);
+        let _ = run(&mut end);
+        let _ = self.driver.kill();
+        let _ = self.driver.wait();
+    }
+}
+
+impl Browser {
+    #[track_caller]
+    pub fn open(address: &str, profile: &Path) -> Self {
+        let mut driver = Command::new("chromedriver")
+            .arg("--port=0")
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("chromedriver is installed");
+        let said = BufReader::new(driver.stdout.take().unwrap()).lines();
+        let mut ports = said.map_while(Result::ok).filter_map(|line| {
+            let (_, port) = line.split_once("started successfully on port ")?;
+            port.trim_end_matches('.').parse::<u16>().ok()
+        });
+        let port = ports.next().expect("chromedriver says its port");
+        let mut browser = Self {
+            driver,
+            session: format!("http://127.0.0.1:{port}/session"),
+        };
+        let profile = format!("--user-data-dir={}", profile.display());
+        let arguments = [
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            &profile,
+        ];
+        let wishes = json!({"capabilities": {"alwaysMatch": {
+            "browserName": "chrome", "goog:chromeOptions": {"args": arguments}}}});
+        let session = browser.post("", &wishes);
+        let id = session["sessionId"].as_str().unwrap();
+        browser.session = format!("{}/{id}", browser.session);
+        browser.post("/url", &json!({"url": address}));
+        browser
+    }
+
+    #[track_caller]
+    fn post(&self, path: &str, body: &Value) -> Value {
+        let mut curl = Command::new("curl");
+        curl.args([
+            "--silent",
+            "--show-error",
+            "--noproxy",
+            "*",
+            "--max-time",
+            "60",
+        ]);
+        curl.args(["--json", &body.to_string()]);
+        let said = must(curl.arg(format!("{}{path}", self.session)));
+        let mut said: Value = serde_json::from_str(&said).unwrap();
+        assert!(said["value"]["error"].is_null(), "{body}: {said}");
+        said["value"].take()
+    }
+
+    /// The page's text as a reader sees it.
+    #[track_caller]
+    pub fn text(&self) -> String {
+        let script = json!({"script": "return document.body.innerText", "args": []});
+        let text = self.post("/execute/sync", &script);
+        text.as_str().unwrap().to_owned()
+    }
+
+    /// Waits until the page's text holds this.
+    #[track_caller]
+    pub fn await_text(&self, wanted: &str, seconds: u64) {
+        let deadline = Instant::now() + Duration::from_secs(seconds);
+        loop {
+            let text = self.text();
+            if text.contains(wanted) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "no {wanted:?} in:\n{text}");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    /// Clicks on what a CSS selector finds.
+    #[track_caller]
+    pub fn click(&self, selector: &str) {
+        let by = json!({"using": "css selector", "value": selector});
+        let found = self.post("/element", &by);
+        let id = found[ELEMENT].as_str().unwrap();
+        self.post(&format!("/element/{id}/click"), &json!({}));
+    }
+}

@@ -1,0 +1,146 @@
+//! A Kubernetes API server that keeps its data in a cluster, by the files of its admin bundle.
+
+use crate::support::tools::conda;
+use crate::support::tools::kubernetes::ALL;
+use crate::support::{run, scratch, tool};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// A running one; it ends where this is dropped.
+pub struct ApiServer {
+    /// What a command begins with that is to reach etcd.
+    inside: Vec<String>,
+    dir: tempfile::TempDir,
+    etcd: String,
+    port: u16,
+    child: Child,
+}
+
+impl Drop for ApiServer {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl ApiServer {
+    /// Starts it for the members at `etcd`, with the files of the bundle `admin`.
+    pub fn start(inside: Vec<String>, etcd: &str, admin: &Path) -> Self {
+        let dir = scratch();
+        let key = dir.path().join("accounts.key");
+        tool(
+            "openssl",
+            &["genrsa", "-out", key.to_str().unwrap(), "2048"],
+        );
+        fs_err::write(dir.path().join("tokens"), "token,admin,1,system:masters\n").unwrap();
+        copy(admin, dir.path());
+        let free = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = free.local_addr().unwrap().port();
+        drop(free);
+        Self {
+            child: spawn(&inside, dir.path(), etcd, port),
+            inside,
+            etcd: etcd.to_owned(),
+            dir,
+            port,
+        }
+    }
+
+    /// Gives it the files of a newer bundle, as `admin/README.md` says.
+    pub fn copy(&self, admin: &Path) {
+        copy(admin, self.dir.path());
+    }
+
+    /// It reads whom it trusts only when it starts.
+    pub fn restart(&mut self) {
+        // It may have ended by itself.
+        let _ = self.child.kill();
+        self.child.wait().unwrap();
+        self.child = spawn(&self.inside, self.dir.path(), &self.etcd, self.port);
+    }
+
+    /// Has it store an object, as soon as it reaches etcd. Where a member is too slow for it, it ends, and is
+    /// started again, as kubelet does.
+    #[track_caller]
+    pub fn stores(&mut self, name: &str) {
+        let object = format!(
+            r#"{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {{"name": "{name}"}}}}"#
+        );
+        let url = format!(
+            "https://127.0.0.1:{}/api/v1/namespaces/default/configmaps",
+            self.port
+        );
+        let deadline = Instant::now() + Duration::from_secs(1200);
+        loop {
+            let mut curl = command(&self.inside, "curl".as_ref());
+            curl.args([
+                "--silent",
+                "--insecure",
+                "--max-time",
+                "30",
+                "--noproxy",
+                "*",
+            ]);
+            curl.args(["--header", "Authorization: Bearer token"]);
+            curl.args(["--header", "Content-Type: application/json"]);
+            let output = run(curl.args(["--data", &object, &url]));
+            let said = String::from_utf8(output.stdout).unwrap();
+            if said.contains("\"uid\"") || said.contains("AlreadyExists") {
+                return;
+            }
+            let log =
+                || fs_err::read_to_string(self.dir.path().join("kube-apiserver.log")).unwrap();
+            assert!(Instant::now() < deadline, "{name}: {said}\n{}", log());
+            if self.child.try_wait().unwrap().is_some() {
+                self.restart();
+            }
+            std::thread::sleep(Duration::from_millis(500));
+        }
+    }
+}
+
+fn copy(admin: &Path, dir: &Path) {
+    let files = admin.join("kubeadm/pki");
+    tool(
+        "cp",
+        &["-r", files.to_str().unwrap(), dir.to_str().unwrap()],
+    );
+}
+
+fn command(inside: &[String], program: &Path) -> Command {
+    let Some((first, rest)) = inside.split_first() else {
+        return Command::new(program);
+    };
+    let mut command = Command::new(first);
+    command.args(rest).arg(program);
+    command
+}
+
+fn spawn(inside: &[String], dir: &Path, etcd: &str, port: u16) -> Child {
+    let log = fs_err::File::create(dir.join("kube-apiserver.log")).unwrap();
+    command(inside, &conda::program(ALL, "kube-apiserver"))
+        .current_dir(dir)
+        .arg(format!("--etcd-servers={etcd}"))
+        .arg(format!("--secure-port={port}"))
+        .args([
+            "--etcd-cafile=pki/etcd/ca.crt",
+            "--etcd-certfile=pki/apiserver-etcd-client.crt",
+            "--etcd-keyfile=pki/apiserver-etcd-client.key",
+            "--bind-address=127.0.0.1",
+            "--advertise-address=10.0.0.1",
+            "--endpoint-reconciler-type=none",
+            "--cert-dir=serving",
+            "--token-auth-file=tokens",
+            "--service-cluster-ip-range=10.42.0.0/24",
+            "--service-account-issuer=https://kubernetes",
+            "--service-account-key-file=accounts.key",
+            "--service-account-signing-key-file=accounts.key",
+        ])
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(log.into_file())
+        .spawn()
+        .unwrap()
+}

@@ -1,0 +1,256 @@
+//! A node with Secure Boot and encryption, whose disk, TPM and firmware are changed while it is off.
+
+use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::program::json_output::message;
+use crate::support::tools::pypi;
+use crate::support::vm::cluster::Cluster;
+use crate::support::vm::power_cut::{SYSTEMD, await_console};
+use crate::support::{imgbuild, must, on_boot_partition, repository, scratch, shared_store};
+use aho_corasick::AhoCorasick;
+use serde_json::Value;
+use std::io::{BufReader, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+pub const NODE: &str = "etcd-0";
+pub const LOCKED: &str = "waiting for the state key";
+pub const SEALING: &str = "sealing the state key";
+const PAGE: &str = "docs/secure-boot.md";
+/// How a start can end.
+const ENDS: [&str; 6] = [
+    SYSTEMD,
+    LOCKED,
+    "rebooting in",
+    "Kernel panic",
+    "Failed to execute",
+    "BdsDxe: failed to",
+];
+/// A value in etcd that must not be found on the disk.
+pub const PRIVATE: &str = "for the members alone";
+
+pub struct SecuredNode {
+    pub cluster: Cluster,
+    pub recipe: PathBuf,
+    pub dir: tempfile::TempDir,
+}
+
+impl SecuredNode {
+    /// Starts the first node of `secure-3node` by itself, with a shell on its console.
+    pub fn start() -> Self {
+        Self::start_with(imgbuild(), &[], |text| first_nodes(&text, 1).to_owned())
+    }
+
+    pub fn start_with(
+        program: Command,
+        options: &[&str],
+        change: impl Fn(String) -> String,
+    ) -> Self {
+        let dir = scratch();
+        let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
+        let text = fs_err::read_to_string(&recipe).unwrap();
+        let text = text.replace("[access]\n", "[access]\nconsole = \"shell\"\n");
+        fs_err::write(&recipe, change(text)).unwrap();
+        Self::start_in(dir, recipe, program, options)
+    }
+
+    pub fn start_in(
+        dir: tempfile::TempDir,
+        recipe: PathBuf,
+        program: Command,
+        options: &[&str],
+    ) -> Self {
+        let cluster = Cluster::start_by(
+            program,
+            dir.path(),
+            &recipe,
+            &dir.path().join("out"),
+            options,
+        );
+        // What the documentation calls the disk.
+        std::os::unix::fs::symlink(cluster.disk(NODE), dir.path().join("etcd-0.img")).unwrap();
+        Self {
+            cluster,
+            recipe,
+            dir,
+        }
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    pub fn disk(&self) -> PathBuf {
+        self.cluster.disk(NODE)
+    }
+
+    /// A command for the running cluster, without the recipe's name.
+    pub fn imgbuild(&self, line: &str) -> Command {
+        let mut words = line.split(' ');
+        let mut command = imgbuild();
+        command.args(words.next()).arg(&self.recipe).args(words);
+        command.arg("--out").arg(self.path("out"));
+        command
+    }
+
+    #[track_caller]
+    pub fn status(&self) -> Value {
+        message(&must(&mut self.imgbuild("status --json")))["data"].take()
+    }
+
+    /// Waits until it has started without an error, and stores [`PRIVATE`].
+    #[track_caller]
+    pub fn fill(&mut self) {
+        self.await_end(0, SYSTEMD);
+        self.cluster.wait_healthy(&[NODE], 900);
+        self.cluster.wait_clean(&[NODE], 300);
+        self.cluster.put(NODE, "private", PRIVATE);
+    }
+
+    #[track_caller]
+    pub fn assert_data_kept(&mut self) {
+        self.cluster.wait_healthy(&[NODE], 900);
+        self.cluster.wait_clean(&[NODE], 300);
+        assert_eq!(self.cluster.get(NODE, "private").as_deref(), Some(PRIVATE));
+    }
+
+    /// Cuts the power.
+    #[track_caller]
+    pub fn switch_off(&mut self) {
+        self.cluster.ask_lab(&["power-off", NODE]);
+        self.cluster
+            .wait("the node off", 60, |nodes| nodes[NODE].state == "off");
+    }
+
+    /// Switches it on, and returns what its console shows until the start ends. `expected` must be in that.
+    #[track_caller]
+    pub fn boot(&mut self, expected: &str) -> String {
+        let before = self.cluster.console(NODE).len();
+        self.cluster.command(&format!("start {NODE}"));
+        self.await_end(before, expected)
+    }
+
+    #[track_caller]
+    pub fn await_end(&mut self, before: usize, expected: &str) -> String {
+        await_console(&mut self.cluster, NODE, before, &ENDS, 1200);
+        self.cluster.await_console(NODE, before, expected, 60);
+        self.cluster.console(NODE)[before..].to_owned()
+    }
+
+    /// Types a line at the console of a locked node, and returns its answer.
+    #[track_caller]
+    pub fn type_key(&mut self, key: &str, expected: &str) -> String {
+        let before = self.cluster.console(NODE).len();
+        let mut console = UnixStream::connect(self.cluster.console_socket(NODE)).unwrap();
+        // A console that is connected and not read stops the machine.
+        let mut output = console.try_clone().unwrap();
+        std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::sink()));
+        write!(console, "{}\r", key.trim()).unwrap();
+        let answer = self.await_end(before, expected);
+        console.shutdown(std::net::Shutdown::Both).unwrap();
+        assert!(!answer.contains(key.trim()), "the key was echoed: {answer}");
+        answer
+    }
+
+    /// Runs a script next to `etcd-0.img` and `recipes`.
+    #[track_caller]
+    pub fn shell(&self, script: &str) -> String {
+        shell_in(self.dir.path(), script)
+    }
+
+    /// Runs the documentation's block of commands that begins so.
+    #[track_caller]
+    fn follow_page(&self, begins: &str) -> String {
+        let page = fs_err::read_to_string(repository().join(PAGE)).unwrap();
+        let blocks = page
+            .split("```sh tests/support/vm/secured_node.rs\n")
+            .skip(1);
+        let mut blocks = blocks.map(|block| block.split("```").next().unwrap());
+        self.shell(blocks.find(|block| block.starts_with(begins)).unwrap())
+    }
+
+    pub fn recover_by_layer(&self) {
+        self.follow_page("imgbuild node-layer");
+    }
+
+    pub fn recover_boot_partition(&self) {
+        self.follow_page("imgbuild flash");
+    }
+
+    pub fn state_key(&self) -> String {
+        self.follow_page("imgbuild secret state-key")
+    }
+
+    pub fn replace_tpm(&self) {
+        self.shell("rm -r etcd-0/tpm");
+    }
+
+    /// Changes the firmware's variables, as its menu or a hypervisor does.
+    pub fn edit_firmware(&self, options: &[&str]) {
+        let mut edit = pypi::script("virt-firmware==26.10", "virt-fw-vars");
+        edit.current_dir(&self.dir)
+            .args(["--inplace", "etcd-0/uefi-vars.fd"]);
+        must(edit.args(options));
+    }
+
+    /// Keeps disk, TPM and firmware variables as they are now.
+    pub fn save(&self, name: &str) {
+        self.shell(&format!("mkdir {name}; cd etcd-0; cp -r disk.img uefi-vars.fd ../{name}; [ ! -e tpm ] || cp -r tpm ../{name}"));
+    }
+
+    pub fn restore(&mut self, name: &str) {
+        self.switch_off();
+        self.shell(&format!("cp -r {name}/. etcd-0"));
+    }
+
+    /// Changes the file of the boot partition that matches a pattern.
+    #[track_caller]
+    pub fn edit_file(&self, pattern: &str, change: impl FnOnce(&mut Vec<u8>)) {
+        edit_boot_file(&self.disk(), pattern, change);
+    }
+}
+
+/// Runs a script that finds the built program.
+#[track_caller]
+pub fn shell_in(dir: &Path, script: &str) -> String {
+    let programs = Path::new(env!("CARGO_BIN_EXE_imgbuild")).parent().unwrap();
+    let path = format!(
+        "{}:{}:/usr/sbin",
+        programs.display(),
+        std::env::var("PATH").unwrap()
+    );
+    let mut shell = Command::new("sh");
+    shell
+        .current_dir(dir)
+        .env("PATH", path)
+        .env("IMGBUILD_STORE", shared_store());
+    must(shell.args(["-euc", script]))
+}
+
+#[track_caller]
+pub fn edit_boot_file(disk: &Path, pattern: &str, change: impl FnOnce(&mut Vec<u8>)) {
+    let dir = scratch();
+    let copy = dir.path().join("file");
+    let path = on_boot_partition("mdir", disk, &["-b", &format!("::{pattern}")]);
+    on_boot_partition("mcopy", disk, &[path.trim(), copy.to_str().unwrap()]);
+    let mut bytes = fs_err::read(&copy).unwrap();
+    change(&mut bytes);
+    fs_err::write(&copy, bytes).unwrap();
+    on_boot_partition("mcopy", disk, &["-o", copy.to_str().unwrap(), path.trim()]);
+}
+
+/// What a thief finds on a disk, in files or in free space: the offsets of sectors that begin a node's layer, or
+/// that contain [`PRIVATE`].
+pub fn secrets_on(disk: &Path) -> Vec<u64> {
+    let mut disk = BufReader::with_capacity(1 << 20, fs_err::File::open(disk).unwrap());
+    let size = disk.get_ref().metadata().unwrap().len();
+    let data = AhoCorasick::new([PRIVATE]).unwrap();
+    let mut sector = [0; 512];
+    let found = (0..size).step_by(512).filter(|_| {
+        disk.read_exact(&mut sector).unwrap();
+        // The size in a superblock tells a node's layer from the shared ones.
+        let is_small = || u64::from_le_bytes(sector[40..48].try_into().unwrap()) < 1 << 20;
+        sector != [0; 512] && (sector.starts_with(b"hsqs") && is_small() || data.is_match(&sector))
+    });
+    found.collect()
+}

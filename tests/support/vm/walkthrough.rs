@@ -1,0 +1,251 @@
+//! What a published walkthrough asks of its cluster, with its names, addresses and file paths.
+
+use crate::support::fixtures::etcd_archive::{compiled, lock, release_site};
+use crate::support::fixtures::inputs::first_nodes;
+use crate::support::servers::debian_archive::Archive;
+use crate::support::servers::http::Server;
+use crate::support::vm::cluster::Cluster;
+use crate::support::vm::console::Console;
+use crate::support::{must, repository, variant};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// What a walkthrough fixes.
+pub struct Walkthrough {
+    pub recipe: &'static str,
+    /// Names and addresses, in the order of the recipe.
+    pub nodes: &'static [(&'static str, &'static str)],
+    pub programs: &'static str,
+    /// Where its etcdctl finds the first node's member.
+    pub endpoint: &'static str,
+    /// CA, certificate and key that its etcdctl is called with.
+    pub files: [&'static str; 3],
+}
+
+pub const KUBEADM: Walkthrough = Walkthrough {
+    recipe: "kubeadm-3node",
+    nodes: &[
+        ("e1", "10.1.1.93"),
+        ("e2", "10.1.1.92"),
+        ("e3", "10.1.1.91"),
+    ],
+    programs: "/usr/local/bin",
+    endpoint: "https://127.0.0.1:2379",
+    files: [
+        "/etc/kubernetes/pki/etcd/ca.crt",
+        "/etc/kubernetes/pki/etcd/peer.crt",
+        "/etc/kubernetes/pki/etcd/peer.key",
+    ],
+};
+
+/// The one with an environment file.
+pub const ENVFILE: Walkthrough = Walkthrough {
+    recipe: "envfile-3node",
+    nodes: &[
+        ("infra1", "10.0.2.10"),
+        ("infra2", "10.0.2.11"),
+        ("infra3", "10.0.2.12"),
+    ],
+    programs: "/usr/local/bin",
+    endpoint: "https://127.0.0.1:2379",
+    files: [
+        "/etc/kubernetes/ssl/ca.pem",
+        "/etc/kubernetes/ssl/kubernetes.pem",
+        "/etc/kubernetes/ssl/kubernetes-key.pem",
+    ],
+};
+
+/// The one with Debian's etcd.
+pub const DEBIAN: Walkthrough = Walkthrough {
+    recipe: "debian-3node",
+    nodes: &[
+        ("master", "10.140.0.2"),
+        ("node1", "10.140.0.3"),
+        ("node2", "10.140.0.4"),
+    ],
+    programs: "/usr/bin",
+    endpoint: "https://127.0.0.1:2379",
+    files: [
+        "/etc/etcd/ca.pem",
+        "/etc/etcd/kubernetes.pem",
+        "/etc/etcd/kubernetes-key.pem",
+    ],
+};
+
+impl Walkthrough {
+    /// The walkthrough of its first node, which is a whole cluster then.
+    pub fn alone(&self) -> Self {
+        Self {
+            nodes: &self.nodes[..1],
+            ..*self
+        }
+    }
+
+    /// The recipe with a root shell on its consoles, and its lock.
+    pub fn open(&self, dir: &Path, change: impl Fn(String) -> String) -> PathBuf {
+        variant(dir, self.recipe, self.recipe, |text| {
+            let console = "[access]\nconsole = \"shell\"\n";
+            let text = first_nodes(text, self.nodes.len());
+            change(match text.contains("\n[access]\n") {
+                true => text.replace("[access]\n", console),
+                false => format!("{text}\n{console}"),
+            })
+        })
+    }
+
+    /// etcdctl as the walkthrough calls it on a node.
+    pub fn etcdctl(&self, words: &str) -> String {
+        let [ca, cert, key] = self.files;
+        format!(
+            "{}/etcdctl --command-timeout=60s --endpoints={} --cacert={ca} \
+             --cert={cert} --key={key} {words}",
+            self.programs, self.endpoint
+        )
+    }
+
+    /// Every node runs, nothing failed, and the members answer from inside a node and from
+    /// here; what is put on one side is got on the other.
+    pub fn verify(&self, cluster: &mut Cluster) -> Console {
+        let names: Vec<&str> = self.nodes.iter().map(|(name, _)| *name).collect();
+        cluster.wait_healthy(&names, 900);
+        cluster.wait_clean(&names, 300);
+        let (first, last) = (names[0], names[names.len() - 1]);
+        let mut console = Console::connect(&cluster.console_socket(first), 120);
+
+        let said = console.run(&self.etcdctl("endpoint health --cluster"));
+        for (_, address) in self.nodes {
+            let healthy = format!("https://{address}:2379 is healthy");
+            assert!(said.contains(&healthy), "{said}");
+        }
+        self.judge_members(&console.run(&self.etcdctl("member list")));
+        assert_eq!(console.run(&self.etcdctl("put inside one")), "OK");
+
+        let here = |words: &[&str]| must(etcdctl_here(cluster, &names).args(words));
+        let said = here(&["endpoint", "health"]);
+        assert_eq!(said.matches("is healthy").count(), names.len(), "{said}");
+        self.judge_members(&here(&["member", "list"]));
+        assert_eq!(here(&["get", "inside", "--print-value-only"]), "one\n");
+        cluster.put(last, "outside", "two");
+        let get = self.etcdctl("get outside --print-value-only");
+        assert_eq!(console.run(&get), "two");
+        console
+    }
+
+    /// All members are listed with their addresses, and nobody else.
+    fn judge_members(&self, said: &str) {
+        for (name, address) in self.nodes {
+            let member =
+                format!("started, {name}, https://{address}:2380, https://{address}:2379, false");
+            assert!(said.contains(&member), "{said}");
+        }
+        assert_eq!(said.lines().count(), self.nodes.len(), "{said}");
+    }
+}
+
+/// This machine's etcdctl, with the admin bundle and every member's forwarded port.
+fn etcdctl_here(cluster: &Cluster, names: &[&str]) -> Command {
+    let endpoints: Vec<String> = names
+        .iter()
+        .map(|name| cluster.node(name).endpoint)
+        .collect();
+    let mut command = Command::new(compiled("etcdctl"));
+    command.arg("--command-timeout=60s");
+    command.arg(format!("--endpoints={}", endpoints.join(",")));
+    for (flag, file) in [
+        ("cacert", "ca.crt"),
+        ("cert", "client.crt"),
+        ("key", "client.key"),
+    ] {
+        let path = cluster.admin().join(file);
+        command.arg(format!("--{flag}={}", path.display()));
+    }
+    command
+}
+
+/// The version of etcd that a recipe pins.
+pub fn etcd_version(recipe: &str) -> String {
+    let path = repository().join("recipes").join(format!("{recipe}.toml"));
+    let text = fs_err::read_to_string(path).unwrap();
+    let line = text.lines().find(|line| line.starts_with("version"));
+    line.and_then(|line| line.split('"').nth(1))
+        .unwrap()
+        .to_owned()
+}
+
+/// Upstream's archive of etcd, kubeadm's certificates, metrics without one on the node itself.
+pub fn judge_kubeadm(cluster: &Cluster, console: &mut Console) {
+    let (node, _) = KUBEADM.nodes[0];
+    let version = must(&mut cluster.curl(node, "/version"));
+    assert!(version.contains("\"etcdserver\":\"3.6.16\""), "{version}");
+    let origin = console.run("cat /usr/share/doc/imgbuild/etcd-origin.json");
+    assert!(
+        origin.contains("etcd-v3.6.16-linux-amd64.tar.gz"),
+        "{origin}"
+    );
+    let listening = console.run("cat /proc/net/tcp /proc/net/tcp6");
+    let port = |address: &str| listening.contains(&format!(" {address}:094D "));
+    assert!(port("0100007F") && !port("00000000"), "{listening}");
+    // The authority's key is on no node, and none of the keys is for others to read.
+    let keys = console.run("cd /etc/kubernetes/pki && stat -c '%a %n' *.key */*.key");
+    let mut keys: Vec<&str> = keys.lines().collect();
+    keys.sort_unstable();
+    assert_eq!(
+        keys,
+        [
+            "600 apiserver-etcd-client.key",
+            "600 etcd/healthcheck-client.key",
+            "600 etcd/peer.key",
+            "600 etcd/server.key",
+        ]
+    );
+}
+
+/// The settings come from the file and from nowhere else.
+pub fn judge_envfile(console: &mut Console) {
+    let line = console.run("tr '\\0' ' ' </proc/$(systemctl show -P MainPID etcd)/cmdline");
+    assert_eq!(line.trim(), "/usr/local/bin/etcd");
+    let shown = console
+        .run("systemctl show etcd --property=EnvironmentFiles,WorkingDirectory,LimitNOFILE,User");
+    for property in [
+        "EnvironmentFiles=/etc/etcd/etcd.conf (ignore_errors=yes)",
+        "WorkingDirectory=/var/lib/etcd",
+        "LimitNOFILE=65536",
+        "User=etcd",
+    ] {
+        assert!(shown.lines().any(|line| line == property), "{shown}");
+    }
+}
+
+/// It is Debian's own program, as dpkg knows it.
+pub fn judge_debian(cluster: &Cluster, console: &mut Console) {
+    let (node, _) = DEBIAN.nodes[0];
+    let version = must(&mut cluster.curl(node, "/version"));
+    assert!(version.contains("\"etcdserver\":\"3.5.16\""), "{version}");
+    let program = console.run("readlink /proc/$(systemctl show -P MainPID etcd)/exe");
+    assert_eq!(program, "/usr/bin/etcd");
+}
+
+/// kubeadm's walkthrough, with upstream's archive from a server of the test's own.
+pub struct Kubeadm {
+    pub recipe: PathBuf,
+    pub server: Server,
+}
+
+impl Kubeadm {
+    /// Makes the archive and the lock below `dir`.
+    pub fn new(walkthrough: &Walkthrough, dir: &Path) -> Self {
+        // The shared store has this version compiled: it is what the archive is made of here.
+        let recipe = walkthrough.open(dir, |text| {
+            text.replace("version = \"3.6.14\"", "version = \"3.6.16\"")
+        });
+        let lock_file = recipe.with_extension("lock");
+        let archive = Archive::of_lock(&dir.join("archive"), &lock_file, "amd64");
+        let server = Server::start(&release_site(&dir.join("upstream")));
+        must(&mut lock(
+            &recipe,
+            &archive,
+            &["--etcd-mirror", &server.url("")],
+        ));
+        Self { recipe, server }
+    }
+}
