@@ -233,10 +233,11 @@ fn five_nodes_update_themselves_one_after_the_other() {
         let image = images.join(format!("{name}.img"));
         Node::new(&site, &name, &format!("10.40.0.1{number}"), &image)
     });
-    let [older_script] = &kept("node/update")[..] else {
-        panic!("one older script is kept")
-    };
-    nodes[4].older = Some(older_script.clone());
+    let mut released = kept("node/update");
+    released.sort();
+    for (node, script) in nodes.iter_mut().rev().zip(released.into_iter().rev()) {
+        node.older = Some(script);
+    }
     nodes.iter_mut().for_each(Node::start);
     nodes.iter().for_each(Node::wait);
     takes_only_what_is_right(&nodes[0]);
