@@ -3,14 +3,16 @@
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cache::Cache;
 use imgbuild_etcd::Locations;
-use imgbuild_fetch::mirrors::{self, AptSources, Archive, Mirror, MirrorConfig, MirrorError};
+use imgbuild_fetch::mirrors::{
+    self, Archive, Mirror, MirrorConfig, MirrorError, MirrorOrigin, SnapshotTime,
+};
 use imgbuild_fetch::{FetchOptions, Fetcher, Location, LocationError};
 use imgbuild_recipe::Recipe;
 use imgbuild_store::{ExpectedObject, Store, StoreError, VerifiedObject};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 /// The caller's choice of store, network and threads.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +21,8 @@ pub struct ResourceOptions {
     pub store: Option<PathBuf>,
     /// Debian mirrors to try first: URLs or directories.
     pub mirrors: Vec<String>,
+    /// Debian mirrors from the user's settings, tried after those of the environment.
+    pub user_mirrors: Vec<String>,
     /// Where etcd's release archives are, laid out as upstream's download site; upstream's when
     /// none is given.
     pub etcd_mirror: Option<String>,
@@ -52,6 +56,7 @@ pub struct Resources {
     pub cache: Option<Arc<Cache>>,
     /// Whether nothing may be made here that a cache could have.
     pub only_own: bool,
+    snapshot_note: Arc<Once>,
 }
 
 impl Resources {
@@ -60,7 +65,7 @@ impl Resources {
     pub fn new(
         options: &ResourceOptions,
         recipe: &Recipe,
-        snapshot: Option<&str>,
+        snapshot: Option<SnapshotTime>,
         events: &Events,
     ) -> Result<Self, AnyError> {
         let jobs = options
@@ -90,13 +95,14 @@ impl Resources {
             store,
             inputs: None,
             fetcher: Arc::new(Fetcher::new(fetching, events)?),
-            mirrors: mirrors(&options.mirrors, recipe, snapshot)
+            mirrors: mirrors(options, recipe, snapshot)
                 .map_err(|error| Failure::Fetch.error(error))?,
             etcd,
             offline: options.offline,
             jobs,
             cache: options.cache.clone().filter(|_| !options.offline),
             only_own: options.only_own,
+            snapshot_note: Arc::new(Once::new()),
         })
     }
 
@@ -125,6 +131,31 @@ impl Resources {
             return Ok(None);
         };
         self.store.put(object.bytes()).map(Some)
+    }
+
+    /// Whether an archive has a mirror other than the snapshot archive.
+    pub(crate) fn has_mirror(&self, archive: Archive) -> bool {
+        self.mirrors
+            .iter()
+            .any(|mirror| mirror.archive == archive && mirror.origin != MirrorOrigin::Snapshot)
+    }
+
+    /// Explains, once per run, how to set a mirror that is faster than the snapshot archive.
+    pub(crate) fn note_snapshot_use(&self, archive: Archive, events: &Events) {
+        if self.offline {
+            return;
+        }
+        let what = match archive {
+            Archive::Main => "Debian",
+            Archive::Security => "Debian's security updates",
+        };
+        self.snapshot_note.call_once(|| {
+            events.note(format!(
+                "no usable mirror of {what} is set: using the snapshot archive, which is slower\n\
+                 to use a mirror near you from now on, write `urls = [\"URL\"]` under [mirror] in \
+                 ~/.config/imgbuild/config.toml; https://www.debian.org/mirror/list has the addresses"
+            ));
+        });
     }
 
     /// The addresses of a file of Debian's archive.
@@ -172,9 +203,9 @@ fn open_store(path: &Path, events: &Events) -> Result<Store, AnyError> {
 }
 
 fn mirrors(
-    first: &[String],
+    options: &ResourceOptions,
     recipe: &Recipe,
-    snapshot: Option<&str>,
+    snapshot: Option<SnapshotTime>,
 ) -> Result<Vec<Mirror>, MirrorError> {
     let config = MirrorConfig {
         recipe: recipe
@@ -183,10 +214,14 @@ fn mirrors(
             .iter()
             .map(|mirror| mirror.as_str().to_owned())
             .collect(),
-        flag: first.iter().map(|text| absolute(text)).collect(),
+        flag: options.mirrors.iter().map(|text| absolute(text)).collect(),
         environment: std::env::var("IMGBUILD_MIRROR").ok(),
-        host: apt_sources(Path::new("/etc/apt")),
-        snapshot: snapshot.map(str::to_owned),
+        settings: options.user_mirrors.clone(),
+        host: mirrors::apt_mirrors(Path::new("/")),
+        snapshot,
+        snapshot_archive: std::env::var("IMGBUILD_SNAPSHOT_ARCHIVE")
+            .ok()
+            .filter(|url| !url.is_empty()),
     };
     mirrors::mirrors(&config)
 }
@@ -197,26 +232,4 @@ fn absolute(text: &str) -> String {
         return text.to_owned();
     }
     std::path::absolute(text).map_or_else(|_| text.to_owned(), |path| path.display().to_string())
-}
-
-/// The host's apt sources, in the order apt reads them; what cannot be read is left out.
-fn apt_sources(etc: &Path) -> Vec<AptSources> {
-    let mut files: Vec<PathBuf> = fs_err::read_dir(etc.join("sources.list.d"))
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.ok().map(|entry| entry.path()))
-        .collect();
-    files.sort();
-    files.insert(0, etc.join("sources.list"));
-    files
-        .into_iter()
-        .filter_map(|file| {
-            let text = fs_err::read_to_string(&file).ok()?;
-            match file.extension()?.to_str()? {
-                "list" => Some(AptSources::OneLine(text)),
-                "sources" => Some(AptSources::Deb822(text)),
-                _ => None,
-            }
-        })
-        .collect()
 }

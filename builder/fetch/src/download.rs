@@ -9,11 +9,12 @@ use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
 use crate::sink::PartialFile;
+use crate::throttle::{Throttle, Throttles};
 use crate::{http, local};
 use backon::BackoffBuilder as _;
 use imgbuild_base::event::{Events, Task, Unit};
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 /// How often one place may break off in one round as long as each time enough came.
@@ -26,6 +27,7 @@ pub(crate) struct DownloadContext {
     pub(crate) events: Events,
     pub(crate) told: FaultLog,
     pub(crate) unreachable: Unreachable,
+    pub(crate) throttles: Throttles,
 }
 
 /// Servers to which there was no connection in any round of some file. They are asked for each other file
@@ -44,7 +46,8 @@ impl Unreachable {
             && place
                 .server()
                 .is_some_and(|server| self.servers().contains(&server));
-        fault.is_passing() && !is_known
+        // Throttled places have their own schedule.
+        fault.is_passing() && !fault.is_throttled() && !is_known
     }
 }
 
@@ -155,10 +158,11 @@ impl DownloadContext {
             .with_min_delay(self.options.pause)
             .with_max_times(self.options.retries)
             .build();
+        let mut ask_again: fn(&MirrorFault) -> bool = MirrorFault::is_passing;
         loop {
             for (place, times, fault) in &mut history.0 {
                 let offline = self.options.offline && !place.is_local();
-                if offline || fault.as_ref().is_some_and(|fault| !fault.is_passing()) {
+                if offline || fault.as_ref().is_some_and(|fault| !ask_again(fault)) {
                     continue;
                 }
                 let tried = self
@@ -186,6 +190,12 @@ impl DownloadContext {
                     }
                 }
             }
+            if let Some(throttle) = self.first_to_reopen(&history) {
+                throttle.wait(&self.events).await;
+                ask_again = MirrorFault::is_throttled;
+                continue;
+            }
+            ask_again = MirrorFault::is_passing;
             let hope = history.0.iter().any(|(place, _, fault)| {
                 let fault = fault.as_ref();
                 fault.is_some_and(|fault| self.unreachable.may_recover(place, fault))
@@ -204,8 +214,51 @@ impl DownloadContext {
         }
     }
 
-    /// Asks one place, again at once while that brings more of the file.
+    /// Of the servers that throttled this file and are worth waiting for, the one with the shortest pause.
+    fn first_to_reopen(&self, history: &MirrorHistory) -> Option<Arc<Throttle>> {
+        history
+            .0
+            .iter()
+            .filter(|(_, _, fault)| fault.as_ref().is_some_and(MirrorFault::is_throttled))
+            .filter_map(|(place, _, _)| {
+                let throttle = self.throttles.get(place)?;
+                Some((throttle.reopens()?, throttle))
+            })
+            .min_by_key(|(until, _)| *until)
+            .map(|(_, throttle)| throttle)
+    }
+
+    /// Asks one place, within its server's rate limit.
     async fn place<T: PartialFile>(
+        &self,
+        wanted: &DownloadRequest<'_>,
+        place: &Location,
+        times: &mut u32,
+        target: &mut T,
+        check: &impl Fn(&mut T) -> Result<(), AttemptError>,
+        task: &Task,
+    ) -> Result<(), AttemptError> {
+        let Some(throttle) = self.throttles.get(place) else {
+            return self
+                .transfer(wanted, place, times, target, check, task)
+                .await;
+        };
+        let _permit = throttle.admit().await?;
+        let result = self
+            .transfer(wanted, place, times, target, check, task)
+            .await;
+        match &result {
+            Err(AttemptError::Fault(MirrorFault::Throttled { code, retry_after })) => {
+                throttle.refused(*code, *retry_after, &self.options);
+            }
+            Err(AttemptError::Fault(fault)) if !fault.is_missing() => {}
+            _ => throttle.served(),
+        }
+        result
+    }
+
+    /// Asks one place, again at once while that brings more of the file.
+    async fn transfer<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
         place: &Location,

@@ -14,6 +14,15 @@ pub enum MirrorFault {
         /// Its name, if it has one.
         reason: Option<String>,
     },
+    /// Status 429, or 503 with `Retry-After`.
+    #[error(
+        "the server limits requests (status {code}){}",
+        retry_after.map(|wait| format!(" and asks to wait {} s", wait.as_secs())).unwrap_or_default()
+    )]
+    Throttled {
+        code: u16,
+        retry_after: Option<Duration>,
+    },
     /// There is no connection: no such host, no server, an untrusted certificate.
     #[error("cannot connect: {0}")]
     Connect(String),
@@ -66,6 +75,7 @@ impl MirrorFault {
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::Status { .. } => "status",
+            Self::Throttled { .. } => "throttled",
             Self::Connect(_) => "connect",
             Self::Cut { .. } => "cut",
             Self::Stalled { .. } | Self::TooSlow { .. } => "slow",
@@ -82,7 +92,7 @@ impl MirrorFault {
     const fn is_of_the_server(&self) -> bool {
         matches!(
             self,
-            Self::Connect(_) | Self::Stalled { .. } | Self::Offline
+            Self::Throttled { .. } | Self::Connect(_) | Self::Stalled { .. } | Self::Offline
         )
     }
 
@@ -103,11 +113,16 @@ impl MirrorFault {
         )
     }
 
+    pub(crate) const fn is_throttled(&self) -> bool {
+        matches!(self, Self::Throttled { .. })
+    }
+
     /// Whether it is worth asking this place again.
     pub(crate) const fn is_passing(&self) -> bool {
         match self {
-            Self::Status { code, .. } => matches!(code, 408 | 425 | 429 | 500..=599),
-            Self::Connect(_)
+            Self::Status { code, .. } => matches!(code, 408 | 425 | 500..=599),
+            Self::Throttled { .. }
+            | Self::Connect(_)
             | Self::Cut { .. }
             | Self::Stalled { .. }
             | Self::TooSlow { .. }
@@ -259,12 +274,25 @@ impl FetchError {
         matches!(self, Self::Items(errors) if errors.iter().any(offline))
     }
 
+    /// Whether a server limited requests for longer than the fetcher waits.
+    pub fn is_throttled(&self) -> bool {
+        let Self::Items(errors) = self else {
+            return false;
+        };
+        errors.iter().any(|error| {
+            matches!(error, ItemError::Failed { tries, .. } if tries.iter().any(|one| one.fault.is_throttled()))
+        })
+    }
+
     /// Whether some place was there without the file, and none had different bytes in its place: the same
     /// content may be there in another form.
     #[must_use]
     pub fn is_missing(&self) -> bool {
         let missing = |tries: &[Attempt]| {
-            let different = tries.iter().any(|one| one.fault.is_another_file());
+            // A server that limits requests may well have the file.
+            let different = tries
+                .iter()
+                .any(|one| one.fault.is_another_file() || one.fault.is_throttled());
             !different && tries.iter().any(|one| one.fault.is_missing())
         };
         let Self::Items(errors) = self else {

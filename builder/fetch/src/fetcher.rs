@@ -7,6 +7,7 @@ use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
 use crate::sink::{MemoryFile, MemorySink, PartialFile, Sink, ToFile};
+use crate::throttle::Throttles;
 use crate::unverified::Unverified;
 use bytes::Bytes;
 use imgbuild_base::Events;
@@ -49,6 +50,7 @@ impl Fetcher {
                 events: events.clone(),
                 told: FaultLog::new(events),
                 unreachable: Unreachable::default(),
+                throttles: Throttles::default(),
             }),
         })
     }

@@ -7,9 +7,9 @@ use crate::length::Length;
 use crate::options::FetchOptions;
 use crate::sink::PartialFile;
 use imgbuild_base::event::Task;
-use reqwest::header::{CONTENT_RANGE, LOCATION, RANGE};
+use reqwest::header::{CONTENT_RANGE, DATE, HeaderMap, LOCATION, RANGE, RETRY_AFTER};
 use reqwest::{Client, Response, StatusCode, Url};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use tokio::time::timeout;
 
 /// How many redirects in a row are followed (RFC 9110, section 15.4, leaves the number to us).
@@ -43,12 +43,7 @@ pub(crate) async fn get<T: PartialFile>(
         StatusCode::RANGE_NOT_SATISFIABLE if offset > 0 => {
             return Err(MirrorFault::WrongPart.into());
         }
-        status => {
-            return Err(AttemptError::Fault(MirrorFault::Status {
-                code: status.as_u16(),
-                reason: status.canonical_reason().map(str::to_owned),
-            }));
-        }
+        _ => return Err(refusal(&response).into()),
     }
     if let Some(len) = response.content_length() {
         length.announced(target.len().saturating_add(len))?;
@@ -70,6 +65,36 @@ pub(crate) async fn get<T: PartialFile>(
         task.advance(len);
         pace.brought(len)?;
     }
+}
+
+fn refusal(response: &Response) -> MirrorFault {
+    let status = response.status();
+    let code = status.as_u16();
+    match (status, retry_after(response.headers())) {
+        (StatusCode::TOO_MANY_REQUESTS, retry_after)
+        | (StatusCode::SERVICE_UNAVAILABLE, retry_after @ Some(_)) => {
+            MirrorFault::Throttled { code, retry_after }
+        }
+        _ => MirrorFault::Status {
+            code,
+            reason: status.canonical_reason().map(str::to_owned),
+        },
+    }
+}
+
+/// Parses `Retry-After`, which holds seconds or a date (RFC 9110, section 10.2.3).
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    if let Ok(seconds) = value.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    let until = httpdate::parse_http_date(value).ok()?;
+    // The date refers to the server's clock, which may differ from ours.
+    let now = headers
+        .get(DATE)
+        .and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok())
+        .unwrap_or_else(SystemTime::now);
+    Some(until.duration_since(now).unwrap_or_default())
 }
 
 /// The first answer that is not a redirect.
@@ -207,6 +232,22 @@ fn reason(error: &reqwest::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let seconds = |value: &str| {
+            let headers = HeaderMap::from_iter([
+                (DATE, "Sun, 06 Nov 1994 08:49:37 GMT".parse().unwrap()),
+                (RETRY_AFTER, value.parse().unwrap()),
+            ]);
+            retry_after(&headers).map(|wait| wait.as_secs())
+        };
+        assert_eq!(seconds("20"), Some(20));
+        assert_eq!(seconds("Sun, 06 Nov 1994 08:51:37 GMT"), Some(120));
+        assert_eq!(seconds("Sun Nov  6 08:49:47 1994"), Some(10));
+        assert_eq!(seconds("Sun, 06 Nov 1994 08:00:00 GMT"), Some(0));
+        assert_eq!(seconds("soon"), None);
+    }
 
     #[tokio::test]
     async fn redirects_stay_encrypted() {

@@ -28,6 +28,9 @@
 //! file, sends more than was asked for or the wrong bytes is not asked again. When all have
 //! failed and one of them could still recover, there is a pause and another round. The
 //! error lists every place and what it did.
+//!
+//! A server that limits requests is skipped for as long as its `Retry-After` asks. Files that no
+//! other place has wait for it, up to [`FetchOptions::patience`].
 
 mod attempt;
 mod client;
@@ -44,6 +47,7 @@ mod location;
 pub mod mirrors;
 mod options;
 mod sink;
+mod throttle;
 mod unverified;
 
 pub use error::{Attempt, FetchError, ItemError, MirrorFault};

@@ -133,7 +133,13 @@ fn join_url(base: &Url, path: &str) -> Option<Url> {
     let below = url.path().strip_prefix(directory)?.strip_prefix('/')?;
     let parsed = below.split('/');
     let plain = parsed.clone().all(|part| !matches!(part, "" | "." | ".."));
-    (plain && parsed.count() == path.split('/').count()).then_some(url)
+    if !plain || parsed.count() != path.split('/').count() {
+        return None;
+    }
+    // Amazon S3 reads `+` as a space. apt escapes it too (`pkgAcquire::URIEncode`).
+    let escaped = format!("{directory}/{}", below.replace('+', "%2B"));
+    url.set_path(&escaped);
+    Some(url)
 }
 
 impl FromStr for Location {
@@ -201,7 +207,7 @@ mod tests {
             (
                 "http://host/debian/",
                 "pool/a_1+b~2.deb",
-                "http://host/debian/pool/a_1+b~2.deb",
+                "http://host/debian/pool/a_1%2Bb~2.deb",
             ),
             (
                 "http://host/debian",

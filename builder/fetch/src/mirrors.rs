@@ -2,19 +2,20 @@
 //!
 //! Locks name packages by their path in the archive and by their hash, never a host, so every
 //! mirror will do. The order is the user's will first: what the recipe names, then the command
-//! line, then the environment, then what this very machine installs its packages from (usually
-//! near, perhaps the only one that a firewall lets through), and last Debian's snapshot archive,
-//! which has everything there ever was.
-//!
-//! Everything here is a pure function of texts: who calls it reads the environment and
-//! `/etc/apt`.
+//! line, the environment and the user's settings, then what this very machine installs its packages
+//! from (usually near, perhaps the only one that a firewall lets through), and last Debian's snapshot
+//! archive, which has everything there ever was.
 
 mod apt;
+
+pub use apt::apt_mirrors;
 
 use crate::location::{Location, LocationError};
 use std::fmt;
 use time::macros::format_description;
 use time::{Duration, PrimitiveDateTime};
+
+const SNAPSHOT_ARCHIVE: &str = "https://snapshot.debian.org/archive";
 
 /// Which of Debian's archives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,6 +50,8 @@ pub enum MirrorOrigin {
     Flag,
     /// `IMGBUILD_MIRROR`.
     Environment,
+    /// `[mirror]` in the user's config.toml.
+    Settings,
     /// The apt sources of the machine imgbuild runs on.
     Host,
     /// imgbuild itself: Debian's snapshot archive.
@@ -64,13 +67,13 @@ pub struct Mirror {
     pub origin: MirrorOrigin,
 }
 
-/// A text of the host's apt configuration.
+/// The state of the snapshot archive that serves as the last resort. Times have the form `20260401T083000Z`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AptSources {
-    /// One-line style: `/etc/apt/sources.list` and `*.list` (sources.list(5)).
-    OneLine(String),
-    /// deb822 style: `*.sources` (sources.list(5)).
-    Deb822(String),
+pub enum SnapshotTime {
+    /// For a build: the time recorded in the lock.
+    Locked(String),
+    /// For locking: the archive answers with its latest import before this time.
+    Present(String),
 }
 
 /// What the list of mirrors is made from.
@@ -80,10 +83,13 @@ pub struct MirrorConfig {
     pub flag: Vec<String>,
     /// `IMGBUILD_MIRROR`: any number, separated by white space or commas.
     pub environment: Option<String>,
-    /// The host's apt sources, in the order apt reads them.
-    pub host: Vec<AptSources>,
-    /// The lock's snapshot time, as in `20260401T083000Z`; without one, there is no last resort.
-    pub snapshot: Option<String>,
+    pub settings: Vec<String>,
+    /// From [`apt_mirrors`].
+    pub host: Vec<Location>,
+    /// Without a time, there is no last resort.
+    pub snapshot: Option<SnapshotTime>,
+    /// `IMGBUILD_SNAPSHOT_ARCHIVE`: replaces the address of Debian's snapshot archive.
+    pub snapshot_archive: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -102,20 +108,20 @@ const fn origin_in_words(origin: MirrorOrigin) -> &'static str {
         MirrorOrigin::Recipe => "the recipe",
         MirrorOrigin::Flag => "the command line",
         MirrorOrigin::Environment => "IMGBUILD_MIRROR",
+        MirrorOrigin::Settings => "[mirror] in config.toml",
         MirrorOrigin::Host => "this machine's apt sources",
-        MirrorOrigin::Snapshot => "imgbuild",
+        MirrorOrigin::Snapshot => "IMGBUILD_SNAPSHOT_ARCHIVE",
     }
 }
 
 /// The mirrors of both archives, in the order in which they are tried, none twice.
 ///
-/// A mirror the user names is one of `debian-security` if its last part is called so, else one of
-/// `debian`; and where `…/debian` is, `…/debian-security` is looked for next to it. Of the host's
-/// sources, those are taken whose last part is called `debian` or `debian-security`.
+/// A mirror the user names is one of `debian` or `debian-security` if its last part is called so,
+/// and is asked for both otherwise; where `…/debian` is, `…/debian-security` is looked for next to it.
+/// Of the host's sources, those are taken whose last part is called `debian` or `debian-security`.
 ///
 /// # Errors
-/// When the user names something that is not a place. What cannot be understood in the host's
-/// sources is left out: it was not written for imgbuild.
+/// When the user names something that is not a place.
 pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     let mut list = MirrorList(Vec::new());
     for text in &config.recipe {
@@ -130,23 +136,32 @@ pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
             list.named(text, MirrorOrigin::Environment)?;
         }
     }
-    for sources in &config.host {
-        let uris = match sources {
-            AptSources::OneLine(text) => apt::one_line(text),
-            AptSources::Deb822(text) => apt::deb822(text),
-        };
-        for base in uris.iter().filter_map(|uri| uri.parse::<Location>().ok()) {
-            if let Some(archive) = archive_of(&base) {
-                list.add(archive, base, MirrorOrigin::Host);
-            }
+    for text in &config.settings {
+        list.named(text, MirrorOrigin::Settings)?;
+    }
+    for base in &config.host {
+        if let Some(archive) = archive_of(base) {
+            list.add(archive, base.clone(), MirrorOrigin::Host);
         }
     }
-    if let Some(time) = &config.snapshot {
-        for archive in [Archive::Main, Archive::Security] {
-            list.add(archive, snapshot(archive, time)?, MirrorOrigin::Snapshot);
-            if let Some(later) = a_day_later(time) {
-                list.add(archive, snapshot(archive, &later)?, MirrorOrigin::Snapshot);
-            }
+    let times = match &config.snapshot {
+        None => return Ok(list.0),
+        Some(SnapshotTime::Present(time)) => vec![time.clone()],
+        Some(SnapshotTime::Locked(time)) => [time.clone()]
+            .into_iter()
+            .chain(a_day_later(time))
+            .collect(),
+    };
+    let origin = MirrorOrigin::Snapshot;
+    let base = config
+        .snapshot_archive
+        .as_deref()
+        .unwrap_or(SNAPSHOT_ARCHIVE)
+        .parse()
+        .map_err(|source| MirrorError::Location { origin, source })?;
+    for archive in [Archive::Main, Archive::Security] {
+        for time in &times {
+            list.add(archive, snapshot(&base, archive, time)?, origin);
         }
     }
     Ok(list.0)
@@ -173,10 +188,7 @@ pub fn candidates<'p>(
 }
 
 /// An archive as it was at a time, in Debian's snapshot archive.
-///
-/// # Errors
-/// [`MirrorError::Snapshot`] when the time is not of the form `20260401T083000Z`.
-pub fn snapshot(archive: Archive, time: &str) -> Result<Location, MirrorError> {
+fn snapshot(base: &Location, archive: Archive, time: &str) -> Result<Location, MirrorError> {
     let bad = || MirrorError::Snapshot(time.to_owned());
     let form = "dddddddd.dddddd.";
     let fits = |(is, want): (u8, u8)| (want == b'd') == is.is_ascii_digit();
@@ -187,8 +199,7 @@ pub fn snapshot(archive: Archive, time: &str) -> Result<Location, MirrorError> {
     if !fine {
         return Err(bad());
     }
-    let url = format!("https://snapshot.debian.org/archive/{archive}/{time}");
-    url.parse().map_err(|_| bad())
+    base.join(&format!("{archive}/{time}")).map_err(|_| bad())
 }
 
 /// The snapshot archive looks at Debian's a few times a day: what was new at a time is in a later one only.
@@ -230,7 +241,10 @@ impl MirrorList {
                 self.add(Archive::Main, base, origin);
                 self.add(Archive::Security, beside, origin);
             }
-            None => self.add(Archive::Main, base, origin),
+            None => {
+                self.add(Archive::Main, base.clone(), origin);
+                self.add(Archive::Security, base, origin);
+            }
         }
         Ok(())
     }
@@ -251,20 +265,12 @@ mod tests {
             recipe: vec!["http://recipe.example/debian/".into()],
             flag: vec!["/srv/mirror/debian-security".into(), "/srv/all".into()],
             environment: Some("http://env.example/debian, http://recipe.example/debian".into()),
-            host: vec![
-                AptSources::Deb822(
-                    "Types: deb\nURIs: http://near.example/debian http://near.example/ubuntu\n\
-                     Suites: trixie\n"
-                        .into(),
-                ),
-                AptSources::OneLine(
-                    "deb http://near.example/debian-security trixie-security main\n\
-                     deb http://near.example/debian/ trixie main\n\
-                     deb cdrom:[Debian]/ trixie main\n"
-                        .into(),
-                ),
-            ],
-            snapshot: Some("20260401T083000Z".into()),
+            settings: vec!["http://user.example/debian-security".into()],
+            host: ["debian", "ubuntu", "debian-security", "debian/"]
+                .map(|path| format!("http://near.example/{path}").parse().unwrap())
+                .to_vec(),
+            snapshot: Some(SnapshotTime::Locked("20260401T083000Z".into())),
+            snapshot_archive: None,
         };
         assert_eq!(
             shown(&config),
@@ -273,8 +279,10 @@ mod tests {
                 "Recipe debian-security http://recipe.example/debian-security",
                 "Flag debian-security /srv/mirror/debian-security",
                 "Flag debian /srv/all",
+                "Flag debian-security /srv/all",
                 "Environment debian http://env.example/debian",
                 "Environment debian-security http://env.example/debian-security",
+                "Settings debian-security http://user.example/debian-security",
                 "Host debian http://near.example/debian",
                 "Host debian-security http://near.example/debian-security",
                 "Snapshot debian https://snapshot.debian.org/archive/debian/20260401T083000Z",
@@ -287,13 +295,29 @@ mod tests {
         );
         let list = mirrors(&config).unwrap();
         let places = candidates(&list, Archive::Security, ["pool/x.deb"]).unwrap();
-        assert_eq!(places.len(), 6);
+        assert_eq!(places.len(), 8);
         assert_eq!(
             places[1].to_string(),
             "/srv/mirror/debian-security/pool/x.deb"
         );
         assert!(candidates(&list, Archive::Main, ["../x"]).is_err());
         assert_eq!(shown(&MirrorConfig::default()), [""; 0]);
+    }
+
+    #[test]
+    fn locking_needs_no_configuration() {
+        let config = MirrorConfig {
+            snapshot: Some(SnapshotTime::Present("20260401T083000Z".into())),
+            ..MirrorConfig::default()
+        };
+        assert_eq!(
+            shown(&config),
+            [
+                "Snapshot debian https://snapshot.debian.org/archive/debian/20260401T083000Z",
+                "Snapshot debian-security \
+                 https://snapshot.debian.org/archive/debian-security/20260401T083000Z",
+            ]
+        );
     }
 
     #[test]
@@ -311,7 +335,7 @@ mod tests {
             "2026-04-01T08:30",
             "20260401T08300éZ",
         ] {
-            let refused = snapshot(Archive::Main, bad);
+            let refused = snapshot(&SNAPSHOT_ARCHIVE.parse().unwrap(), Archive::Main, bad);
             assert_eq!(refused, Err(MirrorError::Snapshot(bad.to_owned())));
         }
     }

@@ -17,6 +17,8 @@ pub struct FetchOptions {
     pub retries: usize,
     /// The pause before the second round; it doubles with each.
     pub pause: Duration,
+    /// How long to wait for a server that limits requests, counted from the last one that it served.
+    pub patience: Duration,
     /// The `User-Agent` header.
     pub user_agent: String,
 }
@@ -40,6 +42,7 @@ impl Default for FetchOptions {
             slowest: 1 << 10,
             retries: 3,
             pause: Duration::from_secs(1),
+            patience: Duration::from_secs(600),
             user_agent: concat!("imgbuild/", env!("CARGO_PKG_VERSION")).to_owned(),
         }
     }

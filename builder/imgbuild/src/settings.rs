@@ -13,6 +13,17 @@ pub(crate) struct UserSettings {
     /// Caches that machines share.
     #[serde(default)]
     pub(crate) cache: CacheSettings,
+    #[serde(default)]
+    pub(crate) mirror: MirrorSettings,
+}
+
+/// `[mirror]`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MirrorSettings {
+    /// Debian mirrors, tried after those of `IMGBUILD_MIRROR`.
+    #[serde(default)]
+    pub(crate) urls: Vec<String>,
 }
 
 /// `[cache]`.

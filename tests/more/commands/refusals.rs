@@ -394,21 +394,3 @@ fn what_is_no_recipe_is_told_at_once() {
         assert!(said.contains(says), "{said}");
     }
 }
-
-/// A machine with another distribution has no apt sources from which a first lock could take its mirror.
-#[test]
-fn a_first_lock_without_a_mirror_says_how_to_name_one() {
-    let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
-    fs_err::remove_file(recipe.with_extension("lock")).unwrap();
-    let mut lock = Command::new("unshare");
-    lock.args(["--mount", "--map-root-user", "sh", "-c"])
-        .arg("mount -t tmpfs none /etc/apt && exec \"$0\" lock \"$@\"")
-        .arg(env!("CARGO_BIN_EXE_imgbuild"))
-        .arg(&recipe)
-        .env("IMGBUILD_STORE", dir.path().join("store"))
-        .env_remove("IMGBUILD_MIRROR");
-    let said = must_fail(&mut lock, 5);
-    assert_says(&said, &["no mirror of Debian is known", "--mirror URL"]);
-    assert!(!recipe.with_extension("lock").exists());
-}

@@ -1,9 +1,11 @@
 //! A running node gets another etcd, and goes back.
 
+use crate::support::fixtures::apt_sources::AptSources;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::fixtures::relock::{Inputs, OLDER};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
+use crate::support::servers::snapshot::Snapshot;
 use crate::support::{imgbuild, must, must_fail, scratch, shared_store};
 use imgbuild_base::Events;
 use imgbuild_engine::project::request::{BuildOptions, RequestSource};
@@ -91,8 +93,13 @@ fn etcd_is_upgraded_though_its_database_is_full_and_goes_back() {
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);
     assert_eq!(fs_err::read(recipe.with_extension("lock")).unwrap(), lock);
 
-    // A newer etcd, which recipe and lock name then.
-    must(inputs.add_to(upgrade().arg("--yes")));
+    // A newer etcd, which recipe and lock name then. This host knows no mirror of Debian.
+    let snapshot = nodes.visit(|| Snapshot::start(&dir.path().join("archive")));
+    let mut command = AptSources::none(&dir.path().join("apt")).wrap(&upgrade());
+    command.arg("--keyring").arg(inputs.archive.keyring());
+    command.arg("--etcd-mirror").arg(&inputs.releases);
+    must(snapshot.add_to(&mut command).arg("--yes"));
+    assert!(!snapshot.asked().is_empty());
     assert!(version(&nodes).contains("\"3.6.16\""));
     let text = text.replace(OLDER, "3.6.16");
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);

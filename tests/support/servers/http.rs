@@ -26,6 +26,44 @@ pub enum Manner {
     Trickle,
 }
 
+/// The answer of a [`Server::routed`] to a path.
+pub enum Route {
+    /// The file, or 404 if it does not exist.
+    File(PathBuf),
+    Reply {
+        status: u16,
+        headers: Vec<(String, String)>,
+        body: Vec<u8>,
+    },
+}
+
+impl Route {
+    /// A status with a small web page, as real servers send with errors and redirects.
+    pub fn page(status: u16, headers: &[(&str, &str)]) -> Self {
+        Self::Reply {
+            status,
+            headers: headers
+                .iter()
+                .chain(&[("Content-Type", "text/html")])
+                .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+            body: format!("<!DOCTYPE html>\n<title>{status}</title>\n").into_bytes(),
+        }
+    }
+}
+
+/// Decodes the percent escapes of a path.
+pub fn decode(path: &str) -> String {
+    let mut parts = path.split('%');
+    let mut bytes = parts.next().unwrap().as_bytes().to_vec();
+    for part in parts {
+        let (hex, rest) = part.split_at(2);
+        bytes.push(u8::from_str_radix(hex, 16).unwrap());
+        bytes.extend(rest.as_bytes());
+    }
+    String::from_utf8(bytes).unwrap()
+}
+
 #[derive(Default)]
 struct Manners {
     once: BTreeMap<String, VecDeque<Manner>>,
@@ -42,15 +80,36 @@ pub struct Server {
 impl Server {
     /// Serves what is below `dir`.
     pub fn start(dir: &Path) -> Self {
+        let dir = dir.to_owned();
+        Self::routed(move |path| Route::File(dir.join(decode(path))))
+    }
+
+    /// Serves `dir` like a public bucket of Amazon S3. It reads `+` as a space (see `pkgAcquire::URIEncode` in
+    /// apt's apt-pkg/acquire.cc), and answers 403 for a missing key unless listing is allowed (S3 API
+    /// reference, GetObject, "Permissions").
+    pub fn s3(dir: &Path) -> Self {
+        let dir = dir.to_owned();
+        Self::routed(move |path| {
+            let file = dir.join(decode(&path.replace('+', " ")));
+            if file.is_file() {
+                Route::File(file)
+            } else {
+                Route::page(403, &[])
+            }
+        })
+    }
+
+    /// Answers as `router` decides. It gets each path as it was sent, without the leading slash.
+    pub fn routed(router: impl Fn(&str) -> Route + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         let manners: Arc<Mutex<Manners>> = Arc::default();
-        let (dir, told) = (dir.to_owned(), Arc::clone(&manners));
+        let (router, told) = (Arc::new(router), Arc::clone(&manners));
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let (dir, told) = (dir.clone(), Arc::clone(&told));
+                let (router, told) = (Arc::clone(&router), Arc::clone(&told));
                 // A client that goes away is what the tests want to see.
-                std::thread::spawn(move || drop(answer(stream, dir, &told)));
+                std::thread::spawn(move || drop(answer(stream, &*router, &told)));
             }
         });
         Self { address, manners }
@@ -97,16 +156,17 @@ impl Server {
     }
 }
 
-fn answer(stream: TcpStream, dir: PathBuf, manners: &Mutex<Manners>) -> std::io::Result<()> {
+fn answer(
+    stream: TcpStream,
+    router: &dyn Fn(&str) -> Route,
+    manners: &Mutex<Manners>,
+) -> std::io::Result<()> {
     let mut reader = BufReader::new(stream.try_clone()?);
     let mut line = String::new();
     reader.read_line(&mut line)?;
     let url = line.split_whitespace().nth(1).unwrap_or("/");
-    let path = url
-        .trim_start_matches('/')
-        .replace("%2b", "+")
-        .replace("%2B", "+");
-    let path = path.replace("%7e", "~").replace("%7E", "~");
+    let url = url.trim_start_matches('/');
+    let path = decode(url);
     let mut from = 0;
     loop {
         let mut header = String::new();
@@ -155,7 +215,25 @@ fn answer(stream: TcpStream, dir: PathBuf, manners: &Mutex<Manners>) -> std::io:
     let file = match &manner {
         Some(Manner::Missing) => None,
         Some(Manner::Other(bytes)) => Some(bytes.clone()),
-        _ => fs_err::read(dir.join(&path)).ok(),
+        _ => match router(url) {
+            Route::File(file) => fs_err::read(file).ok(),
+            Route::Reply {
+                status,
+                headers,
+                body,
+            } => {
+                write!(stream, "HTTP/1.1 {status} \r\n")?;
+                for (name, value) in headers {
+                    write!(stream, "{name}: {value}\r\n")?;
+                }
+                write!(
+                    stream,
+                    "Content-Length: {}\r\nConnection: close\r\n\r\n",
+                    body.len()
+                )?;
+                return stream.write_all(&body);
+            }
+        },
     };
     let Some(file) = file else {
         return stream.write_all(

@@ -5,3 +5,4 @@ pub mod cache_storage;
 pub mod debian_archive;
 pub mod http;
 pub mod object_storage;
+pub mod snapshot;

@@ -2,7 +2,7 @@
 
 use super::diff::{LockChange, diff};
 use super::format::Lock;
-use super::resolve::{Locked, Resolver, UpdatePolicy};
+use super::resolve::{Locked, Resolver, UpdatePolicy, snapshot_time};
 use super::{own_packages, repositories};
 use crate::install_check;
 use crate::output::put_text;
@@ -12,6 +12,7 @@ use crate::project::epoch;
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure, with_causes};
 use imgbuild_debian::release::Keyring;
+use imgbuild_fetch::mirrors::SnapshotTime;
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -72,9 +73,10 @@ impl NewLock {
             cache: None,
             ..resources.clone()
         };
-        let resources = Resources::new(&resources, &project.recipe, None, events)?;
-        let keyring = keyring(options.keyring.as_deref())?;
         let now = epoch::now(events)?;
+        let snapshot = SnapshotTime::Present(snapshot_time(now)?);
+        let resources = Resources::new(&resources, &project.recipe, Some(snapshot), events)?;
+        let keyring = keyring(options.keyring.as_deref())?;
         let mut others = repositories::indexes(project, &resources, now, events)?;
         others.extend(own_packages::index(project, &resources)?);
         let Locked { lock, archive } = Resolver {

@@ -3,11 +3,11 @@
 
 use super::locking::{InReleaseError, LockingError};
 use crate::resources::Resources;
-use imgbuild_base::{Epoch, Events};
+use imgbuild_base::{Epoch, Events, with_causes};
 use imgbuild_debian::index::{Index, PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::{Component, SuiteName};
 use imgbuild_debian::release::{DebianRelease, IndexRef, Keyring, verify_inrelease};
-use imgbuild_fetch::mirrors::Archive;
+use imgbuild_fetch::mirrors::{Archive, MirrorOrigin};
 use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, Location, LocationError};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ArchiveComponent;
@@ -77,21 +77,42 @@ impl IndexSource<'_> {
 
     /// A suite's release from the first mirror whose copy can be trusted.
     fn release(&self, suite: &SuiteName, archive: Archive) -> Result<DebianRelease, LockingError> {
-        let candidates = self
-            .resources
-            .debian(archive, &format!("dists/{suite}/InRelease"))?;
-        if candidates.is_empty() {
-            return Err(LockingError::NoMirror);
-        }
-        let mut tries = Vec::new();
-        for candidate in candidates {
+        let mut tries: Vec<(Location, InReleaseError)> = Vec::new();
+        let mirrors = &self.resources.mirrors;
+        for mirror in mirrors.iter().filter(|mirror| mirror.archive == archive) {
+            let candidate = mirror.base.join(&format!("dists/{suite}/InRelease"))?;
+            let is_snapshot = mirror.origin == MirrorOrigin::Snapshot;
+            if is_snapshot && tries.is_empty() {
+                self.resources.note_snapshot_use(archive, self.events);
+            }
             match self.verified_release(&candidate, suite) {
-                Ok(release) => return Ok(release),
+                Ok(release) => {
+                    if is_snapshot {
+                        self.report_fallback(archive, &tries);
+                    }
+                    return Ok(release);
+                }
                 Err(error) => tries.push((candidate, error)),
             }
         }
         let suite = suite.clone();
         Err(LockingError::NoRelease { suite, tries })
+    }
+
+    /// Reports why the snapshot archive had to stand in for the mirrors.
+    fn report_fallback(&self, archive: Archive, tries: &[(Location, InReleaseError)]) {
+        for (place, error) in tries {
+            match error {
+                // Most mirrors do not carry the security archive; its address was only a guess.
+                InReleaseError::Fetch(error)
+                    if archive == Archive::Security && error.is_missing() => {}
+                InReleaseError::Fetch(error) => self.events.warn(with_causes(error)),
+                InReleaseError::Release(error) => {
+                    self.events.warn(format!("skipping {place}: {error}"))
+                }
+            }
+        }
+        self.resources.note_snapshot_use(archive, self.events);
     }
 
     fn verified_release(

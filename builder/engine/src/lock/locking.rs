@@ -30,8 +30,6 @@ pub enum LockingError {
     /// A mirror's address with a path that cannot be one.
     #[error(transparent)]
     Location(#[from] LocationError),
-    #[error("no mirror of Debian is known: this machine has no apt sources")]
-    NoMirror,
     #[error("the release of {suite} is on no mirror:{}", lines(tries))]
     NoRelease {
         suite: SuiteName,
@@ -120,13 +118,16 @@ impl Classified for LockingError {
                     true => Failure::Verify,
                     false => Failure::Fetch,
                 };
-                failure.hint(match tries.iter().any(|(_, error)| error.is_offline()) {
-                    true => "omit --offline: only mirrors have the newest versions",
-                    false => "pass a mirror with --mirror URL, or check this machine's clock",
+                failure.hint(if tries.iter().any(|(_, error)| error.is_offline()) {
+                    "omit --offline: only mirrors have the newest versions"
+                } else if failure == Failure::Verify {
+                    "pass a mirror with --mirror URL, or check this machine's clock"
+                } else {
+                    "check the network and try again later, or pass a mirror with --mirror URL"
                 })
             }
-            Self::NoMirror => {
-                Failure::Fetch.hint("pass one with --mirror URL, or set `mirrors` in [image]")
+            Self::FetchIndex { source, .. } if source.is_throttled() => {
+                Failure::Fetch.hint(fetch_hint(source))
             }
             // A mirror that is being updated, or was updated badly, has another index than its
             // release says: then only other mirrors, time, or doing without the suite help.

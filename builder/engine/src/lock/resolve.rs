@@ -428,7 +428,7 @@ fn wishes<'i>(
 }
 
 /// A time as the snapshot archive names its directories.
-fn snapshot_time(epoch: Epoch) -> Result<String, LockingError> {
+pub(super) fn snapshot_time(epoch: Epoch) -> Result<String, LockingError> {
     let format = format_description!("[year][month][day]T[hour][minute][second]Z");
     i64::try_from(epoch.seconds())
         .ok()

@@ -15,6 +15,7 @@ use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, RecipeFiles};
+use imgbuild_fetch::mirrors::SnapshotTime;
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Format, Node, UnitAction};
@@ -110,7 +111,7 @@ impl Request {
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
         let wanted = wanted(&project.recipe, &options.nodes)?;
-        let snapshot = Some(lock.debian.snapshot.as_str());
+        let snapshot = Some(SnapshotTime::Locked(lock.debian.snapshot.clone()));
         let image = &project.recipe.image;
         let formats = match &options.formats[..] {
             [] => &image.formats[..],
@@ -157,7 +158,7 @@ impl Request {
         events: Events,
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
-        let snapshot = Some(lock.debian.snapshot.as_str());
+        let snapshot = Some(SnapshotTime::Locked(lock.debian.snapshot.clone()));
         let resources = Resources::new(resources, &project.recipe, snapshot, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
         Ok(Self {

@@ -190,7 +190,10 @@ impl Classified for StepError {
             }
             Self::Compose(error) if error.is_recipe_error() => Failure::Recipe.into(),
             Self::Boot(error) if error.is_recipe_error() => Failure::Recipe.into(),
-            Self::Host => Failure::Other.hint("use etcd.source = \"release\" on this machine"),
+            Self::Host => Failure::Other.hint(
+                "build on a 64-bit machine, or use a --cache that one has filled; or set `source` in [etcd] \
+                 to \"debian\", or for 64-bit images to \"release\"",
+            ),
             Self::Compose(_)
             | Self::Check(_)
             | Self::Boot(_)
@@ -208,6 +211,9 @@ pub(crate) fn fetch_hint(error: &FetchError) -> &'static str {
     match error.class().failure {
         Failure::Fetch if error.is_offline() => {
             "omit --offline, or pass a directory that contains it with --mirror DIR"
+        }
+        Failure::Fetch if error.is_throttled() => {
+            "run the command again later (finished downloads are kept), or pass a mirror with --mirror URL"
         }
         Failure::Fetch => {
             "pass a mirror that has it with --mirror URL; if the mirrors now have only newer \

@@ -101,7 +101,12 @@ pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchIt
         what: what(package),
         candidates: match run.resources.repositories.get(package.suite.as_str()) {
             Some(base) => vec![base.join(path)?],
-            None => run.resources.debian(archive, path)?,
+            None => {
+                if !run.resources.has_mirror(archive) {
+                    run.resources.note_snapshot_use(archive, &run.events);
+                }
+                run.resources.debian(archive, path)?
+            }
         },
         digest: package.sha256,
         length: Length::Exactly(package.size.get()),

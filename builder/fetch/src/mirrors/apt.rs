@@ -1,163 +1,196 @@
-//! The two styles in which apt is told its sources: sources.list(5).
+//! Finds mirrors of Debian in the host's apt configuration.
 
-/// The URIs of binary packages in a one-line style file, in its order:
-/// `deb [ option=value … ] uri suite component…`.
-pub(super) fn one_line(text: &str) -> Vec<String> {
-    let mut uris = Vec::new();
-    for line in text.lines() {
-        let line = line.split('#').next().unwrap_or_default().trim();
-        let Some(rest) = line.strip_prefix("deb") else {
-            continue;
-        };
-        // "deb-src" is another type.
-        if !rest.starts_with([' ', '\t', '[']) {
-            continue;
-        }
-        let mut rest = rest.trim_start();
-        if let Some(options) = rest.strip_prefix('[') {
-            let Some((_, after)) = options.split_once(']') else {
-                continue;
-            };
-            rest = after;
-        }
-        uris.extend(rest.split_whitespace().next().map(str::to_owned));
-    }
-    uris
+mod sources;
+
+use crate::location::Location;
+use sources::Source;
+use std::path::{Path, PathBuf};
+
+const DEBIAN_COMPONENTS: [&str; 4] = ["main", "contrib", "non-free", "non-free-firmware"];
+
+/// Returns the addresses in the apt sources below `root`, in apt's order, except for repositories of other
+/// makers than Debian. Unreadable files and entries are skipped: they were not written for imgbuild.
+pub fn apt_mirrors(root: &Path) -> Vec<Location> {
+    read_sources(&root.join("etc/apt"))
+        .iter()
+        .filter(|source| is_debian(root, source))
+        .flat_map(|source| locations(root, &source.uri))
+        .collect()
 }
 
-/// The URIs of binary packages in a deb822 style file, in its order: the `URIs` of each stanza
-/// whose `Types` has `deb` and that is not disabled by `Enabled`.
-pub(super) fn deb822(text: &str) -> Vec<String> {
-    let mut uris = Vec::new();
-    let mut stanza = SourceStanza::default();
-    for line in text.lines().chain([""]) {
-        if line.starts_with('#') {
-            continue;
-        }
-        if line.trim().is_empty() {
-            uris.append(&mut std::mem::take(&mut stanza).uris());
-        } else if line.starts_with([' ', '\t']) {
-            stanza.more(line);
-        } else if let Some((name, value)) = line.split_once(':') {
-            stanza.begin(name, value);
-        }
-    }
-    uris
+fn read_sources(etc: &Path) -> Vec<Source> {
+    let mut files: Vec<PathBuf> = fs_err::read_dir(etc.join("sources.list.d"))
+        .into_iter()
+        .flatten()
+        .filter_map(|entry| Some(entry.ok()?.path()))
+        .collect();
+    files.sort();
+    files.insert(0, etc.join("sources.list"));
+    files
+        .iter()
+        .filter_map(|file| {
+            let text = fs_err::read_to_string(file).ok()?;
+            match file.extension()?.to_str()? {
+                "list" => Some(sources::one_line(&text)),
+                "sources" => Some(sources::deb822(&text)),
+                _ => None,
+            }
+        })
+        .flatten()
+        .collect()
 }
 
-/// The fields that matter here, of one stanza.
-#[derive(Default)]
-struct SourceStanza {
-    types: String,
-    uris: String,
-    enabled: String,
-    current: Option<SourceField>,
+/// Many vendors' addresses end in `/debian` too. The release that apt last downloaded names its origin;
+/// before the first `apt update`, the components and the key have to tell.
+fn is_debian(root: &Path, source: &Source) -> bool {
+    let origin = source
+        .suites
+        .iter()
+        .find_map(|suite| downloaded_origin(root, &source.uri, suite));
+    if let Some(origin) = origin {
+        return matches!(origin.as_str(), "Debian" | "Debian Backports");
+    }
+    let has_debian_component = source
+        .components
+        .iter()
+        .any(|component| DEBIAN_COMPONENTS.contains(&component.as_str()));
+    has_debian_component && source.signed_by.as_deref().is_none_or(may_be_debian_key)
 }
 
-#[derive(Clone, Copy)]
-enum SourceField {
-    Types,
-    Uris,
-    Enabled,
+fn may_be_debian_key(signed_by: &str) -> bool {
+    signed_by.split([',', ' ', '\t']).any(|key| {
+        let is_fingerprint =
+            key.len() >= 40 && key.chars().all(|c| c.is_ascii_hexdigit() || c == '!');
+        is_fingerprint
+            || key
+                .rsplit_once('/')
+                .is_some_and(|(_, file)| file.starts_with("debian"))
+    })
 }
 
-impl SourceStanza {
-    fn begin(&mut self, name: &str, value: &str) {
-        self.current = match name.trim().to_ascii_lowercase().as_str() {
-            "types" => Some(SourceField::Types),
-            "uris" => Some(SourceField::Uris),
-            "enabled" => Some(SourceField::Enabled),
-            _ => None,
-        };
-        self.more(value);
-    }
+/// The `Origin` of a suite's release in apt's lists; empty if the release has none.
+fn downloaded_origin(root: &Path, uri: &str, suite: &str) -> Option<String> {
+    let prefix = list_name(&format!("{}/dists/{suite}/", uri.trim_end_matches('/')))?;
+    let lists = root.join("var/lib/apt/lists");
+    let release = ["InRelease", "Release"]
+        .iter()
+        .find_map(|name| fs_err::read_to_string(lists.join(format!("{prefix}{name}"))).ok())?;
+    let origin = release
+        .lines()
+        .find_map(|line| line.strip_prefix("Origin:"));
+    Some(origin.unwrap_or_default().trim().to_owned())
+}
 
-    fn more(&mut self, value: &str) {
-        let field = match self.current {
-            Some(SourceField::Types) => &mut self.types,
-            Some(SourceField::Uris) => &mut self.uris,
-            Some(SourceField::Enabled) => &mut self.enabled,
-            None => return,
-        };
-        field.push(' ');
-        field.push_str(value);
-    }
-
-    fn uris(self) -> Vec<String> {
-        // apt takes these words for no (apt.conf(5) booleans); anything else is yes.
-        let no = ["no", "false", "without", "off", "disable", "0"];
-        let disabled = no.contains(&self.enabled.trim().to_ascii_lowercase().as_str());
-        if disabled || !self.types.split_whitespace().any(|it| it == "deb") {
-            return Vec::new();
+/// The name under which apt saves a URI (`URItoFileName` in apt-pkg/contrib/strutl.cc).
+fn list_name(uri: &str) -> Option<String> {
+    let (_scheme, rest) = uri.split_once(':')?;
+    let rest = rest.strip_prefix("//").unwrap_or(rest);
+    let (authority, path) = rest.split_once('/')?;
+    let host = authority.rsplit('@').next()?;
+    let mut name = String::new();
+    for c in format!("{host}/{path}").chars() {
+        if c == '/' {
+            name.push('_');
+        } else if "\\|{}[]<>\"^~_=!@#$%&*".contains(c) {
+            name.push_str(&format!("%{:02x}", u32::from(c)));
+        } else {
+            name.push(c);
         }
-        self.uris.split_whitespace().map(str::to_owned).collect()
     }
+    Some(name)
+}
+
+/// Resolves a source's URI, which may name a file that lists mirrors, as on Debian's cloud images.
+fn locations(root: &Path, uri: &str) -> Vec<Location> {
+    let Some(list) = uri.strip_prefix("mirror+file:") else {
+        return uri.parse().into_iter().collect();
+    };
+    let text = fs_err::read_to_string(root.join(list.trim_start_matches('/'))).unwrap_or_default();
+    sources::mirror_list(&text)
+        .into_iter()
+        .filter_map(|uri| uri.parse().ok())
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
 
-    #[test]
-    fn one_line_style() {
-        let text = "\
-# deb http://commented.example/debian trixie main
-deb http://a.example/debian trixie main # near
-deb-src http://src.example/debian trixie main
-  deb [ arch=amd64,arm64 signed-by=/usr/share/keyrings/x.gpg ] file:/srv/debian ./
-deb\t[trusted=yes]\thttp://b.example/debian trixie
-deb [never closed http://c.example/debian
-deb
-debian http://d.example/debian x
-";
-        let found = [
-            "http://a.example/debian",
-            "file:/srv/debian",
-            "http://b.example/debian",
-        ];
-        assert_eq!(one_line(text), found);
-    }
-
-    #[test]
-    fn deb822_style() {
-        let text = "\
-Types: deb deb-src
-# a comment within
-URIs: http://a.example/debian
- http://b.example/debian
-Suites: trixie
-Signed-By:
- -----BEGIN PGP PUBLIC KEY BLOCK-----
- .
- URIs: http://not-a-field.example/debian
- -----END PGP PUBLIC KEY BLOCK-----
-
-types: deb-src
-URIs: http://src.example/debian
-
-Enabled: no
-Types: deb
-URIs: http://off.example/debian
-
-Types: deb
-Enabled: yes
-uris: http://c.example/debian";
-        let found = [
-            "http://a.example/debian",
-            "http://b.example/debian",
-            "http://c.example/debian",
-        ];
-        assert_eq!(deb822(text), found);
-    }
-
-    proptest! {
-        #[test]
-        fn no_text_panics(text in "(?s).*") {
-            let found = one_line(&text).into_iter().chain(deb822(&text));
-            for uri in found {
-                prop_assert!(!uri.is_empty() && !uri.contains(char::is_whitespace));
-            }
+    fn mirrors_of(files: &[(&str, &str)]) -> Vec<String> {
+        let root = tempfile::tempdir().unwrap();
+        for (path, text) in files {
+            let file = root.path().join(path);
+            fs_err::create_dir_all(file.parent().unwrap()).unwrap();
+            fs_err::write(file, text).unwrap();
         }
+        apt_mirrors(root.path())
+            .iter()
+            .map(Location::to_string)
+            .collect()
+    }
+
+    #[test]
+    fn a_host_without_apt_has_no_mirrors() {
+        assert!(mirrors_of(&[]).is_empty());
+    }
+
+    #[test]
+    fn mirror_lists_are_read() {
+        let found = mirrors_of(&[
+            (
+                "etc/apt/sources.list",
+                "deb mirror+file:/etc/apt/missing.list trixie main\n",
+            ),
+            (
+                "etc/apt/sources.list.d/debian.sources",
+                "Types: deb deb-src\nURIs: mirror+file:///etc/apt/mirrors/debian.list\nSuites: trixie\n\
+                 Components: main\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n",
+            ),
+            (
+                "etc/apt/mirrors/debian.list",
+                "https://near.example/debian\n",
+            ),
+        ]);
+        assert_eq!(found, ["https://near.example/debian"]);
+    }
+
+    #[test]
+    fn vendors_are_recognised_by_component_or_key() {
+        let found = mirrors_of(&[
+            (
+                "etc/apt/sources.list",
+                "deb https://component.example/linux/debian trixie stable\n\
+                 deb [signed-by=/usr/share/keyrings/acme.gpg] http://key.example/debian trixie main\n\
+                 deb http://flat.example/debian ./\n\
+                 deb cdrom:[Debian]/ trixie main\n\
+                 deb http://near.example/debian trixie main\n",
+            ),
+            (
+                "etc/apt/sources.list.d/embedded.sources",
+                "Types: deb\nURIs: http://embedded.example/debian\nSuites: trixie\nComponents: main\n\
+                 Signed-By:\n -----BEGIN PGP PUBLIC KEY BLOCK-----\n .\n mDMEY/Cw\n",
+            ),
+        ]);
+        assert_eq!(found, ["http://near.example/debian"]);
+    }
+
+    #[test]
+    fn the_downloaded_release_decides() {
+        let found = mirrors_of(&[
+            (
+                "etc/apt/sources.list",
+                "deb http://boards.example/debian/ trixie main\n\
+                 deb [signed-by=/etc/keys/all.gpg] http://me:pw@near.example:81/a_b/debian trixie main\n",
+            ),
+            (
+                "var/lib/apt/lists/boards.example_debian_dists_trixie_InRelease",
+                "Origin: Raspberry Pi Foundation\n",
+            ),
+            (
+                "var/lib/apt/lists/near.example:81_a%5fb_debian_dists_trixie_InRelease",
+                "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\nOrigin: Debian\n",
+            ),
+        ]);
+        assert_eq!(found, ["http://me:…@near.example:81/a_b/debian"]);
     }
 }

@@ -4,6 +4,7 @@
 mod redirects;
 mod server;
 mod sinks;
+mod throttling;
 
 use imgbuild_base::{Digest, Event, Events};
 use imgbuild_fetch::{

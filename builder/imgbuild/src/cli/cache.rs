@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub(super) fn resources(terminal: &Terminal, global: &GlobalArgs) -> Result<ResourceOptions> {
     Ok(ResourceOptions {
         cache: open(terminal, global)?.map(Arc::new),
-        ..global.resources()
+        ..global.resources()?
     })
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn show(
     let recipe = project.recipe.clone();
     let request = Request::new(
         project,
-        &global.resources(),
+        &global.resources()?,
         &build.options(),
         terminal.events(),
     );

@@ -34,7 +34,7 @@ pub(crate) fn lock(
              `{name} = {former}` in [{section}]"
         ));
     }
-    let lock = NewLock::create(&new, &global.resources(), options, &events)?;
+    let lock = NewLock::create(&new, &global.resources()?, options, &events)?;
     lock.write()?;
     stage::print(terminal, Stage::Locked(&lock.report));
     Ok(())

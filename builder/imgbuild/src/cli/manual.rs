@@ -40,8 +40,9 @@ const FILES: &[ManualEntry] = &[
     ),
     (
         "~/.config/imgbuild/config.toml",
-        "Shared caches for all your builds: `urls` and `keys` in [cache], as --cache and --cache-key.",
-        Some("cache"),
+        "Settings for all your builds: `urls` in [mirror], as --mirror; `urls` and `keys` in [cache], as \
+         --cache and --cache-key.",
+        Some("mirror"),
     ),
 ];
 
@@ -59,6 +60,11 @@ const ENVIRONMENT: &[ManualEntry] = &[
     (
         "IMGBUILD_MIRROR",
         "Debian mirrors, separated by spaces or commas, tried after those of --mirror.",
+        Some("mirror"),
+    ),
+    (
+        "IMGBUILD_SNAPSHOT_ARCHIVE",
+        "A proxy or copy of Debian's snapshot archive, to use instead of it.",
         Some("mirror"),
     ),
     (

@@ -116,7 +116,7 @@ pub(crate) fn verify(terminal: &Terminal, global: &GlobalArgs, args: &VerifyArgs
         place: &args.place,
         key,
         rebuild: args.rebuild,
-        resources: &global.resources(),
+        resources: &global.resources()?,
         events: terminal.events(),
     })?;
     terminal.message(&Message::Verify(verified_message(&verified)));

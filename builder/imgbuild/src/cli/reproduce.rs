@@ -18,7 +18,7 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     let events = terminal.events();
     let project = Project::find(name)?;
     let lock = project.matching_lock()?;
-    let resources = Resources::new(&global.resources(), &project.recipe, None, &events)?;
+    let resources = Resources::new(&global.resources()?, &project.recipe, None, &events)?;
     let arch = project.recipe.image.arch;
     let done = reproduce::reproduce(&lock, arch, &resources, &events)
         .map_err(|error| error.while_doing("comparing with upstream's release"))?;

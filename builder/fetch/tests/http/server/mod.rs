@@ -33,6 +33,8 @@ pub(crate) enum Reply {
     /// All of it, but only one byte each time this many milliseconds have passed.
     Trickle(&'static [u8], u64),
     Status(u16),
+    /// A status with this `Retry-After`.
+    RetryAfter(u16, &'static str),
     Redirect(&'static str),
 }
 
@@ -198,6 +200,12 @@ async fn answer(stream: &mut TcpStream, reply: Reply, range: Option<usize>) -> s
         }
         Reply::Status(code) => {
             let head = format!("HTTP/1.1 {code} As told\r\n{close}Content-Length: 0\r\n\r\n");
+            return stream.write_all(head.as_bytes()).await;
+        }
+        Reply::RetryAfter(code, value) => {
+            let head = format!(
+                "HTTP/1.1 {code} Later\r\n{close}Retry-After: {value}\r\nContent-Length: 0\r\n\r\n"
+            );
             return stream.write_all(head.as_bytes()).await;
         }
         Reply::Redirect(to) => {

@@ -3,6 +3,7 @@
 use super::cache::CacheArgs;
 use super::complete;
 use super::values::number;
+use crate::settings::UserSettings;
 use crate::terminal::{Color, ask_passphrase};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -105,16 +106,17 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
 
 impl GlobalArgs {
     /// What they say of store, network and threads; caches that machines share are opened apart.
-    pub(crate) fn resources(&self) -> ResourceOptions {
-        ResourceOptions {
+    pub(crate) fn resources(&self) -> crate::failure::Result<ResourceOptions> {
+        Ok(ResourceOptions {
             store: self.store.clone(),
             mirrors: self.mirror.clone(),
+            user_mirrors: UserSettings::read()?.mirror.urls,
             etcd_mirror: self.etcd_mirror.clone(),
             offline: self.offline,
             jobs: self.jobs,
             cache: None,
             only_own: self.cache.cache_only,
-        }
+        })
     }
 }
 

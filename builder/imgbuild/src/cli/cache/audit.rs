@@ -19,7 +19,7 @@ pub(super) fn audit(
 ) -> Result<()> {
     let request = Request::new(
         Project::find(name)?,
-        &global.resources(),
+        &global.resources()?,
         &BuildOptions::default(),
         terminal.events(),
     )?;

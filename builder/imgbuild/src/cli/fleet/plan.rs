@@ -49,7 +49,7 @@ fn shared(
 ) -> Result<Vec<messages::fleet::SharedResult>> {
     let history = terminal.history();
     let mut shared: BTreeMap<StepKey, messages::fleet::SharedResult> = BTreeMap::new();
-    for request in request::shared(terminal, &global.resources(), fleet) {
+    for request in request::shared(terminal, &global.resources()?, fleet) {
         let request = request?;
         let plan = request.plan()?;
         let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;

@@ -1,0 +1,228 @@
+//! Locking and building on hosts with any apt sources, or none.
+
+use crate::support::fixtures::apt_sources::AptSources;
+use crate::support::fixtures::inputs::{
+    assert_says, cloned_store, isolate, mirror, packages, recipe_copy, reference,
+    scratch_beside_store, sums,
+};
+use crate::support::servers::debian_archive::Archive;
+use crate::support::servers::http::Server;
+use crate::support::servers::snapshot::Snapshot;
+use crate::support::{imgbuild, must_fail, shared_store};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const RECIPE: &str = r#"
+cluster = { name = "own", etcd = false }
+image = { board = "vm", essential = false, kernel_modules = "needed" }
+network.subnet = "10.40.0.0/24"
+node = [{ name = "n1", address = "10.40.0.11" }]
+"#;
+
+const NOTE: &str = "using the snapshot archive";
+
+/// A recipe without a lock, and Debian's archive on a mirror and in the snapshot archive.
+struct Case {
+    dir: tempfile::TempDir,
+    recipe: PathBuf,
+    archive: Archive,
+    mirror: Server,
+    snapshot: Snapshot,
+}
+
+impl Case {
+    fn new() -> Self {
+        reference();
+        let dir = scratch_beside_store();
+        let lock = recipe_copy(dir.path(), "vm-1node").with_extension("lock");
+        let site = dir.path().join("site");
+        let archive = Archive::of_lock(&site, &lock, "amd64");
+        mirror(&site, &lock);
+        let recipe = dir.path().join("own.toml");
+        fs_err::write(&recipe, RECIPE).unwrap();
+        Self {
+            mirror: Server::start(&site),
+            snapshot: Snapshot::start(&site),
+            dir,
+            recipe,
+            archive,
+        }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    fn imgbuild(&self, apt: &AptSources, verb: &str, recipe: &Path, store: &Path) -> Command {
+        let mut command = imgbuild();
+        command.arg(verb).arg(recipe);
+        command.env("XDG_CONFIG_HOME", self.path("config"));
+        isolate(&mut command, store, None);
+        apt.wrap(self.snapshot.add_to(&mut command))
+    }
+
+    fn lock(&self, apt: &AptSources) -> Command {
+        let mut command = self.imgbuild(apt, "lock", &self.recipe, &shared_store());
+        command.arg("--keyring").arg(self.archive.keyring());
+        command
+    }
+
+    /// A store that lacks the smallest packages of a lock.
+    fn store_without(&self, count: usize, lock: &Path) -> PathBuf {
+        let mut missing = packages(lock);
+        missing.sort_by_key(|package| package.size);
+        missing.truncate(count);
+        let store = self.path("store");
+        cloned_store(&store, |name| {
+            name.starts_with("base-layer:")
+                || missing.iter().any(|package| {
+                    name == package.sha256 || name == format!("unpack:{}", package.name)
+                })
+        });
+        store
+    }
+}
+
+/// Runs a command that must succeed and returns its standard error.
+#[track_caller]
+fn stderr(command: &mut Command) -> String {
+    must_fail(command, 0)
+}
+
+#[test]
+fn locks_from_the_snapshot_archive_without_a_mirror() {
+    let case = Case::new();
+    for apt in [
+        AptSources::none(&case.path("none")),
+        AptSources::ubuntu(&case.path("ubuntu")),
+    ] {
+        let log = stderr(&mut case.lock(&apt));
+        assert_eq!(log.matches(NOTE).count(), 1, "{log}");
+        assert_says(&log, &["[mirror]", "~/.config/imgbuild/config.toml"]);
+        assert!(!log.contains("127.0.0.1:1/"), "asked a vendor: {log}");
+    }
+    let names =
+        |lock: &Path| -> Vec<String> { packages(lock).into_iter().map(|it| it.sha256).collect() };
+    assert_eq!(
+        names(&case.path("own.lock")),
+        names(&case.path("vm-1node.lock"))
+    );
+
+    let offline = must_fail(
+        case.lock(&AptSources::none(&case.path("none")))
+            .arg("--offline"),
+        5,
+    );
+    assert_says(&offline, &["omit --offline"]);
+    assert!(!offline.contains(NOTE), "{offline}");
+}
+
+#[test]
+fn known_mirrors_keep_the_snapshot_archive_unused() {
+    let case = Case::new();
+    let url = case.mirror.url("debian");
+    let log = stderr(&mut case.lock(&AptSources::cloud_image(&case.path("cloud"), &url)));
+    assert!(!log.contains(NOTE), "{log}");
+
+    let settings = case.path("config/imgbuild/config.toml");
+    fs_err::create_dir_all(settings.parent().unwrap()).unwrap();
+    fs_err::write(&settings, format!("[mirror]\nurls = [\"{url}\"]\n")).unwrap();
+    let apt = AptSources::none(&case.path("none"));
+    let log = stderr(&mut case.lock(&apt));
+    assert!(!log.contains(NOTE), "{log}");
+    assert_eq!(case.snapshot.asked(), [""; 0]);
+
+    fs_err::write(&settings, "[mirror]\nurls = [\"near.example\"]\n").unwrap();
+    let error = must_fail(&mut case.lock(&apt), 5);
+    assert_says(&error, &["[mirror] in config.toml", "near.example"]);
+}
+
+#[test]
+fn the_snapshot_archive_supplies_what_a_mirror_lacks() {
+    let case = Case::new();
+    let apt = AptSources::none(&case.path("none"));
+    std::os::unix::fs::symlink("debian", case.path("site/apt-proxy")).unwrap();
+    let log = stderr(
+        case.lock(&apt)
+            .args(["--mirror", &case.mirror.url("apt-proxy")]),
+    );
+    assert_says(&log, &["Debian's security updates", NOTE]);
+    assert!(!log.contains("warning"), "{log}");
+    let asked = case.snapshot.asked();
+    assert!(
+        asked
+            .iter()
+            .any(|path| path.ends_with("trixie-security/InRelease"))
+    );
+    assert!(
+        !asked.iter().any(|path| path.starts_with("archive/debian/")),
+        "{asked:?}"
+    );
+
+    let log = stderr(case.lock(&apt).args(["--mirror", &case.mirror.url("typo")]));
+    assert_says(
+        &log,
+        &["warning", "typo/dists/trixie/InRelease", "404", NOTE],
+    );
+}
+
+#[test]
+fn a_build_waits_for_the_snapshot_archive() {
+    let case = Case::new();
+    let recipe = case.path("vm-1node.toml");
+    let store = case.store_without(12, &recipe.with_extension("lock"));
+    // The archive has imported the packages within a day after the lock's time.
+    let lock: toml::Table = fs_err::read_to_string(recipe.with_extension("lock"))
+        .unwrap()
+        .parse()
+        .unwrap();
+    let time = lock["debian"]["snapshot"].as_str().unwrap();
+    case.snapshot.import_after(time);
+    let build = || {
+        let mut build = case.imgbuild(
+            &AptSources::none(&case.path("none")),
+            "build",
+            &recipe,
+            &store,
+        );
+        build.arg("--out").arg(case.path("out"));
+        build
+    };
+
+    case.snapshot.limit(5, 3600);
+    let error = must_fail(&mut build(), 5);
+    assert_says(
+        &error,
+        &[
+            "limits requests (status 429) and asks to wait",
+            "again later",
+        ],
+    );
+
+    case.snapshot.limit(20, 2);
+    let log = stderr(&mut build());
+    assert_eq!(log.matches(NOTE).count(), 1, "{log}");
+    assert_says(&log, &["waiting", "which limits requests (status 429)"]);
+    assert_eq!(sums(&case.path("out")), reference());
+}
+
+/// The only test of the real address, in a namespace without a network.
+#[test]
+fn locking_without_a_network_names_the_snapshot_archive() {
+    let case = Case::new();
+    let mut lock = AptSources::none(&case.path("none")).command("unshare");
+    lock.args(["--net", env!("CARGO_BIN_EXE_imgbuild"), "lock"]);
+    lock.arg(&case.recipe)
+        .arg("--store")
+        .arg(case.path("store"));
+    lock.env("XDG_CONFIG_HOME", case.path("config"));
+    let error = must_fail(lock.env_remove("IMGBUILD_SNAPSHOT_ARCHIVE"), 5);
+    assert_says(
+        &error,
+        &[
+            "https://snapshot.debian.org/archive/debian/2",
+            "check the network",
+        ],
+    );
+    assert!(!case.path("own.lock").exists());
+}
