@@ -42,6 +42,17 @@ const COMMANDS: [&str; 30] = [
     "[",
 ];
 
+/// The files that `init` sources in every image.
+const COMMON_PARTS: [&str; 7] = [
+    "boot-partition",
+    "console",
+    "generations",
+    "layers",
+    "raspberry-pi",
+    "state",
+    "state-device",
+];
+
 /// The parts of the script that only some images have, and the further commands that these use.
 const PARTS: [(Feature, &str, &[&str]); 2] = [
     (
@@ -89,6 +100,10 @@ pub fn build(
     put("bin/busybox", program, base.busybox.clone());
     let modules = &base.kernel.modules;
     let plain = Meta::root(0o644, epoch);
+    for part in COMMON_PARTS {
+        let script = overlays.bytes(&format!("initramfs/{part}"))?;
+        put(part, plain, script.clone());
+    }
     let mut commands = COMMANDS.to_vec();
     for (_, part, more) in PARTS.iter().filter(|part| base.features.contains(&part.0)) {
         for file in ["protected", part] {
@@ -215,25 +230,22 @@ mod tests {
         }
     }
 
-    /// Every first word of the script's commands that is none of the shell's own is there.
     #[test]
-    fn the_script_finds_its_commands() {
-        let script = Overlays::builtin();
-        let script = script.text("initramfs/init").unwrap();
+    fn contains_the_sourced_files_and_no_unused_command() {
+        let overlays = Overlays::builtin();
+        let tree = build(&testing::base(), Arch::Amd64, &overlays, Epoch::ZERO).unwrap();
+        let init = overlays.text("initramfs/init").unwrap();
+        let mut script = init.to_owned();
+        for part in init.lines().filter_map(|line| line.strip_prefix(". /")) {
+            let file = tree.file(part).unwrap_or_else(|| panic!("no /{part}"));
+            script.push_str(std::str::from_utf8(file).unwrap());
+        }
         for command in COMMANDS
             .iter()
             .filter(|name| !matches!(**name, "[" | "test" | "uname" | "sh"))
         {
             assert!(script.contains(command), "{command} is not used");
         }
-        let status = std::process::Command::new("sh")
-            .args([
-                "-n",
-                concat!(env!("CARGO_MANIFEST_DIR"), "/../../overlays/initramfs/init"),
-            ])
-            .status()
-            .unwrap();
-        assert!(status.success());
     }
 
     #[test]

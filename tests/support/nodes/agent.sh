@@ -36,6 +36,7 @@ case "$*" in
     *is-enabled*) exit 1 ;;
 esac
 END
+cp -r "$agent.d" root/usr/lib/imgbuild/
 install "$agent" root/usr/lib/imgbuild/agent
 # Digests are taken at the lowest priority, which is none where others compile.
 rm root/usr/bin/setsid
