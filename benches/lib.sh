@@ -130,7 +130,7 @@ measure_floor() { # RECIPE
   rm -rf "$dir/tree"
   mkdir "$dir/tree"
   local kind layer
-  for kind in base-layer etcd-layer; do
+  for kind in base-layer modules-layer etcd-layer; do
     layer=$(grep -rhA1 '"layer"' "$dir/store/results/$kind" | grep -oE '[0-9a-f]{64}')
     unsquashfs -quiet -no-progress -dest "$dir/tree/$kind" \
       "$dir/store/objects/${layer:0:2}/$layer" >/dev/null

@@ -43,7 +43,7 @@ pub struct DeployReport {
 pub struct NodeReport {
     pub node: String,
     pub effect: Effect,
-    /// `kernel`, `operating system`, `etcd`, and paths of the node's own files.
+    /// `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`), and paths of the node's own files.
     pub changes: Vec<String>,
     /// How much is to be sent.
     pub size: ByteSize,

@@ -33,6 +33,15 @@ pub struct UpdateReport {
     pub what: String,
 }
 
+impl UpdateReport {
+    /// Whether the node runs the update script of 1830d8f, which cannot read today's releases and
+    /// does not report a remedy.
+    pub fn needs_deploy(&self) -> bool {
+        self.what
+            .starts_with("no update: the release has none for ")
+    }
+}
+
 /// Asks how updates stand.
 pub fn status(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<UpdateStatus, ApiError> {
     let values = first(addresses, |at| client.values(at, PREFIX))?;

@@ -8,6 +8,7 @@ mod services;
 mod state;
 
 pub use error::ComposeError;
+pub(crate) use kernel::MODULES;
 pub use kernel::{EfiPrograms, InstalledKernel};
 pub use request::{BaseRequest, PackageChoices};
 
@@ -36,7 +37,7 @@ fn done_here(skipped: &BTreeSet<String>) -> BTreeSet<String> {
 /// A composed root file system and what starts it.
 #[derive(Clone, Debug)]
 pub struct BaseSystem {
-    /// The content of the base layer.
+    /// The content of the base layer and of the modules layer.
     pub tree: Tree,
     /// What the packages' scripts could not do.
     pub problems: Vec<Problem>,

@@ -29,6 +29,7 @@ pub mod packages;
 pub mod prune;
 mod requested_packages;
 mod resolve;
+mod split;
 #[cfg(test)]
 mod testing;
 pub mod units;

@@ -14,8 +14,17 @@ const NODE: &str = "etcd-0";
 
 #[test]
 fn a_node_of_1830d8f_is_renewed_and_deployed() {
+    renew_deploy_and_roll_back("1830d8f");
+}
+
+#[test]
+fn a_node_of_2e30602_is_renewed_and_deployed() {
+    renew_deploy_and_roll_back("2e30602");
+}
+
+fn renew_deploy_and_roll_back(commit: &str) {
     let _turn = boot_slots::machine();
-    let older = Older::compile("1830d8f");
+    let older = Older::compile(commit);
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = older.recipe_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();

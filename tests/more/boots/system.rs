@@ -198,7 +198,7 @@ fn nodes_share_what_does_not_differ() {
     let (plain, other) = (layers("plain"), layers("other"));
     assert!(plain[0].starts_with("00-base-amd64-") && other[0].starts_with("00-base-amd64-"));
     assert_ne!(plain[0], other[0]);
-    assert_eq!(plain[1], other[1], "etcd is the same");
+    assert_eq!(plain[1..3], other[1..3], "modules and etcd are the same");
 
     let has_less = |node: &str, layer: &str| {
         let file = dir.path().join(node).join("layers").join(layer);

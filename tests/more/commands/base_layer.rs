@@ -1,5 +1,5 @@
-//! The base layer holds what the packages hold: files, owners, modes, sizes and link targets as
-//! `dpkg-deb -c` lists them, as unsquashfs sees the layer. Which files `overlays/base/prune.txt`
+//! The base and modules layers hold what the packages hold: files, owners, modes, sizes and link targets as
+//! `dpkg-deb -c` lists them, as unsquashfs sees the layers. Which files `overlays/base/prune.txt`
 //! leaves out is told by bash, whose patterns the list uses. Nothing that is expected comes from
 //! the builder's own code; whatever differs is named here, with its reason.
 
@@ -294,7 +294,14 @@ fn compare(recipe: &str) {
     let out = dir.path().join("out");
     must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
     let file = extract_layer(&out, "00-base-", dir.path());
-    let layer = layer(&file);
+    let modules = layer(&extract_layer(
+        &out,
+        "05-modules-",
+        &dir.path().join("modules"),
+    ));
+    let mut layer = layer(&file);
+    assert!(!layer.keys().any(|path| path.contains(".ko")));
+    layer.extend(modules);
     let (users, groups) = (ids(&file, "etc/passwd"), ids(&file, "etc/group"));
     let shipped = shipped(&recipe.with_extension("lock"), &users, &groups);
     let files = shipped

@@ -147,6 +147,10 @@ fn every_damaged_object_is_made_anew_and_the_images_stay_the_same() {
         // etcd layer leads to its programs, and those to the archive.
         let objects = [
             ("base-layer:amd64", case.output("base-layer:amd64", "layer")),
+            (
+                "modules-layer:amd64",
+                case.output("modules-layer:amd64", "layer"),
+            ),
             ("boot:vm", case.output("boot:vm", "boot")),
             ("etcd-layer:amd64", case.output("etcd-layer:amd64", "layer")),
             ("unpack:libc6", case.output("unpack:libc6", "package")),

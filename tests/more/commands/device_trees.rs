@@ -111,13 +111,14 @@ fn compatible(device_tree: &Path) -> BTreeSet<String> {
     found
 }
 
-/// The modules of the base layer on a boot partition.
+/// The modules on a boot partition.
 fn modules(boot: &Path) -> BTreeSet<String> {
-    let layers = fs_err::read_dir(boot.join("layers")).unwrap();
-    let mut layers = layers.map(|entry| entry.unwrap().path());
-    let is_base = |path: &PathBuf| path.to_str().unwrap().contains("/00-base-");
-    let base = layers.find(is_base).unwrap();
-    let listing = tool("unsquashfs", &["-l", base.to_str().unwrap()]);
+    let layer = fs_err::read_dir(boot.join("layers"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .find(|path: &PathBuf| path.to_str().unwrap().contains("/05-modules-"))
+        .unwrap();
+    let listing = tool("unsquashfs", &["-l", layer.to_str().unwrap()]);
     let files = listing
         .lines()
         .filter_map(|line| line.rsplit('/').next()?.split_once(".ko"));

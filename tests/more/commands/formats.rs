@@ -323,7 +323,7 @@ fn the_layers_are_those_of_the_images() {
         let boot = dir.path().join(node);
         extract_boot(&files.path(node, ".img"), &boot);
         let layers = names(&boot.join("layers"));
-        assert_eq!(layers.len(), 3, "{layers:?}");
+        assert_eq!(layers.len(), 4, "{layers:?}");
         for layer in layers {
             same(
                 &boot.join("layers").join(&layer),
@@ -332,7 +332,7 @@ fn the_layers_are_those_of_the_images() {
         }
     }
     let all = names(&files.out.join("layers"));
-    assert_eq!(all.len(), 2 + NODES.len(), "{all:?}");
+    assert_eq!(all.len(), 3 + NODES.len(), "{all:?}");
 }
 
 #[test]
@@ -419,11 +419,11 @@ fn files_of_earlier_builds_go_when_nothing_needs_them() {
     must(later.env("SOURCE_DATE_EPOCH", "1800000000"));
     assert_ne!(shared(&out), before);
     let layers = names(&out.join("layers"));
-    assert_eq!(layers.len(), 3, "layers were not asked for and stay");
+    assert_eq!(layers.len(), 4, "layers were not asked for and stay");
     let mut later = build(&recipe, &out, "layers");
     must(later.env("SOURCE_DATE_EPOCH", "1800000000"));
     let renewed = names(&out.join("layers"));
-    assert_eq!(renewed.len(), 3);
+    assert_eq!(renewed.len(), 4);
     assert!(layers.iter().all(|layer| !renewed.contains(layer)));
     shared(&out);
 }

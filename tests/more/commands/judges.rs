@@ -159,7 +159,7 @@ fn boot_volumes() {
             let hidden = format!("hidden sectors {}", boot_offset(&image) / 512);
             assert_has(&kind, &[&hidden]);
             let listing = tool("mdir", &["-/", "-b", "-i", text(&volume), "::"]);
-            for layer in ["00-base-", "10-etcd-", "20-"] {
+            for layer in ["00-base-", "05-modules-", "10-etcd-", "20-"] {
                 let path = format!("::/layers/{layer}");
                 let count = listing
                     .lines()
@@ -174,7 +174,7 @@ fn boot_volumes() {
 #[test]
 fn layers() {
     for built in [Built::vm(), Built::pi(), Built::pi64()] {
-        for begins in ["00-base-", "10-etcd-", "20-"] {
+        for begins in ["00-base-", "05-modules-", "10-etcd-", "20-"] {
             let layer = built.layer(begins);
             let info = tool("unsquashfs", &["-s", text(&layer)]);
             assert_has(

@@ -24,6 +24,7 @@ mod formats;
 mod interruptions;
 mod judges;
 mod kubeadm;
+mod layers;
 mod mirrors;
 mod moving;
 mod names;

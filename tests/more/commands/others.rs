@@ -55,7 +55,7 @@ fn nodes_without_etcd_are_built_and_changed() {
     let boot = dir.path().join("boot");
     extract_boot(&out.join("ns1.img"), &boot);
     let layers = fs_err::read_dir(boot.join("layers")).unwrap();
-    assert_eq!(layers.count(), 2, "the base layer and the node's own");
+    assert_eq!(layers.count(), 3, "base, modules and the node's own");
 
     let nodes = Machines::start_nodes(&recipe, &out, &[("ns1", "10.40.0.11")]);
     let status = must(nodes.imgbuild("status").arg("--json"));

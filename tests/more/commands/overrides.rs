@@ -71,9 +71,9 @@ fn a_node_has_a_disk_and_an_etcd_layer_of_its_own() {
     let of = |node: &str| layers(&after.join(format!("{node}.img")), dir.path());
     let (first, second) = (of("etcd-0"), of("etcd-1"));
     assert!(first[0].starts_with("00-base-amd64-"), "{first:?}");
-    assert_eq!(first[0], second[0], "one base system");
-    assert!(second[1].starts_with("10-etcd-amd64-"), "{second:?}");
-    assert_ne!(first[1], second[1], "etcd lies elsewhere");
+    assert_eq!(first[..2], second[..2], "one base system");
+    assert!(second[2].starts_with("10-etcd-amd64-"), "{second:?}");
+    assert_ne!(first[2], second[2], "etcd lies elsewhere");
 
     // Thin disks: one that both share before, one for each of the two kinds after.
     let shared = |out: &Path| -> Vec<PathBuf> {

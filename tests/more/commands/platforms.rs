@@ -331,7 +331,7 @@ fn unpack(file: &Path) {
     extract_boot(&any_image(&to.join("out")), &boot);
     let script = "mkdir initramfs
         zstd -dc boot/initrd.img | (cd initramfs && cpio --quiet -idm --no-absolute-filenames)
-        unsquashfs -quiet -no-progress -dest system boot/layers/00-base-* usr/lib/modules
+        unsquashfs -quiet -no-progress -dest system boot/layers/05-modules-* usr/lib/modules
         ln -s usr/lib system/lib
         ln -s /modules initramfs/lib/modules/$(uname -r) 2>/dev/null || :";
     let mut shell = Command::new("sh");

@@ -3,12 +3,11 @@
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, files_below, isolate, isolated_build, object, sha256,
-    store_with_etcd, sums, what,
+    assert_says, cloned_store, files_below, isolate, object, store_with_etcd, sums, what,
 };
 use crate::support::fixtures::other_builder::{Stranger, content, own_build};
-use crate::support::servers::debian_archive::{Archive, now};
-use crate::support::{any_image, extract_boot, imgbuild, must, must_fail, shared_store, tool};
+use crate::support::servers::debian_archive::Archive;
+use crate::support::{imgbuild, must, must_fail, tool};
 use imgbuild_base::{Digest, Epoch, Meta, TreePath};
 use imgbuild_formats::squashfs;
 use std::io::Cursor;
@@ -129,51 +128,6 @@ fn check_passes_and_finds_an_injected_difference() {
     }
     must(&mut build());
     assert_eq!(sums(&out), good);
-}
-
-/// What is sent to nodes: a new package changes the base layer, and neither the kernel's files nor the layer
-/// with etcd.
-#[test]
-fn one_more_package_leaves_kernel_and_etcd_as_they_are() {
-    drop(own_build("vm-1node"));
-    let dir = crate::support::fixtures::inputs::scratch_beside_store();
-    let recipe = release_recipe(dir.path());
-    let archive = Archive::of_lock(
-        &dir.path().join("archive"),
-        &recipe.with_extension("lock"),
-        "amd64",
-    );
-    let site = release_site(&dir.path().join("upstream"));
-    let options = ["--etcd-mirror", &format!("file://{}", site.display())];
-    must(&mut lock(&recipe, &archive, &options));
-    let parts = |name: &str| {
-        let out = dir.path().join(name);
-        let mut build = isolated_build(&recipe, &out, &shared_store(), Some(&archive.mirror()));
-        must(build.args(options));
-        let boot = dir.path().join(format!("{name}-boot"));
-        extract_boot(&any_image(&out), &boot);
-        let layer = |begins: &str| {
-            let layers = files_below(&boot.join("layers")).into_iter();
-            let name = |path: &Path| path.file_name().unwrap().to_str().unwrap().to_owned();
-            let mut found = layers.filter(|path| name(path).starts_with(begins));
-            sha256(&found.next().unwrap())
-        };
-        let kernel = sha256(&boot.join("vmlinuz"));
-        (layer("00-base"), layer("10-etcd"), kernel)
-    };
-    let (base, etcd, kernel) = parts("before");
-
-    archive.put_new("tcpdump");
-    archive.sign(now() - 60, now() + 86_400);
-    let text = fs_err::read_to_string(&recipe).unwrap();
-    let more = text.replace("[image]\n", "[image]\npackages = [\"tcpdump\"]\n");
-    assert_ne!(text, more);
-    fs_err::write(&recipe, more).unwrap();
-    let said = must(&mut lock(&recipe, &archive, &options));
-    assert_says(&said, &["tcpdump"]);
-    let (new_base, new_etcd, new_kernel) = parts("after");
-    assert_ne!(base, new_base);
-    assert_eq!((etcd, kernel), (new_etcd, new_kernel));
 }
 
 /// Puts a base layer into the store that has another file at `path` than the packages give.

@@ -1,6 +1,7 @@
 //! Nodes that update themselves from a release, one after the other, by what their images have for it.
 
 use crate::agent::{released_agents_are_understood, takes_only_what_is_right};
+use crate::layers::stages_a_release_that_removes_or_reorders_layers;
 use crate::page::names_the_members_that_do_not_answer;
 use crate::released::kept;
 use crate::support::fixtures::inputs::{files_below, own_recipe, scratch_beside_store};
@@ -9,7 +10,7 @@ use crate::support::nodes::systems::{Node, Site};
 use crate::support::program::json_output::message;
 use crate::support::servers::cache_storage::RCLONE;
 use crate::support::tools::conda;
-use crate::support::{build, etcd_binaries, imgbuild, must, repository};
+use crate::support::{build, etcd_binaries, imgbuild, must, on_boot_partition, repository};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -231,6 +232,10 @@ fn five_nodes_update_themselves_one_after_the_other() {
     let mut nodes = [0, 1, 2, 3, 4].map(|number| {
         let name = format!("etcd-{number}");
         let image = images.join(format!("{name}.img"));
+        // Older images have no modules layer, so these nodes get one more layer than they had.
+        if number >= 2 {
+            on_boot_partition("mdel", &image, &["::layers/05-*"]);
+        }
         Node::new(&site, &name, &format!("10.40.0.1{number}"), &image)
     });
     let mut released = kept("node/update");
@@ -242,6 +247,7 @@ fn five_nodes_update_themselves_one_after_the_other() {
     nodes.iter().for_each(Node::wait);
     takes_only_what_is_right(&nodes[0]);
     released_agents_are_understood(&nodes[0]);
+    stages_a_release_that_removes_or_reorders_layers(&nodes[0]);
     names_the_members_that_do_not_answer(&mut nodes);
     let updates = |words: &[&str]| {
         let mut updates = imgbuild();
@@ -292,6 +298,9 @@ fn five_nodes_update_themselves_one_after_the_other() {
     all_say(&said, "up to date");
     assert_eq!((restarts, site.most_away()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("good")));
+    for node in &nodes {
+        must_run(node, &["sh", "-c", "ls /usr/lib/modules/*/modules.dep"]);
+    }
 
     // A bad one: a single node tries it and goes back.
     publisher.serve(&broken);

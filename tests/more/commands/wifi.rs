@@ -69,7 +69,7 @@ fn from_wired_to_wifi_packages_and_files_change_as_listed() {
         let layer = extract_layer(out.path(), layer, dir.path());
         must(Command::new("unsquashfs").arg("-lln").arg(layer))
     };
-    let base = files("00-base");
+    let base = files("00-base") + &files("05-modules");
     for file in [
         "/usr/sbin/wpa_supplicant",
         "/usr/lib/systemd/system/wpa_supplicant@.service",

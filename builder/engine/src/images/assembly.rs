@@ -48,8 +48,8 @@ impl<'a> Assembly<'a> {
         let steps = run.realise(&plan.graph, &plan.goals())?;
         run.protect(&plan.graph, &plan.root)?;
         let mut etcd = BTreeMap::new();
-        for (node, step) in &plan.etcd_layer_of {
-            etcd.insert(node.clone(), run.etcd_layer(plan.arch, step)?);
+        for (node, layer) in &plan.etcd_layer_of {
+            etcd.insert(node.clone(), run.shared_layer(plan.arch, layer)?);
         }
         let recipe = &request.project.recipe;
         let platforms = plan.platforms.iter().enumerate();

@@ -48,6 +48,8 @@ const fn tail(board: Board) -> ByteSize {
 pub struct LayerFile {
     /// The file's name below `layers/`; layers are stacked in the order of their names.
     pub name: String,
+    /// Its name in messages, such as "kernel modules".
+    pub label: String,
     pub body: Body,
 }
 
@@ -59,8 +61,11 @@ impl LayerFile {
     /// A node's own layer.
     pub fn own(name: String, mut squashfs: Vec<u8>) -> Self {
         squashfs.resize(squashfs.len().next_multiple_of(OWN_LAYER), 0);
-        let body = Body::new(squashfs);
-        Self { name, body }
+        Self {
+            name,
+            label: "node layer".to_owned(),
+            body: Body::new(squashfs),
+        }
     }
 }
 

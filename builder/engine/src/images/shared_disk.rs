@@ -45,16 +45,17 @@ impl SharedDisk {
         run: &Arc<Realisation>,
         boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
-        let outline = run.outline(&steps.base_layer)?;
+        let outline = run.outline(&steps.outline)?;
         let boot_digests = BootDigests::of(&run.result(&steps.boot)?);
         let boot_digests = boot_digests.ok_or_else(|| StepError::Incomplete {
             step: steps.boot.name().to_string(),
             what: "digest",
         })?;
-        let mut layers = vec![run.base_layer(plan.arch, &steps.base_layer)?];
-        if let Some(etcd) = &steps.etcd_layer {
-            layers.push(run.etcd_layer(plan.arch, etcd)?);
-        }
+        let layers = steps
+            .layers
+            .iter()
+            .map(|layer| run.shared_layer(plan.arch, layer))
+            .collect::<Result<Vec<_>, _>>()?;
         let options = layout::LayoutOptions {
             cluster: recipe.cluster.name.clone(),
             board: recipe.image.board,

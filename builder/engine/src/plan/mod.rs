@@ -5,10 +5,11 @@
 //! key. Here is which steps a recipe gives:
 //!
 //! ```text
-//! fetch:PACKAGE ─► unpack:PACKAGE ─┬─► compose ─┬─► base-layer ─┐
-//!                                  │            └─► boot ───────┤
-//!                                  ├─► etcd ─► etcd-layer ──────┼─► disk:NODE
-//!   go-toolchain ─┬─► go-modules ─►┤             node-layer:NODE┘
+//! fetch:PACKAGE ─► unpack:PACKAGE ─┬─► compose ─┬─► base-layer ────┐
+//!                                  │            ├─► modules-layer ─┤
+//!                                  │            └─► boot ──────────┤
+//!                                  ├─► etcd ─► etcd-layer ─────────┼─► disk:NODE
+//!   go-toolchain ─┬─► go-modules ─►┤                node-layer:NODE┘
 //!                 └───────────────►┤
 //!   fetch:ARCHIVE ────────────────►┘
 //! ```
@@ -23,6 +24,7 @@ pub mod facts;
 pub mod graph;
 pub mod handle;
 pub mod kind;
+mod layer;
 pub mod name;
 mod planner;
 pub mod programs;
@@ -33,12 +35,12 @@ pub use facts::Facts;
 pub use graph::StepGraph;
 pub use handle::{StepHandle, StepView};
 pub use kind::{Kind, ResultStorage};
+pub use layer::{LayerName, PlannedLayer};
 pub use name::StepName;
 pub use planner::{PlanInput, PlatformSteps};
 pub use step::{SharedStep, Step, StoredAs};
 
 use crate::steps::compose::ComposeBase;
-use crate::steps::etcd_layer::WriteEtcdLayer;
 use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
 use imgbuild_base::{Arch, Digest, Epoch, NodeName};
@@ -61,8 +63,8 @@ pub struct Plan {
     pub platforms: Vec<PlatformSteps>,
     /// Which of them a node has.
     pub platform_of: BTreeMap<NodeName, usize>,
-    /// The layer with etcd that a node has, if it has one.
-    pub etcd_layer_of: BTreeMap<NodeName, StepHandle<WriteEtcdLayer>>,
+    /// Each node's etcd layer, if it has one. Overlay archives need it without a platform.
+    pub etcd_layer_of: BTreeMap<NodeName, PlannedLayer>,
     /// For whom the store keeps what is built.
     pub root: PlanRoot,
 }
@@ -102,9 +104,8 @@ impl Plan {
                 add_disk(
                     &mut planner.graph,
                     &node.name,
-                    &platform.base_layer,
+                    &platform.layers,
                     &platform.boot,
-                    etcd_layer.as_ref(),
                     &node_layer,
                 );
                 let known = platforms.iter().position(|known| *known == platform);
@@ -158,10 +159,15 @@ impl Plan {
 
     /// The steps whose results disks and archives are put together from.
     pub fn goals(&self) -> BTreeSet<StepKey> {
-        let platforms = self.platforms.iter();
-        let below = platforms.flat_map(|it| [it.base_layer.key(), it.boot.key()]);
-        let etcd = self.etcd_layer_of.values().map(StepHandle::key);
-        below.chain(etcd).cloned().collect()
+        let boot_files = self.platforms.iter().map(|platform| platform.boot.key());
+        self.platforms
+            .iter()
+            .flat_map(|platform| &platform.layers)
+            .chain(self.etcd_layer_of.values())
+            .map(PlannedLayer::key)
+            .chain(boot_files)
+            .cloned()
+            .collect()
     }
 }
 

@@ -4,6 +4,7 @@ use super::error::PlanError;
 use super::facts::Input;
 use super::graph::StepGraph;
 use super::handle::StepHandle;
+use super::layer::{LayerName, PlannedLayer};
 use super::programs::{self, LONGEST};
 use crate::lock::Lock;
 use crate::lock::selection::features;
@@ -13,6 +14,7 @@ use crate::steps::compose::ComposeBase;
 use crate::steps::etcd::ProvideEtcd;
 use crate::steps::etcd_layer::{EtcdContainer, WriteEtcdLayer};
 use crate::steps::fetch::FetchPackage;
+use crate::steps::modules_layer::WriteModulesLayer;
 use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
@@ -58,10 +60,12 @@ pub struct PlanInput<'a> {
 /// or firmware.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlatformSteps {
-    pub base_layer: StepHandle<WriteBaseLayer>,
+    /// The shared layers, lowest first.
+    pub layers: Vec<PlannedLayer>,
+    /// The step that stores the outline against which node layers are composed.
+    pub outline: StepHandle<WriteBaseLayer>,
     /// Makes what the board starts from.
     pub boot: StepHandle<MakeBootFiles>,
-    pub etcd_layer: Option<StepHandle<WriteEtcdLayer>>,
     pub image: NodeImage,
 }
 
@@ -161,13 +165,21 @@ impl<'a> Planner<'a> {
     pub(super) fn platform(
         &mut self,
         node: &Node,
-        etcd_layer: Option<&StepHandle<WriteEtcdLayer>>,
+        etcd_layer: Option<&PlannedLayer>,
     ) -> Result<PlatformSteps, PlanError> {
         let base = self.base(node)?;
+        let base_layer = self.base_layer(&base);
+        let mut layers = vec![
+            PlannedLayer::new(LayerName::BASE, base_layer.clone()),
+            PlannedLayer::new(LayerName::MODULES, self.modules_layer(&base)),
+        ];
+        layers.extend(etcd_layer.cloned());
+        // Generation 0 is stacked by file name, later generations and signed systems by this list.
+        layers.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(PlatformSteps {
-            base_layer: self.base_layer(&base),
+            layers,
+            outline: base_layer,
             boot: self.boot(node, &base),
-            etcd_layer: etcd_layer.cloned(),
             image: node.image,
         })
     }
@@ -234,6 +246,14 @@ impl<'a> Planner<'a> {
         self.graph.add(base.name().subject(), BASE_COST, layer)
     }
 
+    fn modules_layer(&mut self, base: &StepHandle<ComposeBase>) -> StepHandle<WriteModulesLayer> {
+        let layer = WriteModulesLayer {
+            base: base.clone(),
+            squash: self.squash,
+        };
+        self.graph.add(base.name().subject(), BASE_COST, layer)
+    }
+
     fn boot(&mut self, node: &Node, base: &StepHandle<ComposeBase>) -> StepHandle<MakeBootFiles> {
         let args = node.system.kernel.args.iter();
         let encrypt = Some(node.image.encrypt).filter(Encryption::is_on);
@@ -268,10 +288,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The layer with etcd's programs, where a node has them.
-    pub(super) fn etcd_layer(
-        &mut self,
-        node: &Node,
-    ) -> Result<Option<StepHandle<WriteEtcdLayer>>, PlanError> {
+    pub(super) fn etcd_layer(&mut self, node: &Node) -> Result<Option<PlannedLayer>, PlanError> {
         let Some((source, bin_dir)) = node.programs() else {
             return Ok(None);
         };
@@ -285,7 +302,8 @@ impl<'a> Planner<'a> {
             let run = |node: &Node| node.member().map(|member| member.etcd.run);
             (other.programs(), run(other)) == (node.programs(), run(node))
         });
-        Ok(Some(self.graph.add(subject, BASE_COST, layer)))
+        let step = self.graph.add(subject, BASE_COST, layer);
+        Ok(Some(PlannedLayer::new(LayerName::ETCD, step)))
     }
 
     fn container(&self, node: &Node) -> Result<Option<EtcdContainer>, PlanError> {

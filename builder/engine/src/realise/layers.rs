@@ -3,11 +3,8 @@
 use super::error::StepError;
 use super::realisation::Realisation;
 use crate::images::layout::LayerFile;
-use crate::plan::{Plan, StepHandle};
+use crate::plan::{Plan, PlannedLayer};
 use crate::resources::Resources;
-use crate::steps::base_layer::WriteBaseLayer;
-use crate::steps::etcd_layer::WriteEtcdLayer;
-use crate::steps::squash::LAYER;
 use imgbuild_base::{Arch, Body, Digest, Events};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
@@ -19,56 +16,42 @@ pub struct SharedLayer {
     /// Its file's name below `layers/` on a boot partition.
     pub name: String,
     pub digest: Digest,
-    step: LayerStep,
+    planned: PlannedLayer,
 }
 
-/// The step that writes a layer.
-#[derive(Clone, Debug)]
-enum LayerStep {
-    Base(StepHandle<WriteBaseLayer>),
-    Etcd(StepHandle<WriteEtcdLayer>),
+impl SharedLayer {
+    /// Its name in messages.
+    pub fn label(&self) -> &str {
+        self.planned.name.label()
+    }
 }
 
 impl Realisation {
     /// Reads a layer. One that is damaged is made again.
     pub(crate) fn layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
-        let (object, name) = match &layer.step {
-            LayerStep::Base(step) => (self.object(step, LAYER)?, step.name()),
-            LayerStep::Etcd(step) => (self.object(step, LAYER)?, step.name()),
-        };
+        let object = layer.planned.step.read(self)?;
         if object.digest() != layer.digest {
-            let step = name.to_string();
+            let step = layer.planned.step.view().name.to_string();
             return Err(StepError::Changed { step });
         }
         Ok(LayerFile {
             name: layer.name.clone(),
+            label: layer.label().to_owned(),
             body: Body::known(object.bytes().clone(), object.digest()),
         })
     }
 
-    pub(crate) fn base_layer(
+    /// Looks up a layer in the store, without reading it.
+    pub(crate) fn shared_layer(
         &self,
         arch: Arch,
-        step: &StepHandle<WriteBaseLayer>,
+        planned: &PlannedLayer,
     ) -> Result<SharedLayer, StepError> {
-        let digest = self.digest(step, LAYER)?;
+        let digest = planned.step.digest(self)?;
         Ok(SharedLayer {
-            name: format!("00-base-{arch}-{}.squashfs", digest.short()),
+            name: planned.name.file_name(arch, digest),
             digest,
-            step: LayerStep::Base(step.clone()),
-        })
-    }
-
-    pub(crate) fn etcd_layer(
-        &self,
-        arch: Arch,
-        step: &StepHandle<WriteEtcdLayer>,
-    ) -> Result<SharedLayer, StepError> {
-        let digest = self.digest(step, LAYER)?;
-        Ok(SharedLayer {
-            name: format!("10-etcd-{arch}-{}.squashfs", digest.short()),
-            digest,
-            step: LayerStep::Etcd(step.clone()),
+            planned: planned.clone(),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Writes the base system as a layer.
+//! Writes the base system, without the kernel's modules, as a layer.
 
 use super::compose::ComposeBase;
 use super::packed_tree;
@@ -10,7 +10,7 @@ use imgbuild_base::Tree;
 use imgbuild_system::{BaseSystem, check, outline};
 use std::sync::Arc;
 
-/// The name of a base layer's packed outline among the step's objects.
+/// The name of the packed outline among the step's objects. It covers the modules layer too.
 const OUTLINE: &str = "outline";
 
 #[derive(Debug)]
@@ -23,8 +23,8 @@ impl Step for WriteBaseLayer {
     const KIND: Kind = Kind {
         name: "base-layer",
         // 2: with an outline instead of two ids. 3: blocks carry checksums. 4: which lie where
-        // Linux reads them.
-        version: 4,
+        // Linux reads them. 5: without the kernel's modules.
+        version: 5,
         doing: ("writing the base layer", "writing the base layer for {}"),
         kept: ResultStorage::Store,
         is_shared: true,
@@ -52,7 +52,7 @@ impl StoredStep for WriteBaseLayer {
             run.events
                 .warn(format!("{warning}, which is missing from the image"));
         }
-        let layer = run.squash(&base.tree, self.squash)?;
+        let layer = run.squash(&base.base_layer(), self.squash)?;
         let outline = run.put(&[&packed_tree::encode(&outline(&base.tree))?])?;
         Ok(Products::default()
             .object(LAYER, &layer)

@@ -12,6 +12,7 @@ pub mod etcd;
 pub mod etcd_layer;
 pub mod fetch;
 pub mod go;
+pub mod modules_layer;
 pub mod node;
 pub(crate) mod packed_tree;
 pub mod reproduce;
@@ -28,14 +29,15 @@ mod tests {
     /// Both are part of every key: what changes here makes all stored results of the kind again.
     #[test]
     fn names_and_versions_of_kinds_change_on_purpose_only() {
-        let all: [(Kind, &str, u32); 16] = [
+        let all: [(Kind, &str, u32); 17] = [
             (fetch::FetchPackage::KIND, "fetch", 1),
             (fetch::FetchRelease::KIND, "fetch", 1),
             (go::FetchToolchain::KIND, "go-toolchain", 1),
             (go::FetchModules::KIND, "go-modules", 1),
             (unpack::UnpackPackage::KIND, "unpack", 3),
             (compose::ComposeBase::KIND, "compose", 2),
-            (base_layer::WriteBaseLayer::KIND, "base-layer", 4),
+            (base_layer::WriteBaseLayer::KIND, "base-layer", 5),
+            (modules_layer::WriteModulesLayer::KIND, "modules-layer", 1),
             (boot_files::MakeBootFiles::KIND, "boot", 4),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),

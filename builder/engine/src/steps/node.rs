@@ -1,11 +1,9 @@
 //! What is made for one node: its layer, its disk image, its archive. These hold keys or are the user's:
 //! they never enter the store, and `images` makes them without the graph, which only shows them.
 
-use super::base_layer::WriteBaseLayer;
 use super::boot_files::MakeBootFiles;
-use super::etcd_layer::WriteEtcdLayer;
 use crate::plan::facts::Input;
-use crate::plan::{Facts, Kind, ResultStorage, StepGraph, StepHandle};
+use crate::plan::{Facts, Kind, PlannedLayer, ResultStorage, StepGraph, StepHandle};
 use imgbuild_base::NodeName;
 
 /// Makes a node's layer, in memory.
@@ -56,16 +54,14 @@ pub(crate) fn add_node_layer(
 pub(crate) fn add_disk(
     graph: &mut StepGraph,
     node: &NodeName,
-    base_layer: &StepHandle<WriteBaseLayer>,
+    layers: &[PlannedLayer],
     boot: &StepHandle<MakeBootFiles>,
-    etcd_layer: Option<&StepHandle<WriteEtcdLayer>>,
     node_layer: &Input,
 ) {
     let mut facts = Facts::default();
     facts
-        .inputs("base-layer", [base_layer.input()])
+        .inputs("layers", layers.iter().map(PlannedLayer::input))
         .inputs("boot", [boot.input()])
-        .inputs("etcd-layer", etcd_layer.map(StepHandle::input))
         .inputs("node-layer", [node_layer.clone()]);
     graph.add_for_node(DISK, node, facts);
 }
@@ -74,12 +70,12 @@ pub(crate) fn add_disk(
 pub(crate) fn add_overlay(
     graph: &mut StepGraph,
     node: &NodeName,
-    etcd_layer: Option<&StepHandle<WriteEtcdLayer>>,
+    etcd_layer: Option<&PlannedLayer>,
     node_layer: &Input,
 ) {
     let mut facts = Facts::default();
     facts
-        .inputs("etcd-layer", etcd_layer.map(StepHandle::input))
+        .inputs("etcd-layer", etcd_layer.map(PlannedLayer::input))
         .inputs("node-layer", [node_layer.clone()]);
     graph.add_for_node(OVERLAY, node, facts);
 }

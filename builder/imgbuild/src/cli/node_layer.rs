@@ -27,7 +27,7 @@ pub(crate) fn node_layer(
     }
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());
     for disk in &disks {
-        let (node, LayerFile { name, body }) = (&disk.node.name, &disk.layer);
+        let (node, LayerFile { name, body, .. }) = (&disk.node.name, &disk.layer);
         put_file(&out, name, body.bytes(), 0o600)?;
         let path = out.join(name);
         terminal.message(&Message::NodeLayer(messages::card::NodeLayer {

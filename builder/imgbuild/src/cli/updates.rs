@@ -34,6 +34,12 @@ fn text(updates: &UpdateStatus, recipe: &str) -> String {
         true => "no node has checked for a release yet".to_owned(),
         false => table(&["node", "since", "updates"], &rows),
     };
+    for (node, _) in updates.nodes.iter().filter(|(_, last)| last.needs_deploy()) {
+        let recipe = quoted(recipe);
+        text.push_str(&format!(
+            "\n{node} is too old to install this release\n  to update it once: imgbuild deploy {recipe}"
+        ));
+    }
     for (release, node) in &updates.bad {
         text.push_str(&format!(
             "\n{node} rolled back release {release}: no other node will install it"
@@ -68,5 +74,31 @@ fn message(updates: UpdateStatus) -> messages::Updates {
                 what: told.what,
             })
             .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use imgbuild_base::Epoch;
+    use imgbuild_operate::updates::UpdateReport;
+
+    #[test]
+    fn node_of_1830d8f_is_pointed_to_deploy() {
+        let shown = |what: &str| {
+            let report = UpdateReport {
+                at: Epoch::ZERO,
+                what: what.to_owned(),
+            };
+            let status = UpdateStatus {
+                nodes: [("etcd-0".to_owned(), report)].into(),
+                ..UpdateStatus::default()
+            };
+            text(&status, "home")
+        };
+        // From `get_list` in that version's overlays/updates/update.
+        let old = shown("no update: the release has none for etcd-0");
+        assert!(old.ends_with("imgbuild deploy home"), "{old}");
+        assert!(!shown("up to date").contains("deploy"));
     }
 }

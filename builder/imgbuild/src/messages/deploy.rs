@@ -34,7 +34,7 @@ pub(crate) struct Node {
     pub(crate) node: String,
     /// What the change requires.
     pub(crate) effect: Effect,
-    /// What changes: `kernel`, `operating system`, `etcd`, and paths of the node's own files.
+    /// What changes: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`), and paths of the node's own files.
     pub(crate) changes: Vec<String>,
     /// Bytes to send to the node.
     pub(crate) size: u64,

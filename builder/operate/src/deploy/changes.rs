@@ -3,8 +3,9 @@
 use super::new_generation::NewGeneration;
 use super::node_files::{differing, is_certificate, is_live, is_stamp};
 use crate::node::{FileRole, Generation};
-use imgbuild_base::Tree;
+use imgbuild_base::{Digest, Tree};
 use imgbuild_cluster::trust;
+use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What becomes of a node.
@@ -25,7 +26,7 @@ pub enum Effect {
 /// What a deploy changes on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changes {
-    /// In words: `kernel`, `operating system`, `etcd`, and the paths of the node's own files.
+    /// In words: `kernel`, the labels of shared layers, and the paths of the node's own files.
     pub what: Vec<String>,
     pub effect: Effect,
     /// Whether another kernel is started, or in another way.
@@ -67,10 +68,11 @@ impl Changes {
 
     /// Compares what runs with what is to run. `before` are the files of the running own layer, `own`
     /// those of the new one, and `settings` those of them that etcd alone reads when it starts: none, if
-    /// the node is not a member.
+    /// the node is not a member. `built` supplies the labels of the target's layers.
     pub(super) fn between(
         running: &Generation,
         target: &NewGeneration,
+        built: &[LayerFile],
         before: &BTreeMap<String, String>,
         own: &Tree,
         settings: &BTreeSet<String>,
@@ -88,12 +90,7 @@ impl Changes {
             what.push("kernel".to_owned());
         }
         let (old, new) = (running.shared_layers(), target.shared_layers());
-        let names = ["operating system", "etcd"];
-        for (at, name) in names.into_iter().enumerate() {
-            if old.get(at) != new.get(at) {
-                what.push(name.to_owned());
-            }
-        }
+        what.extend(changed_layers(&old, &new, built));
         let trusted = trust::of(before.keys().map(String::as_str));
         let trusts = trust::of_layer(own);
         let is_member = !settings.is_empty();
@@ -124,6 +121,28 @@ impl Changes {
     }
 }
 
+/// Describes how two lists of shared layers differ. The result is empty only if they are equal, so
+/// that every change leads to a trial boot.
+///
+/// Nodes record digests but no names, so layers are matched by digest.
+fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
+    let label = |digest: &Digest| {
+        let layer = built.iter().find(|layer| layer.body.digest() == *digest);
+        layer.map_or("a shared layer", |layer| &layer.label)
+    };
+    let mut changed: Vec<&str> = new
+        .iter()
+        .filter(|digest| !old.contains(digest))
+        .map(label)
+        .collect();
+    if new.len() < old.len() {
+        changed.push("a removed layer");
+    } else if changed.is_empty() && old != new {
+        changed.push("the order of layers");
+    }
+    changed.into_iter().map(str::to_owned).collect()
+}
+
 /// What a kernel is started with.
 const KERNEL: [FileRole; 3] = [FileRole::Kernel, FileRole::Initramfs, FileRole::CommandLine];
 
@@ -135,8 +154,7 @@ pub(super) struct UntrustedCa;
 mod tests {
     use super::*;
     use crate::deploy::new_generation::GenerationFile;
-    use imgbuild_base::Digest;
-    use imgbuild_base::{Epoch, Kind, Meta, TreePath};
+    use imgbuild_base::{Body, Epoch, Kind, Meta, TreePath};
     use imgbuild_cluster::ETCD_USERS;
 
     const UNIT: &str = "etc/systemd/system/etcd.service";
@@ -192,7 +210,71 @@ mod tests {
             _ => None,
         });
         let settings = settings.iter().map(ToString::to_string).collect();
-        Changes::between(&running, &target, &sums.collect(), &own(after), &settings)
+        Changes::between(
+            &running,
+            &target,
+            &[],
+            &sums.collect(),
+            &own(after),
+            &settings,
+        )
+    }
+
+    /// Compares two systems that differ only in their shared layers. A layer's label is its content.
+    fn layer_changes(old: &[&'static str], new: &[&'static str]) -> (Effect, Vec<String>) {
+        let digests = |layers: &[&str]| -> Vec<Digest> {
+            let all = layers.iter().chain(&["own"]);
+            all.map(|text| Digest::of(text.as_bytes())).collect()
+        };
+        let running = Generation {
+            parts: digests(old)
+                .into_iter()
+                .map(|digest| (FileRole::Layer, digest, digest.to_string()))
+                .collect(),
+            tries: None,
+            words: String::new(),
+            is_back: false,
+        };
+        let target = NewGeneration::for_tests(
+            digests(new)
+                .into_iter()
+                .map(|digest| GenerationFile::for_tests(FileRole::Layer, digest))
+                .collect(),
+        );
+        let built: Vec<LayerFile> = new
+            .iter()
+            .map(|&text| LayerFile {
+                name: String::new(),
+                label: text.to_owned(),
+                body: Body::new(text),
+            })
+            .collect();
+        let (before, own, settings) = (BTreeMap::new(), Tree::new(), BTreeSet::new());
+        let found = Changes::between(&running, &target, &built, &before, &own, &settings).unwrap();
+        (found.effect, found.what)
+    }
+
+    #[test]
+    fn any_change_of_shared_layers_needs_a_trial_boot() {
+        let old = ["base", "modules", "etcd", "extra"];
+        let cases: [(&[&str], &[&str]); 7] = [
+            (&["base 2", "modules", "etcd", "extra"], &["base 2"]),
+            (&["base", "modules", "etcd 2", "extra"], &["etcd 2"]),
+            (&["base", "modules", "etcd", "extra 2"], &["extra 2"]),
+            (&["base", "new", "modules", "etcd", "extra"], &["new"]),
+            (&["base", "modules", "etcd"], &["a removed layer"]),
+            (&["base 2", "etcd", "extra"], &["base 2", "a removed layer"]),
+            (
+                &["base", "modules", "extra", "etcd"],
+                &["the order of layers"],
+            ),
+        ];
+        for (new, expected) in cases {
+            let (effect, what) = layer_changes(&old, new);
+            assert_eq!(effect, Effect::Restart, "{new:?}");
+            assert_eq!(what, expected);
+        }
+        assert_eq!(layer_changes(&old, &old), (Effect::Certificates, vec![]));
     }
 
     #[test]

@@ -276,7 +276,7 @@ fn changes(
             continue;
         }
         let before = node.own_files(left)?;
-        let more = Changes::between(left, target, &before, own, settings)
+        let more = Changes::between(left, target, &system.layers, &before, own, settings)
             .map_err(|UntrustedCa| other_authority(node.name))?;
         if more.files.contains(CONFIG_TXT) {
             return Err(other_config_txt(node.name));

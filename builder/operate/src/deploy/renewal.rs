@@ -154,10 +154,15 @@ mod tests {
             FileRole::Layer,
             FileRole::Layer,
         ];
-        let parts = parts.into_iter().zip(["kernel", "base", "etcd", "own"]);
+        let parts = parts.into_iter().zip([
+            ("kernel", "vmlinuz"),
+            ("base", "layers/00-base"),
+            ("etcd", "layers/10-etcd"),
+            ("own", "layers/20-own"),
+        ]);
         let first = Generation {
             parts: parts
-                .map(|(role, name)| (role, digest(name), name.to_owned()))
+                .map(|(role, (name, path))| (role, digest(name), path.to_owned()))
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet".to_owned(),

@@ -192,12 +192,6 @@ impl NodeState {
     /// The newest generation besides `number` that was confirmed as healthy, and is whole.
     #[must_use]
     pub fn fallback(&self, number: u32) -> Option<u32> {
-        // Certificates that were renewed alone lie above the own layer, and not in each generation.
-        let is_needed = |part: &&(FileRole, Digest, String)| {
-            part.0 == FileRole::Layer && !part.2.ends_with(CERTIFICATES)
-        };
-        let layers = |generation: &Generation| generation.parts.iter().filter(is_needed).count();
-        let needed = self.generations.get(&self.running).map_or(0, layers);
         let mut others = self.generations.iter().rev();
         let found = others.find(|(other, generation)| {
             let is_well = match generation.tries {
@@ -205,10 +199,48 @@ impl NodeState {
                 // Where no boot loader counts, only the one to start has a word on it.
                 None => self.loader != Loader::SystemdBoot,
             };
-            // Of what came with the image, some may have been removed.
-            **other != number && is_well && layers(generation) >= needed
+            **other != number && is_well && (**other != 0 || self.is_factory_complete())
         });
         found.map(|(number, _)| *number)
+    }
+
+    /// Whether generation 0 still has all its layers.
+    ///
+    /// It has no list, and when the agent discards it, the layers that later generations use stay in
+    /// place. It may also have had fewer layers than the running generation from the start.
+    fn is_factory_complete(&self) -> bool {
+        let layers = |generation: &Generation| -> Vec<String> {
+            generation
+                .parts
+                .iter()
+                .filter(|(role, _, path)| *role == FileRole::Layer && !path.ends_with(CERTIFICATES))
+                .map(|(.., path)| path.clone())
+                .collect()
+        };
+        let of = |number| {
+            self.generations
+                .get(&number)
+                .map(layers)
+                .unwrap_or_default()
+        };
+        let factory = of(0);
+        let has = |prefix: &str| factory.iter().any(|path| path.contains(prefix));
+        if !has("/00-") || !has("/20-") {
+            return false;
+        }
+        let used_later: Vec<String> = self
+            .generations
+            .range(1..)
+            .flat_map(|(_, later)| layers(later))
+            .collect();
+        // Discarding it removes its boot entry, and the layers that no other generation uses.
+        let has_entry = self
+            .generations
+            .get(&0)
+            .is_some_and(|factory| factory.tries.is_some());
+        has_entry
+            || factory.iter().any(|path| !used_later.contains(path))
+            || factory.len() >= of(self.running).len()
     }
 
     /// Generations that were tried and did not prove themselves.
@@ -319,6 +351,33 @@ mod tests {
         assert_eq!(pi.fallback(2), Some(1));
         let first = state(format!("running 1\nchosen 1 1 0\n{factory}{}", lists(&[1])));
         assert_eq!(first.fallback(1), None);
+    }
+
+    #[test]
+    fn rollback_does_not_depend_on_the_number_of_layers() {
+        let digest = Digest::of(b"");
+        let state = |factory: &[&str], later: &[&[&str]]| {
+            let running = later.len();
+            let mut lines = vec![format!("running {running}\nchosen {running} {running} 0")];
+            lines.extend(factory.iter().map(|path| format!("file {digest} 1 {path}")));
+            for (number, paths) in (1..).zip(later) {
+                lines.extend(
+                    paths
+                        .iter()
+                        .map(|path| format!("part {number} layer {digest} {path}")),
+                );
+            }
+            NodeState::parse(&lines.join("\n")).unwrap()
+        };
+        let [base, etcd, own] = ["layers/00-base", "layers/10-etcd", "layers/20-own"];
+        let four = ["store/base", "store/modules", etcd, own];
+        assert_eq!(state(&[base, etcd, own], &[&four]).fallback(1), Some(0));
+        let three = ["store/old", etcd, own];
+        assert_eq!(state(&[etcd, own], &[&three, &four]).fallback(2), Some(1));
+        // Generation 0 was discarded, and lost its base layer or its etcd.
+        assert_eq!(state(&[etcd, own], &[&four]).fallback(1), None);
+        let upgraded = [base, "store/etcd", own];
+        assert_eq!(state(&[base, own], &[&upgraded]).fallback(1), None);
     }
 
     #[test]

@@ -48,7 +48,13 @@ impl Documents<'_> {
         let bill = self.bill()?;
         let put = |name: &str, text: String| self.staging.put(path(name)?, text.as_bytes());
         let notes = put(NOTES, notes::text(&about))?;
-        let page = put(PAGE, page::html(&about, &bill)?)?;
+        let labels = self
+            .assembly
+            .disk_layers()
+            .into_iter()
+            .map(|(name, layer)| (name, layer.label()))
+            .collect();
+        let page = put(PAGE, page::html(&about, &bill, &labels)?)?;
         let sbom = put(&format!("sbom-{}.cdx.json", image.arch), json(&bill)?)?;
         let (recipe, lock) = self.inputs()?;
         let manifest = Manifest {

@@ -9,10 +9,18 @@ use imgbuild_attest::sbom::{Bom, ListedPackage};
 use imgbuild_base::{ByteSize, date};
 use minijinja::{Environment, context};
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 const TEMPLATE: &str = include_str!("index.html");
 
-pub(super) fn html(about: &ReleaseDraft<'_>, bill: &Bom) -> Result<String, minijinja::Error> {
+/// The labels of the shared layers, by file name.
+pub(super) type LayerLabels<'a> = BTreeMap<&'a str, &'a str>;
+
+pub(super) fn html(
+    about: &ReleaseDraft<'_>,
+    bill: &Bom,
+    labels: &LayerLabels<'_>,
+) -> Result<String, minijinja::Error> {
     let contents: Vec<ListedPackage<'_>> = bill.listed().collect();
     let mut environment = Environment::new();
     environment.add_filter("size", |bytes: u64| ByteSize::bytes(bytes).to_string());
@@ -30,7 +38,7 @@ pub(super) fn html(about: &ReleaseDraft<'_>, bill: &Bom) -> Result<String, minij
         checks => about.checks(),
         ways => about.ways(),
         images => about.images,
-        pictures => about.images.iter().map(ImageSizes::of).collect::<Vec<_>>(),
+        pictures => about.images.iter().map(|image| ImageSizes::of(image, labels)).collect::<Vec<_>>(),
         contents,
     };
     // The name's end decides how text is escaped.
@@ -44,25 +52,20 @@ struct ImageSizes<'a> {
     image: &'a str,
     /// Bytes of all parts.
     total: u64,
-    parts: Vec<PageLayer>,
+    parts: Vec<PageLayer<'a>>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct PageLayer {
-    what: &'static str,
+struct PageLayer<'a> {
+    what: &'a str,
     size: u64,
 }
 
-/// What a file's layer is, by how its name begins; all others start the machine.
-const LAYERS: [(&str, &str); 3] = [
-    ("layers/00-", "Debian"),
-    ("layers/10-", "etcd"),
-    ("layers/20-", "the node's own: address, certificates, keys"),
-];
+const NODE_LAYER: &str = "the node's own: address, certificates, keys";
 
 impl<'a> ImageSizes<'a> {
-    fn of(image: &'a ImageRecord) -> Self {
-        let parts = Self::parts(&image.disk.boot);
+    fn of(image: &'a ImageRecord, labels: &LayerLabels<'a>) -> Self {
+        let parts = Self::parts(&image.disk.boot, labels);
         Self {
             image: image.file.path.as_str(),
             total: parts.iter().map(|part| part.size).sum(),
@@ -70,12 +73,12 @@ impl<'a> ImageSizes<'a> {
         }
     }
 
-    fn parts(boot: &BootRecord) -> Vec<PageLayer> {
-        let what = |path: &str| {
-            let layer = LAYERS.iter().find(|(begin, _)| path.starts_with(begin));
-            layer.map_or("kernel and firmware", |(_, what)| what)
+    fn parts(boot: &BootRecord, labels: &LayerLabels<'a>) -> Vec<PageLayer<'a>> {
+        let what = |path: &str| match path.strip_prefix("layers/") {
+            Some(name) => labels.get(name).copied().unwrap_or(NODE_LAYER),
+            None => "kernel and firmware",
         };
-        let mut parts: Vec<PageLayer> = Vec::new();
+        let mut parts: Vec<PageLayer<'a>> = Vec::new();
         for (path, file) in &boot.files {
             let what = what(path);
             match parts.iter_mut().find(|part| part.what == what) {
@@ -109,16 +112,25 @@ mod tests {
                 file("EFI/BOOT/BOOTX64.EFI", 5),
                 file("vmlinuz", 7),
                 file("layers/00-base-amd64-1.squashfs", 100),
-                file("layers/00-base-amd64-2.squashfs", 10),
-                file("layers/10-etcd-amd64-1.squashfs", 30),
+                file("layers/05-modules-amd64-1.squashfs", 10),
+                file("layers/20-etcd-0-1.squashfs", 30),
             ]
             .into(),
         };
-        let parts = ImageSizes::parts(&boot);
+        let labels = LayerLabels::from([
+            ("00-base-amd64-1.squashfs", "operating system"),
+            ("05-modules-amd64-1.squashfs", "kernel modules"),
+        ]);
+        let parts = ImageSizes::parts(&boot, &labels);
         let told: Vec<(&str, u64)> = parts.iter().map(|part| (part.what, part.size)).collect();
         assert_eq!(
             told,
-            [("kernel and firmware", 12), ("Debian", 110), ("etcd", 30)]
+            [
+                ("kernel and firmware", 12),
+                ("operating system", 100),
+                ("kernel modules", 10),
+                (NODE_LAYER, 30)
+            ]
         );
     }
 }

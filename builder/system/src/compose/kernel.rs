@@ -9,7 +9,7 @@ use bytes::Bytes;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use std::collections::{BTreeMap, BTreeSet};
 
-const MODULES: &str = "usr/lib/modules";
+pub(crate) const MODULES: &str = "usr/lib/modules";
 
 /// The kernel and what belongs to it, taken out of the packages: it lives on the boot
 /// partition, not in a layer.

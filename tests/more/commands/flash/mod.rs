@@ -122,7 +122,7 @@ fn an_image_says_what_it_is() {
     }
     assert!(!found["certificates"].as_array().unwrap().is_empty());
     let layers = found["layers"].as_array().unwrap();
-    assert_eq!(layers.len(), 3);
+    assert_eq!(layers.len(), 4);
     for layer in layers {
         let name = layer["name"].as_str().unwrap();
         let file = crate::support::extract_layer(&built().out, name, dir.path());

@@ -35,7 +35,11 @@ fn a_release_is_complete_signed_and_the_same_every_time() {
             IMAGE,
         ]
     );
-    assert_eq!(names.len() - plain.len(), 2, "base and etcd: {names:?}");
+    assert_eq!(
+        names.len() - plain.len(),
+        3,
+        "base, modules and etcd: {names:?}"
+    );
     for name in &names {
         let mode = fs_err::metadata(release.join(name)).unwrap().permissions();
         assert_eq!(mode.mode() & 0o777, 0o644, "{name}");

@@ -105,7 +105,7 @@ fn a_browser_shows_what_is_in_a_release() {
     let raw = release.join("etcd-0.img");
     extract_boot(&raw, &dir.path().join("boot"));
     let layers = fs_err::read_dir(dir.path().join("boot/layers")).unwrap();
-    assert_eq!(layers.count(), 3);
+    assert_eq!(layers.count(), 4);
     let files = ["qcow2", "vmdk", "vhdx", "vhd"];
     for (suffix, format) in files.into_iter().zip(["qcow2", "vmdk", "vhdx", "vpc"]) {
         must(

@@ -1,0 +1,108 @@
+//! The list of shared layers.
+//!
+//! To add a layer, write a step whose result has the object [`LAYER`], give it a [`LayerName`], and add
+//! it to the list in `Planner::platform`. Images, signing, releases and `deploy` only see that list.
+
+use super::facts::Input;
+use super::handle::{StepHandle, StepView};
+use super::step::Step;
+use crate::realise::StepError;
+use crate::realise::realisation::{Realisation, StoredStep};
+use crate::steps::squash::LAYER;
+use imgbuild_base::{Arch, Digest};
+use imgbuild_store::{StepKey, VerifiedObject};
+use std::borrow::Cow;
+use std::fmt::Debug;
+use std::sync::Arc;
+
+/// Identifies a shared layer across builds.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LayerName {
+    /// The start of its file's name. A newly flashed node stacks its layers in the order of their
+    /// names, so this must sort after `00-base` and before `20-`, the prefix of node layers.
+    prefix: Cow<'static, str>,
+    label: Cow<'static, str>,
+}
+
+impl LayerName {
+    /// Must be the lowest: the initramfs of a signed or encrypted node runs programs from it.
+    pub const BASE: Self = Self::builtin("00-base", "operating system");
+    pub const MODULES: Self = Self::builtin("05-modules", "kernel modules");
+    pub const ETCD: Self = Self::builtin("10-etcd", "etcd");
+
+    const fn builtin(prefix: &'static str, label: &'static str) -> Self {
+        Self {
+            prefix: Cow::Borrowed(prefix),
+            label: Cow::Borrowed(label),
+        }
+    }
+
+    /// The layer's name in messages and on a release's page.
+    pub fn label(&self) -> &str {
+        &self.label
+    }
+
+    pub(crate) fn file_name(&self, arch: Arch, digest: Digest) -> String {
+        format!("{}-{arch}-{}.squashfs", self.prefix, digest.short())
+    }
+}
+
+/// A shared layer and the step that writes it.
+#[derive(Clone, Debug)]
+pub struct PlannedLayer {
+    pub name: LayerName,
+    pub(crate) step: Arc<dyn LayerStep>,
+}
+
+impl PlannedLayer {
+    pub(crate) fn new<S: Step + StoredStep>(name: LayerName, step: StepHandle<S>) -> Self {
+        Self {
+            name,
+            step: Arc::new(step),
+        }
+    }
+
+    pub fn key(&self) -> &StepKey {
+        self.step.view().key
+    }
+
+    pub(crate) fn input(&self) -> Input {
+        let step = self.step.view();
+        Input {
+            name: step.name.clone(),
+            key: step.key.clone(),
+        }
+    }
+}
+
+impl PartialEq for PlannedLayer {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name && self.key() == other.key()
+    }
+}
+
+impl Eq for PlannedLayer {}
+
+/// A step that writes a layer, with its type erased.
+pub(crate) trait LayerStep: Debug + Send + Sync {
+    fn view(&self) -> StepView<'_>;
+
+    /// The layer's digest, without reading the layer.
+    fn digest(&self, run: &Realisation) -> Result<Digest, StepError>;
+
+    fn read(&self, run: &Realisation) -> Result<VerifiedObject, StepError>;
+}
+
+impl<S: Step + StoredStep> LayerStep for StepHandle<S> {
+    fn view(&self) -> StepView<'_> {
+        Self::view(self)
+    }
+
+    fn digest(&self, run: &Realisation) -> Result<Digest, StepError> {
+        run.digest(self, LAYER)
+    }
+
+    fn read(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
+        run.object(self, LAYER)
+    }
+}

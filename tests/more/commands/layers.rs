@@ -1,0 +1,127 @@
+//! `deploy` sends only the shared layers that have changed, and copes with nodes that have a different
+//! list of layers.
+
+use crate::released::kept;
+use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::nodes::first_year::done;
+use crate::support::nodes::namespaces::Machines;
+use crate::support::nodes::systems::Node;
+use crate::support::servers::debian_archive::{Archive, now};
+use crate::support::{build, extract_layer, imgbuild, must, on_boot_partition, scratch};
+use imgbuild_base::{Epoch, Meta, TreePath};
+use imgbuild_formats::squashfs::{self, SquashOptions};
+use imgbuild_operate::node::NodeState;
+use serde_json::{Value, json};
+use std::io::Cursor;
+use std::path::{Path, PathBuf};
+
+fn one_node(dir: &Path) -> PathBuf {
+    let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    recipe
+}
+
+fn deploy(nodes: &Machines, options: &str) -> Value {
+    done(&mut nodes.imgbuild(&format!("deploy {options}")))
+}
+
+#[test]
+fn one_more_package_sends_only_the_base_layer() {
+    let dir = scratch();
+    let recipe = one_node(dir.path());
+    // A recipe with a file or package has all modules. Its first one would change the modules layer.
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = format!("{text}\n[[file]]\npath = \"/etc/motd\"\ncontent = \"Hello\"\n");
+    fs_err::write(&recipe, &text).unwrap();
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Machines::start(&recipe, &out, 1);
+
+    // The new package is newer than all others, so it changes the time of generated files.
+    let lock = recipe.with_extension("lock");
+    let archive = Archive::of_lock(&dir.path().join("archive"), &lock, "amd64");
+    archive.put_new("tcpdump");
+    archive.sign(now() - 60, now() + 86_400);
+    let text = text.replace("[image]\n", "[image]\npackages = [\"tcpdump\"]\n");
+    fs_err::write(&recipe, text).unwrap();
+    let mirror = format!("--mirror {}", archive.mirror());
+    must(
+        imgbuild()
+            .arg("lock")
+            .arg(&recipe)
+            .args(mirror.split(' '))
+            .arg("--keyring")
+            .arg(archive.keyring()),
+    );
+
+    let node = deploy(&nodes, &format!("--yes {mirror}"));
+    eprintln!("{node}");
+    assert_eq!(node["effect"], "restart", "{node}");
+    let changes = node["changes"].as_array().unwrap();
+    assert!(changes.contains(&json!("operating system")), "{node}");
+    for unchanged in ["kernel", "kernel modules", "etcd"] {
+        assert!(!changes.contains(&json!(unchanged)), "{node}");
+    }
+    assert!(node["size"].as_u64().unwrap() <= 30_000_000, "{node}");
+}
+
+/// Makes the image resemble one of a released version: it has that agent, and no modules layer. Nodes in
+/// namespaces do not load modules. `tests/long/upgrades` boots what released versions really built.
+fn make_released(out: &Path, agent: &Path, work: &Path) {
+    let layer = extract_layer(out, "20-", work);
+    let mut tree = squashfs::read(&fs_err::read(&layer).unwrap()).unwrap();
+    tree.put_file(
+        TreePath::new("usr/lib/imgbuild/agent").unwrap(),
+        Meta::root(0o755, Epoch::ZERO),
+        fs_err::read(agent).unwrap(),
+    );
+    let mut bytes = Cursor::new(Vec::new());
+    squashfs::write(&tree, &SquashOptions::new(Epoch::ZERO), &mut bytes).unwrap();
+    fs_err::write(&layer, bytes.into_inner()).unwrap();
+
+    let image = out.join("etcd-0.img");
+    on_boot_partition("mdel", &image, &["::layers/05-*", "::layers/20-*"]);
+    on_boot_partition("mcopy", &image, &[layer.to_str().unwrap(), "::layers/"]);
+}
+
+#[test]
+fn released_agents_take_an_additional_layer_and_roll_back() {
+    for agent in kept("node/agent") {
+        eprintln!("{}", agent.display());
+        let dir = scratch();
+        let recipe = one_node(dir.path());
+        let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+        make_released(&out, &agent, dir.path());
+        let nodes = Machines::start(&recipe, &out, 1);
+
+        let node = deploy(&nodes, "--yes");
+        assert_eq!(node["effect"], "restart", "{node}");
+        let changes = node["changes"].as_array().unwrap();
+        assert!(changes.contains(&json!("kernel modules")), "{node}");
+        assert!(!changes.contains(&json!("etcd")), "{node}");
+
+        let node = deploy(&nodes, "--yes --rollback");
+        assert_eq!(node["changes"], json!(["back to generation 0"]));
+        assert_eq!(node["generation"], 2);
+    }
+}
+
+/// A release needs a trial even if the node has all its layers already. `node` runs generation 0.
+pub(crate) fn stages_a_release_that_removes_or_reorders_layers(node: &Node<'_>) {
+    let state = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
+    let stage = |prefixes: &[&str]| {
+        let mut list = String::new();
+        for prefix in prefixes {
+            let prefix = format!("layers/{prefix}");
+            let mut files = state.files.iter();
+            let (path, file) = files.find(|(path, _)| path.starts_with(&prefix)).unwrap();
+            list += &format!("layer {} {} {path}\n", file.digest, file.size);
+        }
+        let reply = node.agent("stage", list.as_bytes()).unwrap();
+        node.agent("keep 0", b"").unwrap();
+        reply
+    };
+    assert_eq!(stage(&["00", "05", "10"]), "running 0\n");
+    assert_eq!(stage(&["00", "05"]), "staged 1\n");
+    assert_eq!(stage(&["00", "10", "05"]), "staged 1\n");
+}
