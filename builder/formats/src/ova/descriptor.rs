@@ -23,7 +23,8 @@ pub(super) struct DiskFile<'a> {
 /// Its devices are those that both sides have and the image's kernel knows: SATA (AHCI), and a
 /// vmxnet3 card, in whose place VirtualBox puts its virtio card. VirtualBox learns of EFI from
 /// its own section only, which the others may skip. There the card is on an internal network: it
-/// needs nothing on the host, and its machines see each other, as they do not behind NAT.
+/// needs nothing on the host, and its machines see each other, as they do not behind NAT. Its cable
+/// must be connected explicitly: in a section without a `version`, the default is unplugged.
 pub(super) fn descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
     let Appliance {
         name,
@@ -136,7 +137,7 @@ pub(super) fn descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
           <IOAPIC enabled="true"/>
         </BIOS>
         <Network>
-          <Adapter slot="0" enabled="true" type="virtio">
+          <Adapter slot="0" enabled="true" cable="true" type="virtio">
             <InternalNetwork name="{INTERNAL_NETWORK}"/>
           </Adapter>
         </Network>

@@ -139,6 +139,12 @@ fn the_machine_is_the_one_asked_for() {
         assert_eq!(xpath(&ovf, &value), vmware);
         let value = "string(//*[local-name()='Firmware']/@type)";
         assert_eq!(xpath(&ovf, value), virtualbox);
+        // VirtualBox reads a section without a version as settings 1.15, in which the cable is unplugged by
+        // default (`importMachineXML` and `readNetworkAdapters` in its src/VBox/Main/xml/Settings.cpp).
+        assert_eq!(
+            xpath(&ovf, "string(//*[local-name()='Adapter']/@cable)"),
+            "true"
+        );
         // VirtualBox finds the disk of its section by this id.
         let disk = xpath(
             &ovf,
@@ -152,7 +158,7 @@ fn the_machine_is_the_one_asked_for() {
 #[test]
 fn the_bytes_are_pinned() {
     let whole = same_on_any_threads(|| bytes(&mixed(), &appliance(OvfFirmware::Efi)));
-    insta::assert_snapshot!(whole, @"ca477b8593624912b4a1d67bcdfbe55aa0a041a7e19bbdb5a1f7d4bc3b4b87cd");
+    insta::assert_snapshot!(whole, @"3189630d53012b34a8177a610d00d1c70204b29408d167e38018855956dafe66");
 }
 
 #[test]

@@ -116,7 +116,7 @@ pub(super) fn ova(
         };
         ova::write(disk, &appliance, &mut file)
     };
-    each(assembly.request(), Format::Ova, "1", disks, out, write)
+    each(assembly.request(), Format::Ova, "2", disks, out, write)
 }
 
 /// Writes each disk's file, unless it is up to date, with `write`, whose output
