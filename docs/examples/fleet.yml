@@ -19,7 +19,7 @@ jobs:
       matrix:
         part: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
 
       - name: Build this runner's clusters
         env:
@@ -30,7 +30,7 @@ jobs:
           export IMGBUILD_IDENTITY="$RUNNER_TEMP/identity"
           imgbuild fleet build recipes --shard ${{ matrix.part }}/4 --out images
 
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: images-${{ matrix.part }}
           path: images
@@ -39,7 +39,7 @@ jobs:
     needs: build
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           pattern: images-*
           path: images

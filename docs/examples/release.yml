@@ -31,9 +31,9 @@ jobs:
       RECIPE: ${{ vars.RECIPE }}
       IMGBUILD_STORE: ${{ github.workspace }}/.store
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
 
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .store
           key: imgbuild-${{ hashFiles('recipes/*.lock') }}
@@ -68,7 +68,7 @@ jobs:
 
       - name: Hand the release over
         if: startsWith(github.ref, 'refs/tags/v')
-        uses: actions/upload-pages-artifact@v3
+        uses: actions/upload-pages-artifact@v5
         with:
           path: releases
 
@@ -85,4 +85,4 @@ jobs:
     environment:
       name: github-pages
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5

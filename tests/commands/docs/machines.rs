@@ -36,3 +36,21 @@ fn every_machine_boots_in_a_test() {
         assert!(tests.contains(&named), "{TESTS:?} lack {}", machine.name);
     }
 }
+
+#[test]
+fn vendors_commands_use_only_files_that_their_page_builds() {
+    for path in ["docs/hypervisors.md", "docs/clouds.md"] {
+        let page = committed(path);
+        let built: Vec<&str> = page
+            .split("imgbuild build vm-3node --format ")
+            .skip(1)
+            .filter_map(|rest| rest.split_whitespace().next())
+            .flat_map(|formats| formats.split(','))
+            .collect();
+        for rest in page.split("images/vm-3node/etcd-0.").skip(1) {
+            let format = rest.split(|c: char| !c.is_ascii_alphanumeric()).next();
+            let format = format.unwrap();
+            assert!(built.contains(&format), "{path} never builds .{format}");
+        }
+    }
+}

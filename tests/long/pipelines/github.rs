@@ -19,9 +19,9 @@ fn the_action_builds_images() {
     must(&mut small.build());
     let workflow = small.join("workflow.yml");
     let text = "on: push\njobs:\n  images:\n    runs-on: ubuntu-24.04\n    steps:\n      \
-        - uses: actions/checkout@v4\n      - uses: ./imgbuild\n        with:\n          \
+        - uses: actions/checkout@v5\n      - uses: ./imgbuild\n        with:\n          \
         recipe: home.toml\n          secret: ${{ secrets.HOME }}\n          out: here\n          \
-        arguments: --format overlay --quiet\n      - uses: actions/upload-artifact@v4\n        \
+        arguments: --format overlay --quiet\n      - uses: actions/upload-artifact@v6\n        \
         with: { name: images, path: here }\n";
     fs_err::write(&workflow, text).unwrap();
     let files = ["home.toml", "home.lock"].map(|name| (name, small.join(name)));
@@ -59,7 +59,7 @@ fn the_action_takes_the_program_from_an_archive() {
     let workflow = |sum: &str| {
         format!(
             "on: push\njobs:\n  images:\n    runs-on: ubuntu-24.04\n    steps:\n      \
-             - uses: actions/checkout@v4\n      - uses: ./imgbuild\n        with:\n          \
+             - uses: actions/checkout@v5\n      - uses: ./imgbuild\n        with:\n          \
              recipe: home.toml\n          secret: ${{{{ secrets.HOME }}}}\n          \
              arguments: --format overlay --quiet\n          archive: imgbuild.tar.gz\n          \
              archive-sha256: {sum}\n      - run: command -v imgbuild\n"

@@ -12,18 +12,18 @@ const RUNNER: &str = "ubuntu-24.04";
 /// What GitHub's own actions do with files. They are on GitHub only, and speak to its services.
 const ACTIONS: [(&str, &str); 3] = [
     (
-        "actions/upload-artifact@v4",
+        "actions/upload-artifact@v6",
         "mkdir -p \"$SHARED/${{ inputs.name }}\"
          cp -r '${{ inputs.path }}/.' \"$SHARED/${{ inputs.name }}\"",
     ),
     (
-        "actions/download-artifact@v4",
+        "actions/download-artifact@v7",
         "test '${{ inputs.merge-multiple }}' = true
          mkdir -p '${{ inputs.path }}'
          for one in \"$SHARED\"/${{ inputs.pattern }}; do cp -r \"$one/.\" '${{ inputs.path }}'; done",
     ),
     // There is nothing in the cache yet.
-    ("actions/cache@v4", "test -n '${{ inputs.key }}'"),
+    ("actions/cache@v5", "test -n '${{ inputs.key }}'"),
 ];
 
 /// A repository on GitHub, with its secrets and variables.

@@ -191,8 +191,8 @@ impl Classified for StepError {
             Self::Compose(error) if error.is_recipe_error() => Failure::Recipe.into(),
             Self::Boot(error) if error.is_recipe_error() => Failure::Recipe.into(),
             Self::Host => Failure::Other.hint(
-                "build on a 64-bit machine, or use a --cache that one has filled; or set `source` in [etcd] \
-                 to \"debian\", or for 64-bit images to \"release\"",
+                "build on a 64-bit machine, or set `source` in [etcd] to \"debian\" (for 64-bit images also \
+                 \"release\") and run `imgbuild lock`",
             ),
             Self::Compose(_)
             | Self::Check(_)
