@@ -17,8 +17,8 @@ CARGO ?= cargo
 IMGBUILD = target/release/imgbuild
 
 # Debian and Ubuntu packages that the tests use. Building needs none of them.
-TEST_PACKAGES = age binutils bmap-tools cpio cryptsetup-bin curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
-	g++ gdisk git gpgv grub-common grub-pc-bin iproute2 kmod libgfshare-bin libprotobuf-dev libxml2-utils \
+TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
+	g++ gdisk git gpg gpg-agent gpgv grub-common grub-pc-bin iproute2 kmod libgfshare-bin libprotobuf-dev libxml2-utils \
 	minisign mtools nftables openssh-client openssl ovmf procps protobuf-compiler qemu-efi-aarch64 qemu-system-arm \
 	qemu-system-x86 qemu-utils socat squashfs-tools strace sudo systemd tar time util-linux wpasupplicant xz-utils zstd
 # One test compiles with the machine's own go, whichever it is.

@@ -115,7 +115,7 @@ impl<'a> Iterator for ControlFields<'a> {
     }
 }
 
-/// The stanzas of a control file, in order. Stops after the first error.
+/// The stanzas of a control file, in order. A malformed stanza yields one error, and the next follows.
 pub fn stanzas(text: &str) -> impl Iterator<Item = Result<StanzaRef<'_>, ControlError>> {
     Stanzas {
         rest: text,
@@ -132,6 +132,7 @@ impl<'a> Stanzas<'a> {
     fn read(&mut self) -> Result<Option<StanzaRef<'a>>, ControlError> {
         let mut begin: Option<usize> = None;
         let mut first_line = self.line;
+        let mut error = None;
         let text = self.rest;
         let mut at = 0;
         while at < text.len() {
@@ -145,6 +146,10 @@ impl<'a> Stanzas<'a> {
                 .all(|byte| matches!(byte, b' ' | b'\t' | b'\r'))
             {
                 // Policy: stanzas are separated by lines of nothing but blanks.
+                if let Some(error) = error {
+                    self.rest = &text[next..];
+                    return Err(error);
+                }
                 if let Some(begin) = begin {
                     self.rest = &text[next..];
                     return Ok(Some(StanzaRef {
@@ -154,7 +159,7 @@ impl<'a> Stanzas<'a> {
                 }
             } else if line.starts_with([' ', '\t']) {
                 if begin.is_none() {
-                    return Err(ControlError::Continuation { line: number });
+                    error.get_or_insert(ControlError::Continuation { line: number });
                 }
             } else if is_field(line) {
                 if begin.is_none() {
@@ -162,7 +167,7 @@ impl<'a> Stanzas<'a> {
                     first_line = number;
                 }
             } else {
-                return Err(ControlError::Line {
+                error.get_or_insert_with(|| ControlError::Line {
                     line: number,
                     text: line.chars().take(80).collect(),
                 });
@@ -170,6 +175,9 @@ impl<'a> Stanzas<'a> {
             at = next;
         }
         self.rest = "";
+        if let Some(error) = error {
+            return Err(error);
+        }
         Ok(begin.map(|begin| StanzaRef {
             text: &text[begin..],
             line: first_line,
@@ -191,11 +199,7 @@ impl<'a> Iterator for Stanzas<'a> {
     type Item = Result<StanzaRef<'a>, ControlError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let item = self.read().transpose();
-        if matches!(item, Some(Err(_))) {
-            self.rest = "";
-        }
-        item
+        self.read().transpose()
     }
 }
 

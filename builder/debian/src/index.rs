@@ -3,6 +3,7 @@
 use crate::control::{self, ControlError, StanzaRef};
 use crate::lock::{Component, SuiteName};
 use crate::release::{Compression, IndexRef};
+use crate::version::Version;
 use imgbuild_base::{ByteSize, Digest};
 use std::io::{self, Read};
 
@@ -25,14 +26,26 @@ pub enum PackageIndexError {
     Compressed { path: String, source: io::Error },
     #[error("{path}: {source}")]
     Control { path: String, source: ControlError },
-    #[error("{path}, line {line}: the field {field} is {value:?}")]
+    #[error(
+        "{path}, line {line}: package {package:?} has {}",
+        field_fault(field, value)
+    )]
     Field {
         path: String,
+        package: String,
         /// First line of the stanza, counted from 1.
         line: usize,
         field: &'static str,
         value: String,
     },
+}
+
+fn field_fault(field: &str, value: &str) -> String {
+    if value.is_empty() {
+        format!("no field {field}")
+    } else {
+        format!("the invalid {field} {value:?}")
+    }
 }
 
 /// The text of an index whose hash was verified.
@@ -46,7 +59,7 @@ impl IndexRef {
     /// Checks downloaded bytes against size and hash, and decompresses them.
     ///
     /// # Errors
-    /// [`PackageIndexError::Mismatch`] when they are others, [`PackageIndexError`] when they are not text.
+    /// [`PackageIndexError::Mismatch`] when they are others, [`PackageIndexError`] when they cannot be decompressed.
     pub fn verify(&self, compressed: &[u8]) -> Result<VerifiedIndex, PackageIndexError> {
         let found = Digest::of(compressed);
         if found != self.sha256 || u64::try_from(compressed.len()).ok() != Some(self.size.get()) {
@@ -58,30 +71,37 @@ impl IndexRef {
                 found_size: compressed.len(),
             });
         }
-        let mut bytes = Vec::new();
-        let read = match self.compression {
-            Compression::Xz => liblzma::bufread::XzDecoder::new(compressed).read_to_end(&mut bytes),
-            Compression::Gzip => {
-                flate2::bufread::MultiGzDecoder::new(compressed).read_to_end(&mut bytes)
+        let bytes = decompress(compressed, self.compression).map_err(|source| {
+            PackageIndexError::Compressed {
+                path: self.path.clone(),
+                source,
             }
-            Compression::Plain => io::copy(&mut &*compressed, &mut bytes).map(|_| bytes.len()),
-        };
-        read.map_err(|source| PackageIndexError::Compressed {
-            path: self.path.clone(),
-            source,
         })?;
-        let text = String::from_utf8(bytes).map_err(|error| PackageIndexError::Control {
-            path: self.path.clone(),
-            source: match control::text(error.as_bytes()) {
-                Err(source) => source,
-                Ok(_) => ControlError::NotUtf8 { line: 0 },
-            },
-        })?;
+        // Some makers' descriptions and names are in Latin-1. The fields that matter are ASCII.
+        let text = String::from_utf8(bytes)
+            .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
         Ok(VerifiedIndex {
             source: self.clone(),
             text,
         })
     }
+}
+
+fn decompress(compressed: &[u8], compression: Compression) -> io::Result<Vec<u8>> {
+    let mut reader: Box<dyn Read> = match compression {
+        Compression::Xz => Box::new(liblzma::bufread::XzDecoder::new(compressed)),
+        Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(compressed)),
+        Compression::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(compressed)?),
+        Compression::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(compressed)),
+        Compression::Lzma => {
+            let stream = liblzma::stream::Stream::new_lzma_decoder(u64::MAX)?;
+            Box::new(liblzma::bufread::XzDecoder::new_stream(compressed, stream))
+        }
+        Compression::Plain => return Ok(compressed.to_vec()),
+    };
+    let mut bytes = Vec::new();
+    reader.read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// The importance of a package (Debian Policy 2.5), the most important first.
@@ -148,9 +168,64 @@ pub struct IndexRecord<'a> {
     pub sha256: Digest,
 }
 
+/// The fields of an [`IndexRecord`], as Debian spells them.
+const FIELDS: [&str; 16] = [
+    "Package",
+    "Version",
+    "Architecture",
+    "Depends",
+    "Pre-Depends",
+    "Recommends",
+    "Provides",
+    "Conflicts",
+    "Breaks",
+    "Essential",
+    "Priority",
+    "Multi-Arch",
+    "Source",
+    "Filename",
+    "Size",
+    "SHA256",
+];
+
+fn bad_field(
+    stanza: StanzaRef<'_>,
+    path: &str,
+    field: &'static str,
+    value: &str,
+) -> PackageIndexError {
+    PackageIndexError::Field {
+        path: path.to_owned(),
+        package: stanza.get("Package").unwrap_or_default().to_owned(),
+        line: stanza.line(),
+        field,
+        value: value.to_owned(),
+    }
+}
+
 impl<'a> IndexRecord<'a> {
+    /// Reads a stanza that Debian's tools did not write: names may have any case, and the version is checked.
+    /// Both would be too slow for Debian's own seventy thousand.
+    fn read_foreign(stanza: StanzaRef<'a>, path: &str) -> Result<Self, PackageIndexError> {
+        let fields = stanza.fields().filter_map(|(name, value)| {
+            let name = FIELDS
+                .into_iter()
+                .find(|field| field.eq_ignore_ascii_case(name))?;
+            Some((name, value))
+        });
+        let record = Self::read(stanza, fields, path)?;
+        match record.version.parse::<Version>() {
+            Ok(_) => Ok(record),
+            Err(_) => Err(bad_field(stanza, path, "Version", record.version)),
+        }
+    }
+
     /// Reads one stanza in one pass over its fields.
-    fn read(stanza: StanzaRef<'a>, path: &str) -> Result<Self, PackageIndexError> {
+    fn read(
+        stanza: StanzaRef<'a>,
+        fields: impl Iterator<Item = (&'a str, &'a str)>,
+        path: &str,
+    ) -> Result<Self, PackageIndexError> {
         let mut record = Self {
             name: "",
             version: "",
@@ -169,14 +244,9 @@ impl<'a> IndexRecord<'a> {
             size: ByteSize::bytes(0),
             sha256: Digest::from_bytes([0; 32]),
         };
-        let bad = |field, value: &str| PackageIndexError::Field {
-            path: path.to_owned(),
-            line: stanza.line(),
-            field,
-            value: value.to_owned(),
-        };
+        let bad = |field, value: &str| bad_field(stanza, path, field, value);
         let (mut size, mut sha256) = (None, None);
-        for (name, value) in stanza.fields() {
+        for (name, value) in fields {
             match name {
                 "Package" => record.name = value,
                 "Version" => record.version = value,
@@ -241,21 +311,44 @@ impl VerifiedIndex {
     /// # Errors
     /// [`PackageIndexError`] names the line of the first malformed stanza.
     pub fn parse(&self) -> Result<Index<'_>, PackageIndexError> {
-        let path = &self.source.path;
-        let records = control::stanzas(&self.text)
+        let records = self
+            .stanzas()
             .map(|stanza| {
-                let stanza = stanza.map_err(|source| PackageIndexError::Control {
-                    path: path.clone(),
-                    source,
-                })?;
-                IndexRecord::read(stanza, path)
+                let stanza = stanza?;
+                IndexRecord::read(stanza, stanza.fields(), &self.source.path)
             })
             .collect::<Result<_, _>>()?;
-        Ok(Index {
+        Ok(self.index_of(records))
+    }
+
+    /// Reads another maker's index. Malformed stanzas are skipped and returned as errors, so that a package that
+    /// the recipe does not use cannot stop a lock.
+    pub fn parse_foreign(&self) -> (Index<'_>, Vec<PackageIndexError>) {
+        let (mut records, mut skipped) = (Vec::new(), Vec::new());
+        for stanza in self.stanzas() {
+            match stanza.and_then(|stanza| IndexRecord::read_foreign(stanza, &self.source.path)) {
+                Ok(record) => records.push(record),
+                Err(error) => skipped.push(error),
+            }
+        }
+        (self.index_of(records), skipped)
+    }
+
+    fn stanzas(&self) -> impl Iterator<Item = Result<StanzaRef<'_>, PackageIndexError>> {
+        control::stanzas(&self.text).map(|stanza| {
+            stanza.map_err(|source| PackageIndexError::Control {
+                path: self.source.path.clone(),
+                source,
+            })
+        })
+    }
+
+    fn index_of<'a>(&self, records: Vec<IndexRecord<'a>>) -> Index<'a> {
+        Index {
             suite: self.source.suite.clone(),
             component: self.source.component.clone(),
             not_automatic: self.source.not_automatic,
             records,
-        })
+        }
     }
 }

@@ -10,6 +10,7 @@ use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::Server;
 use crate::support::{extract_layer, imgbuild, must, must_fail, run, shared_store, tool};
 use std::path::PathBuf;
+use std::process::Command;
 
 const RECIPE: &str = r#"
 [cluster]
@@ -235,6 +236,160 @@ fn what_another_maker_has_not_signed_is_refused() {
     case.refused(5, &["dists/testing/InRelease", "`url` and `suite`"]);
     case.write(|text| text.replace(SUITE, "suite = \"stable\"\ncomponents = [\"extra\"]"));
     case.refused(3, &["extra/binary-amd64/Packages", "components main"]);
+}
+
+const INDEX: &str = "main/binary-amd64/Packages";
+
+impl Case {
+    /// Locks from scratch and returns the log.
+    #[track_caller]
+    fn lock_again(&self) -> String {
+        if self.file().exists() {
+            fs_err::remove_file(self.file()).unwrap();
+        }
+        let log = must_fail(&mut lock(&self.recipe, &self.archive, &[]), 0);
+        assert_eq!(self.locked("acme-agent"), pair("acme", "2.1"));
+        log
+    }
+}
+
+#[test]
+fn dates_and_indexes_are_accepted_as_by_apt() {
+    let case = Case::new();
+    let index = case.repository.index(&ALL, "");
+    for (path, fields, is_dated) in [
+        // As `createrelease_debian` in open-build-service's src/backend/bs_publish writes it.
+        (
+            "main/binary-amd64/Packages.bz2",
+            "Date: Wed Apr  9 20:44:23 2025\n",
+            true,
+        ),
+        ("main/binary-amd64/Packages.zst", "", false),
+        (
+            "main/binary-all/Packages.lzma",
+            "Architectures: all\nDate: 2025-04-09\n",
+            false,
+        ),
+    ] {
+        case.repository
+            .publish_index(path, index.as_bytes(), fields);
+        let log = case.lock_again();
+        assert_eq!(
+            log.contains("repository acme has no readable date"),
+            !is_dated,
+            "{log}"
+        );
+    }
+}
+
+#[test]
+fn unreadable_stanzas_are_skipped_with_a_warning() {
+    let case = Case::new();
+    let other = case
+        .repository
+        .index(&[ALL[1]], "")
+        .replace("acme-common", "acme-old");
+    let index = [
+        other
+            .replace("Version: 2.0", "Version: 2.0_beta")
+            .as_bytes(),
+        other.replace("SHA256:", "MD5sum:").as_bytes(),
+        other
+            .replace("Description:", "no colon\nDescription:")
+            .as_bytes(),
+        // Readable: Latin-1, and names in a different case.
+        b"Homepage: caf\xe9\n",
+        case.repository
+            .index(&ALL, "")
+            .replace("SHA256:", "Sha256:")
+            .as_bytes(),
+    ]
+    .concat();
+    case.repository.publish_index(INDEX, &index, "");
+    assert_says(
+        &case.lock_again(),
+        &[
+            "skipping 3 unreadable packages of the repository acme",
+            "package \"acme-old\" has the invalid Version \"2.0_beta\"",
+            "package \"acme-old\" has no field SHA256",
+            "\"no colon\"",
+        ],
+    );
+}
+
+#[test]
+fn a_plus_in_a_file_name_reaches_s3() {
+    let mut case = Case::new();
+    case.server = Server::s3(&case.repository.file(""));
+    case.write(|text| text);
+    let path = "pool/acme-common_2.0+ent~1_all.deb";
+    // Unique, so that the shared store cannot have it.
+    let files = [("etc/acme/origin", case.dir.path().to_str().unwrap())];
+    case.repository.make(
+        path,
+        &Made {
+            version: "2.0+ent~1",
+            files: &files,
+            ..COMMON
+        },
+    );
+    case.repository
+        .publish_flat(&[ALL[0], path], now() + 86_400);
+    case.write(|text| text.replace(SUITE, "suite = \"/\""));
+    case.lock_again();
+    assert_eq!(case.server.times(path), 1);
+}
+
+#[test]
+fn refusals_name_the_repository_and_the_cause() {
+    let case = Case::new();
+    let index = case.repository.index(&ALL, "");
+    case.repository
+        .publish_index(INDEX, index.as_bytes(), "Valid-Until: soon\n");
+    case.refused(6, &["repository acme", "Valid-Until is \"soon\""]);
+
+    let release = case.repository.file("dists/stable/InRelease");
+    let signed = fs_err::read_to_string(&release).unwrap();
+    fs_err::write(&release, signed.replace("soon", "late")).unwrap();
+    case.refused(6, &["repository acme", "changed after it was signed"]);
+    fs_err::write(&release, "<!DOCTYPE html>").unwrap();
+    case.refused(6, &["repository acme sent something other", "web page"]);
+    fs_err::rename(&release, release.with_file_name("Release")).unwrap();
+    case.refused(5, &["repository acme is not signed"]);
+}
+
+#[test]
+fn an_expired_or_revoked_key_is_named_as_such() {
+    let case = Case::new();
+    let script = r#"
+        export GNUPGHOME=$PWD/gnupg; mkdir -m 700 gnupg
+        trap 'gpgconf --kill gpg-agent' EXIT
+        old='gpg -q --batch --yes --faked-system-time 20220101T000000!'
+        $old --passphrase '' --quick-gen-key acme@example.org ed25519 sign 1y
+        echo 'Suite: stable' | $old --clearsign -o site/dists/stable/InRelease
+        gpg --armor --export >recipe/acme.asc
+        sed 's/^:-/-/' gnupg/openpgp-revocs.d/*.rev | gpg -q --batch --import
+        gpg --armor --export >revoked.asc
+    "#;
+    must(
+        Command::new("sh")
+            .args(["-euc", script])
+            .current_dir(case.dir.path()),
+    );
+    case.refused(
+        6,
+        &[
+            "repository acme",
+            "key expired on 2023-01-01",
+            "save it as acme.asc",
+        ],
+    );
+    fs_err::rename(
+        case.dir.path().join("revoked.asc"),
+        case.recipe.with_file_name("acme.asc"),
+    )
+    .unwrap();
+    case.refused(6, &["repository acme", "key was revoked"]);
 }
 
 /// A DNS server from its own makers, with the service and user of its scripts; Debian has none here.

@@ -78,7 +78,7 @@ impl Repository {
     }
 
     /// The list of these packages: what dpkg reads from each, and where it is.
-    fn index(&self, packages: &[&str], before: &str) -> String {
+    pub fn index(&self, packages: &[&str], before: &str) -> String {
         let stanza = |path: &&str| {
             let file = self.file(path);
             let fields = tool("dpkg-deb", &["--field", file.to_str().unwrap()]);
@@ -105,10 +105,36 @@ impl Repository {
             "main/binary-amd64/Packages.gz",
         ];
         let fields = format!("Suite: {suite}\nComponents: main\nArchitectures: amd64 arm64\n");
-        let release = release(&dir, &fields, &files, until);
+        self.sign(&dir, &release(&dir, &fields, &files, until));
+    }
+
+    /// Publishes one index as it is given, at a path below `dists/stable`. It is compressed as the path's ending
+    /// says, and `fields` are all that the release has besides the checksum.
+    pub fn publish_index(&self, path: &str, index: &[u8], fields: &str) {
+        let dir = self.file("dists/stable");
+        let file = dir.join(path);
+        let plain = file.with_extension("");
+        fs_err::create_dir_all(file.parent().unwrap()).unwrap();
+        fs_err::write(&plain, index).unwrap();
+        if let Some(ending) = file.extension() {
+            let compressor = match ending.to_str().unwrap() {
+                "bz2" => "bzip2",
+                "zst" => "zstd",
+                other => other,
+            };
+            tool(compressor, &["-qf", plain.to_str().unwrap()]);
+        }
+        let size = fs_err::metadata(&file).unwrap().len();
+        self.sign(
+            &dir,
+            &format!("{fields}SHA256:\n {} {size} {path}\n", sha256(&file)),
+        );
+    }
+
+    fn sign(&self, dir: &Path, release: &str) {
         let signer = &self.key.secret_subkeys[0].key;
         let rng = StdRng::seed_from_u64(3);
-        let signed = CleartextSignedMessage::sign(rng, &release, signer, &Password::empty());
+        let signed = CleartextSignedMessage::sign(rng, release, signer, &Password::empty());
         let armored = signed.unwrap().to_armored_bytes(ArmorOptions::default());
         fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
     }

@@ -26,6 +26,8 @@ enum MemberCodec {
     Gzip,
     Xz,
     Zstd,
+    Bzip2,
+    Lzma,
 }
 
 /// The two members that matter, in the order deb(5) demands.
@@ -67,6 +69,8 @@ impl<'a> DebArchive<'a> {
                 ".gz" => MemberCodec::Gzip,
                 ".xz" => MemberCodec::Xz,
                 ".zst" => MemberCodec::Zstd,
+                ".bz2" => MemberCodec::Bzip2,
+                ".lzma" => MemberCodec::Lzma,
                 _ => return Err(DebError::Compression(name.to_owned())),
             };
             return Ok(DebMember { name, bytes, codec });
@@ -112,6 +116,11 @@ impl<'a> DebMember<'a> {
             MemberCodec::None => return Ok(Box::new(bytes)),
             MemberCodec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes)),
             MemberCodec::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(bytes)?),
+            MemberCodec::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(bytes)),
+            MemberCodec::Lzma => Box::new(XzDecoder::new_stream(
+                bytes,
+                Stream::new_lzma_decoder(MEMORY_LIMIT)?,
+            )),
             MemberCodec::Xz => {
                 let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(8));
                 Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes, threads)?))

@@ -46,7 +46,9 @@ pub enum DebError {
     },
     #[error("the package has format {0:?}: only 2.x is supported")]
     Format(String),
-    #[error("member {0:?} has an unknown compression: expected none, .gz, .xz or .zst")]
+    #[error(
+        "member {0:?} has an unknown compression: expected none, .gz, .xz, .zst, .bz2 or .lzma"
+    )]
     Compression(String),
     #[error("reading {member}: {source}")]
     Read { member: String, source: io::Error },

@@ -5,7 +5,7 @@
 //! about itself (RFC 9580, 5.2.3.10): that it is not revoked, when it expires, and which
 //! subkeys may sign. Every such statement is checked here.
 
-use imgbuild_base::Epoch;
+use imgbuild_base::{Epoch, date};
 use pgp::composed::{Deserializable, SignedPublicKey, SignedPublicSubKey};
 use pgp::packet::{PublicKey, Signature, SignatureType, SubpacketData};
 use pgp::types::{KeyDetails, Tag, Timestamp};
@@ -78,6 +78,25 @@ pub enum KeyringError {
         found: PgpFingerprint,
         pinned: &'static str,
     },
+}
+
+/// Why a release has no valid signature.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SignatureFault {
+    #[error("it was signed with a key that is not trusted")]
+    UnknownKey,
+    #[error("the file was changed after it was signed")]
+    Changed,
+    #[error("the signing key expired on {}", date(*.0))]
+    KeyExpired(Epoch),
+    #[error("the signing key was revoked")]
+    KeyRevoked,
+    #[error("the signature uses a hash weaker than SHA-256")]
+    WeakHash,
+    #[error("the signature's date, {}, is in the future by this machine's clock", date(*.0))]
+    Future(Epoch),
+    #[error("the signature has expired, or its key is not allowed to sign")]
+    Unusable,
 }
 
 /// The keys that may sign a release.
@@ -180,6 +199,23 @@ impl Keyring {
             .map(|key| PgpFingerprint::of(&key.primary_key))
     }
 
+    /// The key that a signature names as its issuer, whether or not it may sign.
+    pub(super) fn issuer(
+        &self,
+        signature: &Signature,
+    ) -> Option<(&SignedPublicKey, PgpSigner<'_>)> {
+        self.keys.iter().find_map(|key| {
+            if is_issuer(&key.primary_key, signature) {
+                return Some((key, PgpSigner::Primary(&key.primary_key)));
+            }
+            let sub = key
+                .public_subkeys
+                .iter()
+                .find(|sub| is_issuer(&sub.key, signature))?;
+            Some((key, PgpSigner::Sub(sub)))
+        })
+    }
+
     /// Every key that may sign at `now`, with its primary's fingerprint.
     pub(super) fn signers(&self, now: Epoch) -> Vec<(PgpFingerprint, PgpSigner<'_>)> {
         let mut signers = Vec::new();
@@ -201,16 +237,55 @@ impl Keyring {
     }
 }
 
+fn is_issuer(key: &impl KeyDetails, signature: &Signature) -> bool {
+    signature.issuer_fingerprint().contains(&&key.fingerprint())
+        || signature.issuer_key_id().contains(&&key.legacy_key_id())
+}
+
+/// Whether `signer`, or the primary key that it belongs to, is revoked or has expired at `now`.
+pub(super) fn key_fault(
+    key: &SignedPublicKey,
+    signer: PgpSigner<'_>,
+    now: Epoch,
+) -> Option<SignatureFault> {
+    let primary = &key.primary_key;
+    let sub = match signer {
+        PgpSigner::Primary(_) => None,
+        PgpSigner::Sub(sub) => Some(sub),
+    };
+    if is_revoked(key) || sub.is_some_and(|sub| is_subkey_revoked(primary, sub)) {
+        return Some(SignatureFault::KeyRevoked);
+    }
+    let ends = [
+        newest_statement(key, now).and_then(|statement| expiry(primary, statement)),
+        sub.and_then(|sub| expiry(&sub.key, newest_binding(primary, sub, now)?)),
+    ];
+    let end = ends
+        .into_iter()
+        .flatten()
+        .min()
+        .filter(|end| *end <= now.seconds())?;
+    Epoch::try_from(end).ok().map(SignatureFault::KeyExpired)
+}
+
 /// What a primary key says about itself at `now`: its newest valid statement. `None` when it
 /// is revoked, expired, not yet made, or says nothing valid.
 fn standing(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
+    newest_statement(key, now)
+        .filter(|newest| !is_revoked(key) && alive(&key.primary_key, newest, now))
+}
+
+/// A revocation holds whatever its date: the reason may be that the key leaked.
+fn is_revoked(key: &SignedPublicKey) -> bool {
+    let revocations = &key.details.revocation_signatures;
+    revocations
+        .iter()
+        .any(|sig| sig.verify_key(&key.primary_key).is_ok())
+}
+
+fn newest_statement(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
     let primary = &key.primary_key;
     let details = &key.details;
-    // A revocation holds whatever its date: the reason may be that the key leaked.
-    let revoked = |sig: &Signature| sig.verify_key(primary).is_ok();
-    if details.revocation_signatures.iter().any(revoked) {
-        return None;
-    }
     let direct = details
         .direct_signatures
         .iter()
@@ -229,29 +304,20 @@ fn standing(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
             .iter()
             .filter(move |sig| !revoked && sig.is_certification() && own(sig))
     });
-    let newest = direct
+    direct
         .chain(users)
         .filter(|sig| in_force(sig, now))
-        .max_by_key(|sig| sig.created())?;
-    alive(primary, newest, now).then_some(newest)
+        .max_by_key(|sig| sig.created())
 }
 
 /// Whether a subkey may sign at `now`: its newest valid binding says so, the subkey agrees
 /// (the signature back to its primary, RFC 9580, 5.2.1.9), and it is neither revoked nor
 /// expired.
 fn may_sign(primary: &PublicKey, sub: &SignedPublicSubKey, now: Epoch) -> bool {
-    let valid = |typ| {
-        sub.signatures.iter().filter(move |sig: &&Signature| {
-            sig.typ() == Some(typ) && sig.verify_subkey_binding(primary, &sub.key).is_ok()
-        })
-    };
-    if valid(SignatureType::SubkeyRevocation).next().is_some() {
+    if is_subkey_revoked(primary, sub) {
         return false;
     }
-    let newest = valid(SignatureType::SubkeyBinding)
-        .filter(|sig| in_force(sig, now))
-        .max_by_key(|sig| sig.created());
-    newest.is_some_and(|binding| {
+    newest_binding(primary, sub, now).is_some_and(|binding| {
         let agreed = binding
             .embedded_signature()
             .is_some_and(|back| back.verify_primary_key_binding(&sub.key, primary).is_ok());
@@ -259,11 +325,35 @@ fn may_sign(primary: &PublicKey, sub: &SignedPublicSubKey, now: Epoch) -> bool {
     })
 }
 
+fn is_subkey_revoked(primary: &PublicKey, sub: &SignedPublicSubKey) -> bool {
+    sub.signatures.iter().any(|sig| {
+        sig.typ() == Some(SignatureType::SubkeyRevocation)
+            && sig.verify_subkey_binding(primary, &sub.key).is_ok()
+    })
+}
+
+fn newest_binding<'a>(
+    primary: &PublicKey,
+    sub: &'a SignedPublicSubKey,
+    now: Epoch,
+) -> Option<&'a Signature> {
+    sub.signatures
+        .iter()
+        .filter(|sig| sig.typ() == Some(SignatureType::SubkeyBinding) && in_force(sig, now))
+        .filter(|sig| sig.verify_subkey_binding(primary, &sub.key).is_ok())
+        .max_by_key(|sig| sig.created())
+}
+
 /// Whether a key was made before `now` and its lifetime, as `statement` gives it, is not over.
 fn alive(key: &impl KeyDetails, statement: &Signature, now: Epoch) -> bool {
     let made = u64::from(key.created_at().as_secs());
-    let lifetime = statement.key_expiration_time().map_or(0, |d| d.as_secs());
-    made <= now.seconds() && (lifetime == 0 || now.seconds() < made + u64::from(lifetime))
+    made <= now.seconds() && expiry(key, statement).is_none_or(|end| now.seconds() < end)
+}
+
+/// When a key expires, in seconds since 1970.
+fn expiry(key: &impl KeyDetails, statement: &Signature) -> Option<u64> {
+    let lifetime = statement.key_expiration_time()?.as_secs();
+    (lifetime != 0).then(|| u64::from(key.created_at().as_secs()) + u64::from(lifetime))
 }
 
 /// Whether a signature was made before `now`, has not expired, and demands nothing that is

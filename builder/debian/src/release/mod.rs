@@ -4,30 +4,36 @@
 //! that was signed is parsed. [`DebianRelease::index`] then names an index by hash, and [`IndexRef::verify`] turns
 //! downloaded bytes into a [`VerifiedIndex`](crate::index::VerifiedIndex).
 
+mod date;
 mod keyring;
+mod signatures;
 
-pub use keyring::{Keyring, KeyringError, PgpFingerprint};
+pub use keyring::{Keyring, KeyringError, PgpFingerprint, SignatureFault};
 
-use crate::control::{self, ControlError, Stanza};
+use crate::control::{ControlError, Stanza};
 use crate::lock::{Component, SuiteName};
 use imgbuild_base::{Arch, ByteSize, Digest, Epoch, counted};
 use pgp::composed::{CleartextSignedMessage, Deserializable as _, DetachedSignature};
-use pgp::crypto::hash::HashAlgorithm;
-use pgp::packet::Signature;
+use signatures::{diagnose, issuers, valid_signatures};
 use std::collections::BTreeMap;
-use time::PrimitiveDateTime;
-use time::macros::format_description;
+
+/// Seconds by which another maker's clock may be ahead, as apt's `Acquire::Max-FutureTime`. Some servers sign
+/// a release when it is requested.
+const CLOCK_TOLERANCE: u32 = 10;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DebianReleaseError {
     #[error("not a clear-signed InRelease file: {0}")]
     Malformed(String),
     #[error(
-        "no valid signature by a trusted key: it has {}, by {found}; \
-         either the file was changed in transit, or it was signed with a key that is not trusted",
+        "no valid signature by a trusted key: it has {}, by {found}; {fault}",
         counted(*signatures, "signature")
     )]
-    Untrusted { signatures: usize, found: String },
+    Untrusted {
+        signatures: usize,
+        found: String,
+        fault: SignatureFault,
+    },
     #[error(
         "the release of {suite} was valid until {until}, and it is {}: the mirror is out of date; \
          try another, or use a snapshot",
@@ -64,6 +70,8 @@ pub enum DebianReleaseError {
         "the release's field {field} is {text:?}: expected a date like \"Thu, 19 Nov 2026 02:12:54 UTC\""
     )]
     Date { field: &'static str, text: String },
+    #[error("the release has no SHA256 checksums, which imgbuild needs to pin its files")]
+    NoChecksums,
     #[error("the release lists a file as {0:?}: expected a SHA-256, a size and a path")]
     File(String),
     #[error(
@@ -82,7 +90,7 @@ pub enum DebianReleaseError {
 pub struct DebianRelease {
     suite: SuiteName,
     stanza: Stanza,
-    date: Epoch,
+    date: Option<Epoch>,
     valid_until: Option<Epoch>,
     signed_by: Vec<PgpFingerprint>,
     files: BTreeMap<String, (Digest, ByteSize)>,
@@ -114,17 +122,30 @@ pub struct IndexRef {
 pub enum Compression {
     Xz,
     Gzip,
+    Zstd,
+    Bzip2,
+    Lzma,
     Plain,
 }
 
 impl Compression {
-    /// The smallest first.
-    const ALL: [Self; 3] = [Self::Xz, Self::Gzip, Self::Plain];
+    /// In order of preference.
+    const ALL: [Self; 6] = [
+        Self::Xz,
+        Self::Gzip,
+        Self::Zstd,
+        Self::Bzip2,
+        Self::Lzma,
+        Self::Plain,
+    ];
 
     const fn ending(self) -> &'static str {
         match self {
             Self::Xz => ".xz",
             Self::Gzip => ".gz",
+            Self::Zstd => ".zst",
+            Self::Bzip2 => ".bz2",
+            Self::Lzma => ".lzma",
             Self::Plain => "",
         }
     }
@@ -153,6 +174,12 @@ pub fn verify_inrelease(
 ) -> Result<DebianRelease, DebianReleaseError> {
     let release = SignedRelease::Inline(bytes).read(keyring, now, asked)?;
     release.check_name(asked)?;
+    if release.date.is_none() {
+        return Err(DebianReleaseError::Date {
+            field: "Date",
+            text: release.written("Date"),
+        });
+    }
     release.check_time(now)?;
     Ok(release)
 }
@@ -170,7 +197,7 @@ pub enum SignedRelease<'a> {
 }
 
 /// As [`verify_inrelease`], for a repository of others than Debian, whose suite may call itself as it
-/// likes. The release's suite is `name`, which is only for messages and locks.
+/// likes, and which need not have a readable date. The release's suite is `name`, which is only for messages and locks.
 ///
 /// # Errors
 /// [`DebianReleaseError`] says what does not hold.
@@ -180,6 +207,7 @@ pub fn verify_foreign(
     now: Epoch,
     name: &SuiteName,
 ) -> Result<DebianRelease, DebianReleaseError> {
+    let now = Epoch::from_u32(now.seconds_u32().saturating_add(CLOCK_TOLERANCE));
     let release = signed.read(keyring, now, name)?;
     release.check_time(now)?;
     Ok(release)
@@ -217,60 +245,13 @@ impl SignedRelease<'_> {
             return Err(DebianReleaseError::Untrusted {
                 signatures: all.len(),
                 found: issuers(&all),
+                fault: diagnose(&all, &text, keyring, now),
             });
         }
-        let text = control::text(&text)?.replace("\r\n", "\n");
+        let text = String::from_utf8_lossy(&text).replace("\r\n", "\n");
         let stanza = Stanza::parse(text.as_bytes())?;
         DebianRelease::read(stanza, asked, signed_by)
     }
-}
-
-/// The trusted keys by which the text is validly signed.
-fn valid_signatures(
-    all: &[Signature],
-    text: &[u8],
-    keyring: &Keyring,
-    now: Epoch,
-) -> Vec<PgpFingerprint> {
-    let signers = keyring.signers(now);
-    let mut valid = Vec::new();
-    for signature in all {
-        let strong = matches!(
-            signature.hash_alg(),
-            Some(HashAlgorithm::Sha256 | HashAlgorithm::Sha384 | HashAlgorithm::Sha512)
-        );
-        let over_text = matches!(
-            signature.typ(),
-            Some(pgp::packet::SignatureType::Text | pgp::packet::SignatureType::Binary)
-        );
-        if !strong || !over_text || !keyring::in_force(signature, now) {
-            continue;
-        }
-        let by = signers.iter().find(|(_, key)| key.made(signature, text));
-        if let Some((fingerprint, _)) = by
-            && !valid.contains(fingerprint)
-        {
-            valid.push(fingerprint.clone());
-        }
-    }
-    valid.sort();
-    valid
-}
-
-fn issuers(signatures: &[Signature]) -> String {
-    let mut names: Vec<String> = signatures
-        .iter()
-        .flat_map(|sig| {
-            let exact = sig.issuer_fingerprint();
-            if exact.is_empty() {
-                let ids = sig.issuer_key_id();
-                return ids.iter().map(|id| id.to_string()).collect::<Vec<_>>();
-            }
-            exact.iter().map(|print| format!("{print:x}")).collect()
-        })
-        .collect();
-    names.sort();
-    names.join(", ")
 }
 
 impl DebianRelease {
@@ -280,13 +261,23 @@ impl DebianRelease {
         signed_by: Vec<PgpFingerprint>,
     ) -> Result<Self, DebianReleaseError> {
         let view = stanza.view();
-        let date = date("Date", view.require("Date")?)?;
+        let date = view.get("Date").and_then(date::parse);
         let valid_until = view
             .get("Valid-Until")
-            .map(|text| self::date("Valid-Until", text))
+            .filter(|text| !text.is_empty())
+            .map(|text| {
+                date::parse(text).ok_or_else(|| DebianReleaseError::Date {
+                    field: "Valid-Until",
+                    text: text.to_owned(),
+                })
+            })
             .transpose()?;
         let mut files = BTreeMap::new();
-        for line in view.require("SHA256")?.lines() {
+        for line in view
+            .get("SHA256")
+            .ok_or(DebianReleaseError::NoChecksums)?
+            .lines()
+        {
             let line = line.trim();
             if line.is_empty() {
                 continue;
@@ -330,7 +321,7 @@ impl DebianRelease {
     }
 
     fn check_time(&self, now: Epoch) -> Result<(), DebianReleaseError> {
-        if self.date > now {
+        if self.date.is_some_and(|date| date > now) {
             return Err(DebianReleaseError::Future {
                 suite: self.suite.clone(),
                 date: self.written("Date"),
@@ -353,9 +344,8 @@ impl DebianRelease {
         &self.suite
     }
 
-    /// When the release was made.
-    #[must_use]
-    pub const fn date(&self) -> Epoch {
+    /// When the release was made. Only [`verify_foreign`] accepts one without a date.
+    pub const fn date(&self) -> Option<Epoch> {
         self.date
     }
 
@@ -395,7 +385,9 @@ impl DebianRelease {
     #[must_use]
     pub fn index_for_all(&self, component: &Component) -> Option<(IndexRef, Vec<IndexRef>)> {
         let field = |name| self.stanza.get(name).unwrap_or_default();
-        let apart = field("Architectures").split(' ').any(|arch| arch == "all")
+        let architectures = field("Architectures");
+        let apart = (architectures.is_empty()
+            || architectures.split(' ').any(|arch| arch == "all"))
             && field("No-Support-for-Architecture-all") != "Packages";
         let index = || self.index_in(&format!("{component}/binary-all/"), component);
         apart.then(index)?.ok()
@@ -446,24 +438,4 @@ impl DebianRelease {
             architectures: field("Architectures"),
         })
     }
-}
-
-/// A date as RFC 5322 writes it, always in UTC.
-fn date(field: &'static str, text: &str) -> Result<Epoch, DebianReleaseError> {
-    let bad = || DebianReleaseError::Date {
-        field,
-        text: text.to_owned(),
-    };
-    let format = format_description!(
-        "[weekday repr:short], [day padding:none] [month repr:short] [year] [hour]:[minute]:[second]"
-    );
-    let plain = ["UTC", "GMT", "+0000"]
-        .iter()
-        .find_map(|zone| text.trim().strip_suffix(zone))
-        .ok_or_else(bad)?;
-    let time = PrimitiveDateTime::parse(plain.trim(), &format).map_err(|_| bad())?;
-    u64::try_from(time.assume_utc().unix_timestamp())
-        .ok()
-        .and_then(|seconds| Epoch::try_from(seconds).ok())
-        .ok_or_else(bad)
 }

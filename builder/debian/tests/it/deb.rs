@@ -323,6 +323,30 @@ fn malformed_archives_are_refused() {
     ));
 }
 
+/// dpkg-deb still reads these two (deb(5)), but no longer writes them.
+#[test]
+fn data_may_be_bzip2_or_lzma() {
+    let dir = tempfile::tempdir().unwrap();
+    let control = tar_of(&[("./control", FILE, "", b"Package: old\nVersion: 1\n")]);
+    for (compressor, name) in [("bzip2", "data.tar.bz2"), ("lzma", "data.tar.lzma")] {
+        let tar = dir.path().join("data.tar");
+        fs_err::write(
+            &tar,
+            tar_of(&[("./etc/", DIR, "", b""), ("./etc/a", FILE, "", b"hello")]),
+        )
+        .unwrap();
+        run(Command::new(compressor).arg(&tar));
+        let data = fs_err::read(dir.path().join(name)).unwrap();
+        let deb = ar(&[
+            ("debian-binary", b"2.0\n"),
+            ("control.tar", &control),
+            (name, &data),
+        ]);
+        let unpacked = unpack(&deb, ALL).unwrap();
+        assert_eq!(unpacked.tree().file("etc/a").unwrap().as_ref(), b"hello");
+    }
+}
+
 /// A small package compressed with xz, whose every part matters.
 fn sample() -> Vec<u8> {
     let data = tar_of(&[

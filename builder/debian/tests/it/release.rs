@@ -4,7 +4,8 @@ use imgbuild_base::{Arch, Digest, Epoch};
 use imgbuild_debian::index::PackageIndexError;
 use imgbuild_debian::lock::{Component, SuiteName};
 use imgbuild_debian::release::{
-    DebianRelease, DebianReleaseError, Keyring, KeyringError, verify_inrelease,
+    DebianRelease, DebianReleaseError, Keyring, KeyringError, SignatureFault, SignedRelease,
+    verify_foreign, verify_inrelease,
 };
 use pgp::composed::{
     ArmorOptions, CleartextSignedMessage, EncryptionCaps, KeyType, SecretKeyParamsBuilder,
@@ -54,7 +55,7 @@ fn debian_signed_it() {
             "b8b80b5b623eab6ad8775c45b7c5d7d6350947f8"
         ]
     );
-    assert_eq!(release.date().seconds(), 1_795_054_374);
+    assert_eq!(release.date().unwrap().seconds(), 1_795_054_374);
     assert_eq!(release.valid_until().unwrap().seconds(), 1_795_659_174);
     assert_eq!(release.field("Codename"), Some("trixie-updates"));
     let main: Component = "main".parse().unwrap();
@@ -97,7 +98,11 @@ fn one_changed_byte_is_enough() {
         assert!(
             matches!(
                 result,
-                Err(DebianReleaseError::Untrusted { signatures: 2, .. })
+                Err(DebianReleaseError::Untrusted {
+                    signatures: 2,
+                    fault: SignatureFault::Changed,
+                    ..
+                })
             ),
             "byte {at}"
         );
@@ -130,13 +135,19 @@ fn time_and_suite_are_judged() {
     let early = Epoch::from_u32(1_795_000_000);
     assert!(matches!(
         verify(&bytes, early),
-        Err(DebianReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted {
+            fault: SignatureFault::Future(_),
+            ..
+        })
     ));
     // After the last key has expired, too.
     let never = Epoch::from_u32(2_100_000_000);
     assert!(matches!(
         verify(&bytes, never),
-        Err(DebianReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted {
+            fault: SignatureFault::KeyExpired(_),
+            ..
+        })
     ));
     let keys = Keyring::builtin().unwrap();
     assert!(verify_inrelease(&bytes, &keys, NOW, &suite("stable-updates")).is_ok());
@@ -248,7 +259,11 @@ fn an_own_mirror_can_be_trusted() {
     for keys in [ring(&own_key(2)), Keyring::builtin().unwrap()] {
         assert!(matches!(
             verify_inrelease(&signed, &keys, FAR, &suite("own")),
-            Err(DebianReleaseError::Untrusted { signatures: 1, .. })
+            Err(DebianReleaseError::Untrusted {
+                signatures: 1,
+                fault: SignatureFault::UnknownKey,
+                ..
+            })
         ));
     }
 }
@@ -261,7 +276,10 @@ fn a_key_may_only_do_what_it_says() {
     let by_primary = sign(&text(""), &key.primary_key, HashAlgorithm::Sha256);
     assert!(matches!(
         verify_inrelease(&by_primary, &keys, FAR, &own),
-        Err(DebianReleaseError::Untrusted { .. })
+        Err(DebianReleaseError::Untrusted {
+            fault: SignatureFault::Unusable,
+            ..
+        })
     ));
     // A subkey without its binding is nobody's.
     let mut stranger = key.to_public_key();
@@ -317,7 +335,10 @@ fn weak_hashes_do_not_count() {
     for weak in [HashAlgorithm::Sha1, HashAlgorithm::Sha224] {
         assert!(matches!(
             judge(weak),
-            Err(DebianReleaseError::Untrusted { .. })
+            Err(DebianReleaseError::Untrusted {
+                fault: SignatureFault::WeakHash,
+                ..
+            })
         ));
     }
 }
@@ -344,6 +365,29 @@ fn dates_of_a_signed_release_are_read_exactly() {
         check(&future),
         Err(DebianReleaseError::Future { .. })
     ));
+}
+
+#[test]
+fn only_other_makers_may_omit_the_date() {
+    let key = own_key(1);
+    let text = text("").replace("Date: Tue, 1 Jan 2030 00:00:00 UTC\n", "");
+    let signed = sign(&text, &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
+    let (keys, own) = (ring(&key), suite("own"));
+    assert!(matches!(
+        verify_inrelease(&signed, &keys, FAR, &own),
+        Err(DebianReleaseError::Date { field: "Date", .. })
+    ));
+    let foreign = |now| {
+        verify_foreign(
+            SignedRelease::Inline(&signed),
+            &keys,
+            Epoch::from_u32(now),
+            &own,
+        )
+    };
+    // The signer's clock may be ten seconds ahead.
+    assert_eq!(foreign(3_899_999_990).unwrap().date(), None);
+    assert!(foreign(3_899_999_989).is_err());
 }
 
 #[test]

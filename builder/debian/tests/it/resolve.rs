@@ -289,7 +289,7 @@ fn malformed_indexes_name_the_line() {
     };
     assert_eq!(
         error("Package: a\nVersion: 1\nArchitecture: all\nFilename: x\nSize: big\n"),
-        "main/binary-amd64/Packages.xz, line 1: the field Size is \"big\""
+        "main/binary-amd64/Packages.xz, line 1: package \"a\" has the invalid Size \"big\""
     );
     assert_eq!(
         error("\nPackage: a\nbroken\n"),

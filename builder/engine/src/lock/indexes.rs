@@ -58,7 +58,7 @@ impl IndexSource<'_> {
             }
             all.suites.push(suite.clone());
             let release = self.release(&suite, archive)?;
-            all.newest = all.newest.max(release.date());
+            all.newest = all.newest.max(release.date().unwrap_or(Epoch::ZERO));
             for component in components {
                 let component: Component = component.as_str().parse()?;
                 let (index, others) = release.index(&component, self.recipe.image.arch)?;

@@ -6,11 +6,14 @@ use super::indexes::fetch_index;
 use super::locking::LockingError;
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::{AnyError, Arch, Classified as _, Epoch, Events, Failure, with_causes};
+use imgbuild_base::{
+    AnyError, Arch, Classified as _, Epoch, Events, Failure, counted, with_causes,
+};
 use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::lock::{Component, SuiteName};
 use imgbuild_debian::release::{
-    DebianRelease, DebianReleaseError, IndexRef, Keyring, SignedRelease, verify_foreign,
+    DebianRelease, DebianReleaseError, IndexRef, Keyring, SignatureFault, SignedRelease,
+    verify_foreign,
 };
 use imgbuild_fetch::{FetchError, Location, LocationError, Unverified};
 use imgbuild_recipe::Recipe;
@@ -21,6 +24,9 @@ const MAX_RELEASE: u64 = 16 << 20;
 
 /// What a list of packages is called where there are no components.
 const ONLY_COMPONENT: &str = "main";
+
+/// How many malformed stanzas of an index are listed.
+const MAX_SKIPPED_SHOWN: usize = 10;
 
 /// A repository that is being read.
 struct Site<'a> {
@@ -100,20 +106,55 @@ impl Site<'_> {
                 called[0]
             ));
         }
+        if release.date().is_none() {
+            events.warn(format!(
+                "the release of the repository {name} has no readable date, so its age is unknown"
+            ));
+        }
         let mut all = Vec::new();
         if suite.is_flat() {
             all.push(release.flat_index(&component(ONLY_COMPONENT)?));
         }
         for one in &self.repository.components {
             let component = component(one.as_str())?;
-            all.push(release.index(&component, self.arch));
-            all.extend(release.index_for_all(&component).map(Ok));
+            match (
+                release.index(&component, self.arch),
+                release.index_for_all(&component),
+            ) {
+                // A repository of scripts or data need not list any real architecture.
+                (Err(_), Some(for_all)) => all.push(Ok(for_all)),
+                (native, for_all) => {
+                    all.push(native);
+                    all.extend(for_all.map(Ok));
+                }
+            }
         }
         let all = all.into_iter().map(|forms| {
             let (smallest, others) = forms.map_err(|error| self.refused(error))?;
-            self.index(&smallest, &others)
+            let index = self.index(&smallest, &others)?;
+            self.warn_of_skipped(&index, events);
+            Ok(index)
         });
         all.collect()
+    }
+
+    fn warn_of_skipped(&self, index: &VerifiedIndex, events: &Events) {
+        let (_, skipped) = index.parse_foreign();
+        if skipped.is_empty() {
+            return;
+        }
+        let mut text = format!(
+            "skipping {} of the repository {}:",
+            counted(skipped.len(), "unreadable package"),
+            self.repository.name
+        );
+        for error in skipped.iter().take(MAX_SKIPPED_SHOWN) {
+            text.push_str(&format!("\n  {error}"));
+        }
+        if skipped.len() > MAX_SKIPPED_SHOWN {
+            text.push_str("\n  ...");
+        }
+        events.warn(text);
     }
 
     /// A list of packages. None of them is taken unless Debian lacks it, or the recipe says so.
@@ -125,16 +166,20 @@ impl Site<'_> {
         let others: Vec<IndexRef> = others.iter().map(by_name).collect();
         let places = |index: &IndexRef| index.paths().map(|path| self.place(path)).collect();
         let index = fetch_index(&self.resources.fetcher, &by_name(smallest), &others, places);
-        index.map_err(|error| match error {
-            LockingError::FetchIndex { source, .. } => {
-                let failure = source.class().failure;
-                failure.error(with_causes(&source)).hint(format!(
-                    "the files of the repository {} do not match its signed list: it may be updated just \
-                     now, so try again later",
-                    self.repository.name
-                ))
+        let name = &self.repository.name;
+        index.map_err(|error| {
+            let failure = error.class().failure;
+            let report = failure.error(format!("cannot use the repository {name}: {}", with_causes(&error)));
+            match error {
+                LockingError::FetchIndex { source, .. } if failure == Failure::Verify || source.is_missing() => {
+                    report.hint(format!(
+                        "the files of the repository {name} do not match its signed list: it may be updated just \
+                         now, so try again later"
+                    ))
+                }
+                LockingError::FetchIndex { .. } => report.hint("check the network, and try again later"),
+                _ => report,
             }
-            other => other.into(),
         })
     }
 
@@ -163,10 +208,16 @@ impl Site<'_> {
         let verified = match self.get("InRelease") {
             Ok(bytes) => bytes.verify(|bytes| verify(SignedRelease::Inline(&bytes))),
             Err(error) if error.is_missing() => {
-                let (Ok(release), Ok(signatures)) = (self.get("Release"), self.get("Release.gpg"))
-                else {
-                    return Err(self.unreachable(&error));
-                };
+                let release = self.get("Release").map_err(|second| {
+                    self.unreachable(if second.is_missing() { &error } else { &second })
+                })?;
+                let signatures = self.get("Release.gpg").map_err(|error| {
+                    if error.is_missing() {
+                        self.unsigned()
+                    } else {
+                        self.unreachable(&error)
+                    }
+                })?;
                 release.verify(|release| {
                     signatures.verify(|signatures| {
                         verify(SignedRelease::Detached {
@@ -181,6 +232,15 @@ impl Site<'_> {
         verified.map_err(|error| self.refused(error))
     }
 
+    fn unsigned(&self) -> AnyError {
+        Failure::Fetch
+            .error(format!(
+                "the repository {} is not signed: it has Release, but neither InRelease nor Release.gpg",
+                self.repository.name
+            ))
+            .hint("download the package, and name the file with `source` in a [[package]] section")
+    }
+
     fn unreachable(&self, error: &FetchError) -> AnyError {
         let hint = match (error.is_offline(), error.is_missing()) {
             (true, _) => "omit --offline: only the repository has the newest versions".to_owned(),
@@ -189,6 +249,7 @@ impl Site<'_> {
                  URL/dists/SUITE/InRelease",
                 self.repository.name
             ),
+            _ if error.is_throttled() => "try again later".to_owned(),
             _ => "check the address, and whether this machine reaches the server".to_owned(),
         };
         error.class().failure.error(with_causes(error)).hint(hint)
@@ -200,7 +261,7 @@ impl Site<'_> {
             name, signed_by, ..
         } = self.repository;
         match error {
-            DebianReleaseError::Untrusted { found, .. } => {
+            DebianReleaseError::Untrusted { found, fault: SignatureFault::UnknownKey, .. } => {
                 let error = Failure::Verify.error(format!(
                     "the repository {name} is not validly signed by the key in {signed_by}, but by {found}"
                 ));
@@ -208,6 +269,20 @@ impl Site<'_> {
                     "if its maker has a new key, save that as {signed_by}, and compare its fingerprint with \
                      the maker's site"
                 ))
+            }
+            DebianReleaseError::Untrusted { fault, .. } => {
+                let hint = match fault {
+                    SignatureFault::KeyExpired(_) | SignatureFault::KeyRevoked => format!(
+                        "download the maker's current key, save it as {signed_by}, and compare its fingerprint \
+                         with the maker's site"
+                    ),
+                    SignatureFault::Future(_) => "check this machine's clock".to_owned(),
+                    SignatureFault::Changed => "try again later: the repository may be updating".to_owned(),
+                    _ => "ask its maker to sign the repository again".to_owned(),
+                };
+                Failure::Verify
+                    .error(format!("the repository {name} has no valid signature by the key in {signed_by}: {fault}"))
+                    .hint(hint)
             }
             DebianReleaseError::Expired { until, .. } => {
                 let error = Failure::Verify.error(format!(
@@ -221,7 +296,13 @@ impl Site<'_> {
             error @ DebianReleaseError::NoIndex { .. } => Failure::Recipe.error(error).hint(
                 format!("correct `components` or `suite` of [[repository]] {name}"),
             ),
-            other => Failure::Verify.error(other),
+            DebianReleaseError::Malformed(why) => Failure::Verify
+                .error(format!("the repository {name} sent something other than a signed release: {why}"))
+                .hint(format!(
+                    "check `url` and `suite` of [[repository]] {name}: some servers and proxies answer every \
+                     address with a web page"
+                )),
+            other => Failure::Verify.error(format!("cannot use the repository {name}: {other}")),
         }
     }
 }

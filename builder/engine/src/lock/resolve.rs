@@ -177,15 +177,20 @@ impl Resolver<'_> {
     fn parse<'i>(&'i self, archive: &'i Indexes) -> Result<Vec<Index<'i>>, LockingError> {
         let mut indexes = archive.parse()?;
         for other in self.others {
-            indexes.push(other.parse()?);
+            if self.is_foreign(&other.source().suite) {
+                // Skipped stanzas were reported when the index was fetched.
+                indexes.push(other.parse_foreign().0);
+            } else {
+                indexes.push(other.parse()?);
+            }
         }
         Ok(indexes)
     }
 
-    /// Whether an index is a repository's of the recipe.
-    fn is_foreign(&self, index: &Index<'_>) -> bool {
+    /// Whether a suite is a repository of the recipe.
+    fn is_foreign(&self, suite: &SuiteName) -> bool {
         let mut repositories = self.recipe.repositories.iter();
-        repositories.any(|one| one.name.as_str() == index.suite.as_str())
+        repositories.any(|one| one.name.as_str() == suite.as_str())
     }
 
     /// Whether everything would be available if the recipe had additional components.
@@ -236,7 +241,9 @@ impl Resolver<'_> {
         base: &BaseSpec,
     ) -> Result<BasePackages, LockingError> {
         let selection = selection(self.recipe, base).map_err(LockingError::Selection)?;
-        let of_debian = indexes.iter().filter(|index| !self.is_foreign(index));
+        let of_debian = indexes
+            .iter()
+            .filter(|index| !self.is_foreign(&index.suite));
         let essential = of_debian
             .flat_map(|index| &index.records)
             .filter(|record| record.essential);
