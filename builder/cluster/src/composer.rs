@@ -28,6 +28,7 @@ pub struct Composer<'a> {
     /// The same and those above them, for clients.
     bundle: Vec<Certificate>,
     issuance: Issuance,
+    lock_time: Epoch,
     sources: &'a RecipeFiles,
     passphrases: Passphrases,
     origin: JoinMode,
@@ -114,10 +115,16 @@ impl<'a> Composer<'a> {
             for_clients: None,
             authority,
             issuance,
+            lock_time: issuance.from,
             sources,
             passphrases: Passphrases::new(),
             origin: JoinMode::Founds,
         }
+    }
+
+    /// Sets the time of the lock, which is earlier than that of renewed certificates.
+    pub fn with_lock_time(self, lock_time: Epoch) -> Self {
+        Self { lock_time, ..self }
     }
 
     /// The same with the passphrases of the recipe's wireless networks. Without them no layer
@@ -211,7 +218,7 @@ impl<'a> Composer<'a> {
             layer.text(CONFIG_TXT, lines.collect())?;
         }
         if let Some(wished) = &self.recipe.updates {
-            updates::add(&mut layer, self.recipe, node, wished)?;
+            updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
         let (system, sources) = (&node.system, self.sources);
         kernel::add(&mut layer, &system.kernel)?;

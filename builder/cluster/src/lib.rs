@@ -63,4 +63,4 @@ pub use lower_layers::{LowerLayers, users};
 pub use network::{Passphrase, PassphraseError, Passphrases};
 pub use quorum::Quorum;
 pub use rights::ETCD_USERS;
-pub use updates::PROGRAM as UPDATE_PROGRAM;
+pub use updates::{LOCK_TIME, PROGRAM as UPDATE_PROGRAM};

@@ -4,6 +4,7 @@
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
+use imgbuild_base::Epoch;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
@@ -18,6 +19,9 @@ pub const PROGRAM: &str = "usr/local/lib/imgbuild/update";
 /// What it reads: a word and its value on each line.
 const SETTINGS: &str = "usr/local/lib/imgbuild/updates";
 
+/// The time of the lock, in seconds since 1970. The agent refuses releases of earlier locks.
+pub const LOCK_TIME: &str = "usr/local/lib/imgbuild/lock-time";
+
 /// Nodes begin within this part of the window, not all at once.
 const SPREAD: u16 = 8;
 
@@ -27,6 +31,7 @@ pub(crate) fn add(
     recipe: &Recipe,
     node: &Node,
     updates: &UpdateSettings,
+    lock_time: Epoch,
 ) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     let settings = format!(
@@ -34,6 +39,7 @@ pub(crate) fn add(
         node.name, recipe.cluster.name, updates.url, updates.key
     );
     layer.text(SETTINGS, settings)?;
+    layer.text(LOCK_TIME, format!("{lock_time}\n"))?;
     let window = updates.window.minutes();
     let spread = window / SPREAD;
     let values = context! {

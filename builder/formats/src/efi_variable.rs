@@ -66,6 +66,24 @@ impl SignatureList {
         Some(lists)
     }
 
+    /// The lists that an `.auth` file sets; `None` if it is cut off. Its signature is not checked.
+    pub fn of_update(file: &[u8]) -> Option<Vec<Self>> {
+        // A time, then a `WIN_CERTIFICATE` that begins with its length.
+        const TIME: usize = 16;
+        Self::split(file.get(size_at(file, TIME)?.checked_add(TIME)?..)?)
+    }
+
+    /// All certificates in DER; none in a list of hashes.
+    pub fn certificates(&self) -> Vec<&[u8]> {
+        match size_at(&self.0, 24) {
+            Some(size @ 1..) if self.0.starts_with(&X509.to_disk()) => self.0[LIST_HEADER..]
+                .chunks_exact(size)
+                .filter_map(|entry| entry.get(16..))
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// The certificate in DER, if the list is just that.
     pub fn certificate(&self) -> Option<&[u8]> {
         let entries = &self.0[LIST_HEADER..];

@@ -1,7 +1,7 @@
 //! What an image or a card is: told from the bytes alone, without recipe, lock or secret.
 
 use crate::medium::Medium;
-use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
+use crate::opened::{ENCRYPTED_NODE, FoundLayer, LAYERS, Opened};
 use crate::signatures::Signatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, Failure, Tree, TreePath, quoted, with_causes,
@@ -88,6 +88,8 @@ pub struct Inspection {
     pub signatures: Option<Signatures>,
     /// Whether the node's layer has moved into its encrypted state.
     pub is_encrypted: bool,
+    /// Node layers on the boot partition of a node whose own layer has moved into its encrypted state.
+    pub exposed_layers: Vec<String>,
 }
 
 /// The node that a layer belongs to.
@@ -125,14 +127,24 @@ impl Inspection {
     pub fn of<S: Source>(disk: &Opened<S>, size: ByteSize) -> Result<Self, AnyError> {
         let mut found = Self::begin(disk, size);
         found.signatures = Signatures::of(disk)?;
+        let encrypted_node = disk.text(ENCRYPTED_NODE)?;
+        found.is_encrypted = encrypted_node.is_some();
         for layer in disk.layers() {
+            if found.is_encrypted && layer.is_own {
+                continue;
+            }
             found
                 .layer(disk, layer)
                 .map_err(|error| error.while_doing(format!("reading {}", layer.name)))?;
         }
-        if let (None, Some(text)) = (&found.node, disk.text(ENCRYPTED_NODE)?) {
+        if let Some(text) = encrypted_node {
             found.node = serde_json::from_str(&text).ok();
-            found.is_encrypted = true;
+            found.exposed_layers = disk
+                .files()
+                .filter_map(|(path, _)| path.as_str().strip_prefix(LAYERS))
+                .filter(|name| name.starts_with("20-"))
+                .map(str::to_owned)
+                .collect();
         }
         Ok(found)
     }
@@ -153,6 +165,7 @@ impl Inspection {
             layers: Vec::new(),
             signatures: None,
             is_encrypted: false,
+            exposed_layers: Vec::new(),
         }
     }
 

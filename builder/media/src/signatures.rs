@@ -1,14 +1,32 @@
 //! Checks a disk with `secure_boot = "own"` as its firmware and initramfs would, and all of each layer at once.
+//!
+//! The disk may be started with Secure Boot off, or in setup mode. So this also checks what the firmware would
+//! otherwise ignore or refuse: the loader's entries, other programs, and the keys that the loader enrols.
 
 use crate::opened::Opened;
 use imgbuild_base::Digest;
+use imgbuild_formats::efi_variable::SignatureList;
 use imgbuild_formats::fat::Stretches;
 use imgbuild_formats::pe::EfiProgram;
 use imgbuild_formats::source::Source;
 use imgbuild_formats::verity::Trailer;
 use imgbuild_pki::{Certificate, is_signed_by, program_signer};
+use imgbuild_system::boot::VM_COMMAND_LINE;
 use imgbuild_system::boot::signed::{ENROLLED_DB, LAYER_WORD, LOADERS, UNIFIED_KERNEL};
 use std::io;
+
+const ENTRIES: &str = "loader/entries/";
+const ENROLLED_KEYS: &str = "loader/keys/";
+const ENROLLED_PLATFORM_KEYS: [&str; 2] = ["loader/keys/auto/PK.auth", "loader/keys/auto/KEK.auth"];
+
+/// The certificates of a cluster's keys for Secure Boot.
+#[derive(Clone, Debug)]
+pub struct BootCertificates {
+    /// In db.
+    pub signing: Certificate,
+    /// In PK and KEK.
+    pub platform: Certificate,
+}
 
 #[derive(Debug)]
 pub struct Signatures {
@@ -16,62 +34,173 @@ pub struct Signatures {
     pub signer: Option<Certificate>,
     /// The files that this signer does not vouch for.
     pub unverified: Vec<String>,
+    /// Whether [`Self::compare_keys`] was called. Until then, the signer may be anyone.
+    pub is_signer_checked: bool,
+    kernel: String,
+    /// The path of each file for PK or KEK, and the certificate that it enrols if that is exactly one.
+    platform_keys: Vec<(String, Option<Vec<u8>>)>,
 }
 
 impl Signatures {
     /// `None` for a disk without keys of its own.
     pub fn of<S: Source>(disk: &Opened<S>) -> io::Result<Option<Self>> {
-        let find = |wanted: &str| {
-            disk.files()
-                .find(|(path, _)| path.as_str() == wanted)
-                .map(|(_, content)| content)
-        };
-        let read = |content: &Stretches| {
-            let length = usize::try_from(content.size().get()).map_err(io::Error::other)?;
-            disk.source(content).bytes(0, length)
-        };
         let layers = disk.layers();
         let has_tree = layers
             .iter()
             .any(|layer| Trailer::read(&disk.source(layer.content)).is_some());
-        if !has_tree && find(ENROLLED_DB).is_none() {
+        if !has_tree && find(disk, ENROLLED_DB).is_none() {
             return Ok(None);
         }
         let path = disk.later_kernel().unwrap_or(UNIFIED_KERNEL);
-        let kernel = find(path).map(read).transpose()?.unwrap_or_default();
-        let Some((signer, words)) = signer_of(&kernel).zip(command_line(&kernel)) else {
-            return Ok(Some(Self {
-                signer: None,
-                unverified: vec![path.to_owned()],
-            }));
+        let mut found = Self {
+            signer: None,
+            unverified: Vec::new(),
+            is_signer_checked: false,
+            kernel: path.to_owned(),
+            platform_keys: Vec::new(),
         };
-        let mut unverified = Vec::new();
-        let path = LOADERS
-            .into_iter()
-            .find(|path| find(path).is_some())
-            .unwrap_or(LOADERS[0]);
-        let loader = find(path).map(read).transpose()?.unwrap_or_default();
-        if signer_of(&loader).is_none_or(|other| other.der() != signer.der()) {
-            unverified.push(path.to_owned());
+        let kernel = read_path(disk, path)?;
+        let Some((signer, words)) = signer_of(&kernel).zip(command_line(&kernel)) else {
+            found.unverified.push(path.to_owned());
+            return Ok(Some(found));
+        };
+        if !LOADERS.iter().any(|path| find(disk, path).is_some()) {
+            found.unverified.push(LOADERS[0].to_owned());
+        }
+        for (path, content) in disk.files() {
+            let path = path.as_str();
+            // FAT ignores case.
+            let name = path.to_ascii_lowercase();
+            let is_intact = if path == found.kernel {
+                true
+            } else if name.starts_with(ENTRIES) {
+                !name.ends_with(".conf") || found.is_entry_intact(disk, path, words, &signer)?
+            } else if ENROLLED_PLATFORM_KEYS.contains(&path) {
+                let enrolled = enrolled_certificate(&read(disk, content)?);
+                found.platform_keys.push((path.to_owned(), enrolled));
+                true
+            } else if name.starts_with(ENROLLED_KEYS) && name.ends_with(".auth") {
+                let enrolled = enrolled_certificate(&read(disk, content)?);
+                path == ENROLLED_DB && enrolled.as_deref() == Some(signer.der())
+            } else if name.ends_with(".efi") {
+                signer_of(&read(disk, content)?).is_some_and(|other| other.der() == signer.der())
+            } else if path == VM_COMMAND_LINE && disk.generation() == 0 {
+                read(disk, content)?.trim_ascii_end() == words.as_bytes()
+            } else {
+                true
+            };
+            if !is_intact {
+                found.unverified.push(path.to_owned());
+            }
         }
         let mut hashes = words
             .split(' ')
             .filter_map(|word| word.strip_prefix(LAYER_WORD));
         for layer in layers {
-            if !is_verified(&read(layer.content)?, hashes.next(), &signer) {
-                unverified.push(layer.name.to_owned());
+            if !is_verified(&read(disk, layer.content)?, hashes.next(), &signer) {
+                found.unverified.push(layer.name.to_owned());
             }
         }
-        unverified.extend(hashes.map(|hash| format!("the missing layer {hash}")));
-        Ok(Some(Self {
-            signer: Some(signer),
-            unverified,
-        }))
+        let missing = hashes.map(|hash| format!("the missing layer {hash}"));
+        found.unverified.extend(missing);
+        found.signer = Some(signer);
+        Ok(Some(found))
+    }
+
+    /// Whether an entry starts a kernel of the signer, with nothing but that kernel's own options. `words` is the
+    /// command line of the generation that starts next.
+    fn is_entry_intact<S: Source>(
+        &self,
+        disk: &Opened<S>,
+        path: &str,
+        words: &str,
+        signer: &Certificate,
+    ) -> io::Result<bool> {
+        let text = read_path(disk, path)?;
+        let Some((kernel, options)) = std::str::from_utf8(&text).ok().and_then(parse_entry) else {
+            return Ok(false);
+        };
+        if path == format!("{ENTRIES}{}.conf", disk.generation()) {
+            return Ok(kernel == self.kernel && options == words);
+        }
+        let kernel = read_path(disk, kernel)?;
+        Ok(command_line(&kernel) == Some(&options)
+            && signer_of(&kernel).is_some_and(|other| other.der() == signer.der()))
+    }
+
+    /// Adds the files that have a different key than the cluster's to the unverified ones.
+    pub fn compare_keys(&mut self, expected: &BootCertificates) {
+        self.is_signer_checked = true;
+        if self.has_foreign_signer(expected) {
+            self.unverified.insert(0, self.kernel.clone());
+        }
+        for (path, enrolled) in &self.platform_keys {
+            if enrolled.as_deref() != Some(expected.platform.der()) {
+                self.unverified.push(path.clone());
+            }
+        }
+    }
+
+    /// Whether the kernel has a valid signature, but by a different key than the cluster's.
+    pub fn has_foreign_signer(&self, expected: &BootCertificates) -> bool {
+        self.signer
+            .as_ref()
+            .is_some_and(|signer| signer.der() != expected.signing.der())
     }
 
     /// The SHA-256 of the signer's certificate, as of the file `db.der`.
     pub fn signer_digest(&self) -> Option<Digest> {
         self.signer.as_ref().map(|signer| Digest::of(signer.der()))
+    }
+}
+
+fn find<'a, S: Source>(disk: &'a Opened<S>, wanted: &str) -> Option<&'a Stretches> {
+    disk.files()
+        .find(|(path, _)| path.as_str() == wanted)
+        .map(|(_, content)| content)
+}
+
+fn read<S: Source>(disk: &Opened<S>, content: &Stretches) -> io::Result<Vec<u8>> {
+    let length = usize::try_from(content.size().get()).map_err(io::Error::other)?;
+    disk.source(content).bytes(0, length)
+}
+
+/// A missing file reads as an empty one.
+fn read_path<S: Source>(disk: &Opened<S>, path: &str) -> io::Result<Vec<u8>> {
+    find(disk, path).map_or(Ok(Vec::new()), |content| read(disk, content))
+}
+
+/// The kernel's path and its options, without those that number a generation and time its trial. `None` if the entry
+/// has any line that imgbuild does not write, such as `initrd`.
+fn parse_entry(text: &str) -> Option<(&str, String)> {
+    let (mut kernel, mut options) = (None, None);
+    // systemd-boot ends a line at either.
+    for line in text.split(['\n', '\r']).filter(|line| !line.is_empty()) {
+        match line.split_once(' ')? {
+            ("title" | "sort-key" | "version", _) => {}
+            ("efi", path) if kernel.is_none() => kernel = Some(path.strip_prefix('/')?),
+            ("options", words) if options.is_none() => options = Some(words),
+            _ => return None,
+        }
+    }
+    let is_bookkeeping = |word: &str| {
+        matches!(
+            word.split_once('='),
+            Some(("imgbuild.generation" | "imgbuild.trial", value)) if value.parse::<u64>().is_ok()
+        )
+    };
+    let mut words: Vec<&str> = options?.split(' ').collect();
+    while words.last().is_some_and(|word| is_bookkeeping(word)) {
+        words.pop();
+    }
+    Some((kernel?, words.join(" ")))
+}
+
+/// The certificate that an `.auth` file enrols, if it enrols nothing else.
+fn enrolled_certificate(file: &[u8]) -> Option<Vec<u8>> {
+    match &SignatureList::of_update(file)?[..] {
+        [list] => list.certificate().map(<[u8]>::to_vec),
+        _ => None,
     }
 }
 

@@ -2,10 +2,13 @@
 
 use crate::advice::{Advice, Urgency};
 use crate::node::Protection;
-use imgbuild_base::{AnyError, Failure};
+use imgbuild_base::{AnyError, Failure, Untrusted};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, Node};
+
+/// Signs only the firmware of cards, unlike Microsoft's certificate of 2011.
+const OPTION_ROM_CA: &str = "CN=Microsoft Option ROM UEFI CA 2023";
 
 fn rewrite_disk(node: &str) -> String {
     format!(
@@ -56,6 +59,22 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
             add(
                 "has started without Secure Boot",
                 "switch it on in the firmware, in setup mode or with the cluster's keys".to_owned(),
+            );
+        }
+    }
+    if has.runs_changed_files {
+        add(
+            "has a changed boot partition, and may not start again",
+            "run `imgbuild deploy NAME` before it restarts, and find out who can write to its disk"
+                .to_owned(),
+        );
+    }
+    for subject in has.foreign_certificates() {
+        if !subject.ends_with(OPTION_ROM_CA) {
+            add(
+                &format!("also starts programs that are signed by {}", Untrusted(&subject)),
+                "remove that certificate from db in its firmware; for the firmware of cards, enrol their hashes or \
+                 Microsoft's Option ROM UEFI CA 2023. With `tpm2`, the next start then needs the state key".to_owned(),
             );
         }
     }

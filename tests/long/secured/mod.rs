@@ -3,4 +3,5 @@
 mod life;
 mod modes;
 mod recovery;
+mod released;
 mod threats;

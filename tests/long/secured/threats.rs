@@ -1,4 +1,4 @@
-//! The table of threats in docs/secure-boot.md, row by row.
+//! The table of threats in docs/secure-boot.md, row by row. `tests/more/boots/secured.rs` has the other rows.
 
 use crate::support::boot_range;
 use crate::support::fixtures::inputs::assert_says;
@@ -14,7 +14,6 @@ use std::path::Path;
 
 const KERNEL: &str = "EFI/imgbuild/linux.efi";
 const BASE: &str = "layers/00-*";
-const ENTRY: &str = "loader/entries/2.conf";
 const DENIED: &str = "Access Denied";
 const MISMATCH: &str = "does not match its signed hash";
 const NOT_KEPT: &str = "is not one that this node keeps";
@@ -34,11 +33,9 @@ fn whoever_holds_the_disk_gets_neither_the_node_nor_its_data() {
     assert_eq!(secrets_on(&node.disk()), [0; 0]);
 
     changed_programs(&mut node);
-    changed_entries(&mut node);
     changed_layers(&mut node);
     old_boot_partitions(&mut node);
     foreign_states(&mut node);
-    other_machines(&mut node);
     node.cluster.quit();
 }
 
@@ -50,15 +47,10 @@ fn refused(node: &mut SecuredNode, expected: &str) -> String {
     console
 }
 
-/// Root gets nothing from the TPM, and what it leaves in the system and on the boot partition has no effect
+/// What root leaves in the system and on the boot partition has no effect
 /// after a restart: options of the entry, an addon that another key has signed, `imgbuild.txt`.
 fn was_root(node: &mut SecuredNode) {
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
-    let open = "cryptsetup open --test-passphrase /dev/vda2";
-    console.run(&format!(
-        "{open} --disable-external-tokens --key-file /usr/lib/imgbuild/state-key"
-    ));
-    assert_ne!(console.ask(&format!("{open} --token-only")).1, 0);
     console.run("touch /usr/bin/backdoor; sync");
     drop(console);
     node.switch_off();
@@ -113,18 +105,6 @@ fn changed_programs(node: &mut SecuredNode) {
          mcopy -o -i etcd-0.img@@1M debian/EFI/BOOT/* ::EFI/BOOT/",
     );
     refused(node, DENIED);
-}
-
-fn changed_entries(node: &mut SecuredNode) {
-    node.shell(
-        "mcopy -i debian/etcd-0.img@@1M ::initrd.img .; mcopy -i etcd-0.img@@1M initrd.img ::",
-    );
-    node.edit_file(ENTRY, |entry| {
-        let text =
-            String::from_utf8_lossy(entry).replace("\nefi /", "\ninitrd /initrd.img\nlinux /");
-        *entry = text.into();
-    });
-    refused(node, "Error registering initrd");
 }
 
 fn changed_layers(node: &mut SecuredNode) {
@@ -215,17 +195,4 @@ fn remove_cipher(disk: &Path, at: u64) {
     let checksum = Digest::of(&header);
     header[448..480].copy_from_slice(checksum.as_bytes());
     disk.file().write_all_at(&header, at).unwrap();
-}
-
-fn other_machines(node: &mut SecuredNode) {
-    // The layer of another node of the cluster does not help.
-    node.replace_tpm();
-    node.shell(
-        "sed -i s/etcd-0/etcd-1/ other/secure-3node.toml
-         imgbuild node-layer other/secure-3node.toml etcd-1 --out other/layers
-         mcopy -i etcd-0.img@@1M other/layers/20-* ::layers/",
-    );
-    assert_says(&refused(node, LOCKED), &["its key does not open"]);
-    node.edit_firmware(&["--set-false", "SecureBootEnable"]);
-    assert_says(&refused(node, LOCKED), &["is locked: Secure Boot is off"]);
 }

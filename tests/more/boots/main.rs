@@ -6,6 +6,7 @@
 mod support;
 
 mod deploy;
+mod local_users;
 mod run;
 mod screen;
 mod secured;

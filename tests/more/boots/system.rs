@@ -2,6 +2,7 @@
 //! settings, packages, a login on the serial console. And what differs between nodes is all
 //! that their images do not share.
 
+use crate::local_users::assert_no_way_to_keys;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::vm::bit_flips;
 use crate::support::vm::boot_slots;
@@ -163,6 +164,8 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     let timer =
         console.run("systemctl show --no-pager -P NextElapseUSecRealtime etcd-snapshot.timer");
     assert!(timer.contains(" UTC"), "{timer}");
+
+    assert_no_way_to_keys(&mut console);
 
     // Everything stayed as it was: the console's user changed nothing.
     assert_eq!(console.run("systemctl is-system-running"), "running");

@@ -47,6 +47,7 @@ mod rights;
 mod secret_encrypted;
 mod secrets;
 mod secure_boot;
+mod secured_disks;
 mod store;
 mod terminals;
 mod troubles;

@@ -7,7 +7,7 @@ use crate::support::{extract_boot, imgbuild, must_fail, scratch};
 use std::path::Path;
 
 /// A directory with one node of `secure-3node`, and these further keys in `[image]`.
-fn project(keys: &str) -> tempfile::TempDir {
+pub(crate) fn project(keys: &str) -> tempfile::TempDir {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -20,7 +20,7 @@ fn project(keys: &str) -> tempfile::TempDir {
 }
 
 #[track_caller]
-fn refused(dir: &Path, line: &str, code: i32) -> String {
+pub(crate) fn refused(dir: &Path, line: &str, code: i32) -> String {
     must_fail(imgbuild().current_dir(dir).args(line.split(' ')), code)
 }
 

@@ -223,10 +223,8 @@ fn five_nodes_update_themselves_one_after_the_other() {
         ["good", "broken", "better"].map(|word| publisher.release(word, None));
     let epoch = fs_err::read_to_string(good.join("nodes/etcd-0")).unwrap();
     let epoch = epoch.lines().find_map(|line| line.strip_prefix("time "));
-    let older = publisher.release(
-        "older",
-        Some(epoch.unwrap().parse::<u64>().unwrap() - 90 * 86_400),
-    );
+    // Older than the lock, but newer than its packages.
+    let older = publisher.release("older", Some(epoch.unwrap().parse::<u64>().unwrap() - 1));
 
     let site = Site::new(dir, ROUTER);
     let mut nodes = [0, 1, 2, 3, 4].map(|number| {
@@ -324,6 +322,11 @@ fn five_nodes_update_themselves_one_after_the_other() {
     all_say(&said, "up to date");
     assert_eq!((restarts, site.most_away()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("better")));
+    // Without the lock's time, as in a node layer of 2e30602, the installed release is the limit.
+    must_run(&nodes[0], &["rm", "/usr/local/lib/imgbuild/lock-time"]);
+    publisher.serve(&older);
+    let said = nodes[0].update(&["look", "1"]);
+    assert!(said.contains("older than the running system"), "{said}");
     copies_its_snapshots(&site, &nodes[0]);
     let now = updates(&[]);
     assert_eq!(now["turn"], Value::Null, "{now}");

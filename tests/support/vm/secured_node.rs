@@ -48,10 +48,43 @@ impl SecuredNode {
     ) -> Self {
         let dir = scratch();
         let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
-        let text = fs_err::read_to_string(&recipe).unwrap();
-        let text = text.replace("[access]\n", "[access]\nconsole = \"shell\"\n");
-        fs_err::write(&recipe, change(text)).unwrap();
+        add_shell(&recipe, change);
         Self::start_in(dir, recipe, program, options)
+    }
+
+    /// Starts the first node of `recipe`, a copy of `secure-3node` in `dir/recipes`. Its disk has another signed
+    /// system, built from `dir/other`, under the names of generation 0. The entry starts the real kernel, which is
+    /// in the directory `real` with the other original files.
+    pub fn start_with_swapped_files(
+        dir: tempfile::TempDir,
+        recipe: PathBuf,
+        program: impl Fn() -> Command,
+    ) -> Self {
+        add_shell(&recipe, |text| first_nodes(&text, 1).to_owned());
+        shell_in(
+            dir.path(),
+            r#"cp -r recipes other; printf '[kernel]\nargs = ["older"]\n' >>other/secure-3node.toml"#,
+        );
+        for (recipe, out) in [("recipes", "out"), ("other", "other/out")] {
+            let recipe = dir.path().join(recipe).join("secure-3node.toml");
+            let out = dir.path().join(out);
+            must(program().arg("build").arg(recipe).arg("--out").arg(out));
+        }
+        shell_in(
+            dir.path(),
+            "mkdir etcd-0 real; cp --sparse=always out/etcd-0.img etcd-0/disk.img
+             truncate -s '>512M' etcd-0/disk.img
+             disk=etcd-0/disk.img@@1M
+             for file in EFI/imgbuild/linux.efi loader/cmdline.txt; do
+                 mcopy -i $disk ::$file real/
+                 mcopy -o -i other/out/etcd-0.img@@1M ::$file swapped
+                 mcopy -o -i $disk swapped ::$file
+             done
+             mcopy -i $disk ::loader/entries/0.conf real/
+             mcopy -s -i $disk real ::
+             sed s,EFI/imgbuild,real, real/0.conf | mcopy -o -i $disk - ::loader/entries/0.conf",
+        );
+        Self::start_in(dir, recipe, program(), &[])
     }
 
     pub fn start_in(
@@ -169,6 +202,11 @@ impl SecuredNode {
         self.shell(blocks.find(|block| block.starts_with(begins)).unwrap())
     }
 
+    /// What `inspect` prints, called as the documentation does.
+    pub fn inspect(&self) -> String {
+        self.follow_page("imgbuild inspect")
+    }
+
     pub fn recover_by_layer(&self) {
         self.follow_page("imgbuild node-layer");
     }
@@ -208,6 +246,12 @@ impl SecuredNode {
     pub fn edit_file(&self, pattern: &str, change: impl FnOnce(&mut Vec<u8>)) {
         edit_boot_file(&self.disk(), pattern, change);
     }
+}
+
+fn add_shell(recipe: &Path, change: impl Fn(String) -> String) {
+    let text = fs_err::read_to_string(recipe).unwrap();
+    let text = text.replace("[access]\n", "[access]\nconsole = \"shell\"\n");
+    fs_err::write(recipe, change(text)).unwrap();
 }
 
 /// Runs a script that finds the built program.

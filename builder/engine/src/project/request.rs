@@ -267,6 +267,7 @@ impl Request {
             self.times.issuance(&self.lock),
             &self.sources,
         )
+        .map(|composer| composer.with_lock_time(self.times.now))
     }
 
     /// The keys that sign what nodes start; `None` if Debian's do.

@@ -17,7 +17,7 @@ mod store;
 mod values;
 
 pub(crate) use cache::CacheCommand;
-pub(crate) use card::{FlashArgs, NodeLayerArgs};
+pub(crate) use card::{FlashArgs, InspectArgs, NodeLayerArgs};
 pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
@@ -259,18 +259,10 @@ pub(crate) enum CliCommand {
     /// Describe an image or a card.
     ///
     /// Prints its board, versions, node, certificates and layers.
-    /// Needs neither recipe nor secret. It verifies the hash of every layer. If one does not match,
-    /// the exit code is 6.
-    Inspect {
-        /// A raw image, also compressed as .zst or .xz, or a card's whole device.
-        #[arg(value_name = "FILE|DEVICE")]
-        path: PathBuf,
-        /// Print a report about a board that you have tested, to share with others.
-        ///
-        /// Fill in the rest before you send it. It contains no names, addresses or keys.
-        #[arg(long)]
-        report: bool,
-    },
+    /// Needs neither recipe nor secret. It verifies the hash of every layer, and the signatures of a disk with
+    /// `secure_boot = "own"`. To check that your cluster's key made them, pass --recipe or --certificates. If
+    /// anything does not match, the exit code is 6.
+    Inspect(InspectArgs),
     /// Create a release: images that you can publish.
     ///
     /// Anyone can verify it. It contains images without secrets, a bill of materials, checksums and a

@@ -9,7 +9,7 @@ use imgbuild_base::{ByteSize, Failure, counted};
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
-use imgbuild_media::flash::{self, Flashed};
+use imgbuild_media::flash::{self, Flashed, OldData};
 use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
 use imgbuild_recipe::resolved::{DiskSize, Node};
@@ -20,6 +20,16 @@ enum FlashSource<'a> {
     Image(&'a Path),
     Node(&'a str, &'a str),
     All(&'a str),
+}
+
+/// A disk to write.
+struct SourceDisk {
+    /// The node's name, or the image's path.
+    name: String,
+    /// `None` for an image file.
+    node: Option<NodeIdentity>,
+    content: Box<dyn DiskContent>,
+    old_data: OldData,
 }
 
 /// Runs `imgbuild flash`.
@@ -44,13 +54,19 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             let most = device.and_then(|path| flash::free_space(&session.host, Path::new(path)));
             let content = ImageFile::open(file, most.unwrap_or(LARGEST))?;
             flash::check_image(file, &content, device.map(Path::new))?;
+            let old_data = flash::old_data_for_image(file);
             task.done();
-            session.one(&file.display().to_string(), &content, None)
+            session.one(&SourceDisk {
+                name: file.display().to_string(),
+                node: None,
+                content: Box::new(content),
+                old_data,
+            })
         }
         FlashSource::Node(recipe, node) => {
             let build = args.keys.build(vec![node.to_owned()]);
-            for (node, disk) in session.disks(global, recipe, &build)? {
-                session.one(&node.node, &*disk, Some(&node))?;
+            for disk in session.disks(global, recipe, &build)? {
+                session.one(&disk)?;
             }
             Ok(())
         }
@@ -62,10 +78,10 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
                 ));
             }
             let build = args.keys.build(Vec::new());
-            for (node, disk) in session.disks(global, recipe, &build)? {
-                let name = &node.node;
+            for disk in session.disks(global, recipe, &build)? {
+                let name = &disk.name;
                 session.ask(&format!("\nInsert the card for {name}, then press Enter "))?;
-                session.one(name, &*disk, Some(&node))?;
+                session.one(&disk)?;
             }
             Ok(())
         }
@@ -129,12 +145,7 @@ impl Session<'_> {
     /// The disks of the nodes wanted: put together in memory, for which nothing is written, or the
     /// images of the last build where that would take more than the store has. A device that cannot
     /// be written to is refused before anything is built for it.
-    fn disks(
-        &self,
-        global: &GlobalArgs,
-        name: &str,
-        build: &BuildArgs,
-    ) -> Result<Vec<(NodeIdentity, Box<dyn DiskContent>)>> {
+    fn disks(&self, global: &GlobalArgs, name: &str, build: &BuildArgs) -> Result<Vec<SourceDisk>> {
         let request = request(self.terminal, global, name, build)?;
         if let Some(device) = &self.device {
             let sizes = request
@@ -147,9 +158,18 @@ impl Session<'_> {
             let largest = sizes.max().flatten();
             flash::check(&self.host, device, largest, self.args.allow_fixed)?;
         }
-        let identity = |node: &Node| NodeIdentity {
-            cluster: request.project.recipe.cluster.name.to_string(),
-            node: node.name.to_string(),
+        let source = |node: &Node, content: Box<dyn DiskContent>| SourceDisk {
+            name: node.name.to_string(),
+            node: Some(NodeIdentity {
+                cluster: request.project.recipe.cluster.name.to_string(),
+                node: node.name.to_string(),
+            }),
+            content,
+            old_data: if node.image.encrypt.is_on() {
+                OldData::Erase
+            } else {
+                OldData::Leave
+            },
         };
         if let Some(images) = previous_images::images(&request)? {
             let nodes = request.nodes().into_iter().zip(images);
@@ -160,25 +180,20 @@ impl Session<'_> {
                 );
                 self.terminal.events().note(note);
                 let file = ImageFile::open(&path, LARGEST)?;
-                Ok((identity(node), Box::new(file) as Box<dyn DiskContent>))
+                Ok(source(node, Box::new(file)))
             });
             return opened.collect();
         }
         let disks = build::node_disks(&request)?;
-        let disks = disks.iter().map(|own| {
-            let disk: Box<dyn DiskContent> = Box::new(own.disk()?.image.clone());
-            Ok((identity(own.node), disk))
-        });
-        disks.collect()
+        disks
+            .iter()
+            .map(|own| Ok(source(own.node, Box::new(own.disk()?.image.clone()))))
+            .collect()
     }
 
-    /// Writes one card, that of `node` unless it is an image's file.
-    fn one(
-        &self,
-        what: &str,
-        content: &dyn DiskContent,
-        node: Option<&NodeIdentity>,
-    ) -> Result<()> {
+    /// Writes one card.
+    fn one(&self, disk: &SourceDisk) -> Result<()> {
+        let (what, content) = (disk.name.as_str(), &*disk.content);
         let device = match &self.device {
             Some(device) => device.clone(),
             None => self.choose(content)?,
@@ -191,9 +206,11 @@ impl Session<'_> {
         )?;
         self.confirm(what, &device, &found, content)?;
         let events = self.terminal.events();
-        let done = match node.filter(|_| self.args.keep_state) {
-            Some(node) => flash::flash_keeping_state(&device, content, node, &events)?,
-            None => flash::flash(&device, content, &events)?,
+        let done = match disk.node.as_ref().filter(|_| self.args.keep_state) {
+            Some(node) => {
+                flash::flash_keeping_state(&device, content, node, disk.old_data, &events)?
+            }
+            None => flash::flash(&device, content, disk.old_data, &events)?,
         };
         self.report(what, &done);
         Ok(())
@@ -276,10 +293,15 @@ impl Session<'_> {
                 what: what.to_owned(),
                 device: done.device.clone(),
                 written: done.written,
+                erased: done.erased,
                 seconds: done.seconds,
             }));
+        let erased = match done.erased {
+            0 => String::new(),
+            bytes => format!("{} erased, ", ByteSize::bytes(bytes)),
+        };
         self.terminal.summary(&format!(
-            "wrote {what} to {}: {} written and verified in {:.1} s",
+            "wrote {what} to {}: {erased}{} written and verified in {:.1} s",
             done.device.display(),
             ByteSize::bytes(done.written),
             done.seconds

@@ -1,35 +1,94 @@
 //! `imgbuild inspect`: the description of an image or a card.
 
+use super::args::InspectArgs;
+use super::secret::secret_of;
 use crate::failure::Result;
 use crate::messages::{Message, card};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::{ByteSize, Failure, Untrusted, date};
+use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, date};
+use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_media::inspect::Inspection;
+use imgbuild_media::signatures::{BootCertificates, Signatures};
+use imgbuild_pki::Certificate;
 use std::path::Path;
 
-/// Runs `imgbuild inspect`; with `report`, what is printed is for others who have that board.
-pub(crate) fn inspect(terminal: &Terminal, path: &Path, report: bool) -> Result<()> {
-    let found = imgbuild_media::inspect::inspect(path)?;
-    terminal.message(&Message::Inspect(message(&found)));
-    terminal.result(&match report {
-        true => report_of(&found),
-        false => text(&found),
-    });
-    match found.layers.iter().find(|layer| !layer.sound) {
-        None => match found.signatures.iter().flat_map(|all| &all.unverified).next() {
-            None => Ok(()),
-            Some(file) => Err(Failure::Verify.error(format!("{} does not match its signature", shown(file)))
-                .hint("the node will refuse it: write its system again with `imgbuild flash NAME NODE --keep-state`")),
-        },
-        Some(layer) => {
-            let error = Failure::Verify.error(format!(
-                "{} is damaged: the SHA-256 of its content is {}",
-                layer.name, layer.sha256
-            ));
-            Err(error
-                .hint("write the image again; a layer's name ends with its digest's first digits"))
-        }
+const REWRITE: &str = "do not give the node its state key or its layer; write its system again with \
+                       `imgbuild flash NAME NODE --keep-state`";
+
+/// Runs `imgbuild inspect`.
+pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
+    let expected = expected_certificates(terminal, args)?;
+    let mut found = imgbuild_media::inspect::inspect(&args.path)?;
+    if let (Some(signatures), Some(expected)) = (&mut found.signatures, &expected) {
+        signatures.compare_keys(expected);
     }
+    terminal.message(&Message::Inspect(message(&found)));
+    terminal.result(&if args.report {
+        report_of(&found)
+    } else {
+        text(&found)
+    });
+    if let Some(layer) = found.layers.iter().find(|layer| !layer.sound) {
+        let error = Failure::Verify.error(format!(
+            "{} is damaged: the SHA-256 of its content is {}",
+            layer.name, layer.sha256
+        ));
+        return Err(
+            error.hint("write the image again; a layer's name ends with its digest's first digits")
+        );
+    }
+    match signature_problem(found.signatures.as_ref(), expected.as_ref()) {
+        Some(problem) => Err(Failure::Verify.error(problem).hint(REWRITE)),
+        None => Ok(()),
+    }
+}
+
+fn signature_problem(
+    found: Option<&Signatures>,
+    expected: Option<&BootCertificates>,
+) -> Option<String> {
+    let Some(found) = found else {
+        return expected.map(|_| "the disk is not signed by the cluster's key".to_owned());
+    };
+    if expected.is_some_and(|expected| found.has_foreign_signer(expected)) {
+        return Some("the disk is signed by a different key than the cluster's".to_owned());
+    }
+    let file = found.unverified.first()?;
+    Some(format!("{} does not match its signature", shown(file)))
+}
+
+fn expected_certificates(
+    terminal: &Terminal,
+    args: &InspectArgs,
+) -> Result<Option<BootCertificates>> {
+    if let Some(dir) = &args.certificates {
+        return Ok(Some(BootCertificates {
+            signing: read_certificate(&dir.join("db.der"))?,
+            platform: read_certificate(&dir.join("PK.der"))?,
+        }));
+    }
+    let Some(name) = &args.recipe else {
+        return Ok(None);
+    };
+    let project = Project::find(name)?;
+    let secret = secret_of(terminal, &project, &args.secret)?;
+    let keys = boot_keys::of_secret(&project, &project.matching_lock()?, &secret)?
+        .ok_or_else(boot_keys::unused)?;
+    Ok(Some(BootCertificates {
+        signing: keys.certificate().clone(),
+        platform: keys.platform_certificate().clone(),
+    }))
+}
+
+fn read_certificate(path: &Path) -> Result<Certificate> {
+    let hint = "pass the directory secure-boot of a build or a release";
+    let der = fs_err::read(path).map_err(|error| AnyError::from(error).hint(hint))?;
+    Certificate::from_der(der).map_err(|error| {
+        Failure::Usage
+            .error(error)
+            .while_doing(format!("reading {}", path.display()))
+            .hint(hint)
+    })
 }
 
 /// What was found, for programs.
@@ -68,9 +127,11 @@ fn message(found: &Inspection) -> card::Inspection {
                 .as_ref()
                 .map(|signer| signer.subject().to_owned()),
             sha256: all.signer_digest().map(|digest| digest.to_string()),
+            signer_checked: all.is_signer_checked,
             unverified: all.unverified.clone(),
         }),
         encrypted: found.is_encrypted,
+        exposed_layers: found.exposed_layers.clone(),
     }
 }
 
@@ -112,13 +173,23 @@ fn text(found: &Inspection) -> String {
                 format!("{} (SHA-256 {digest})", signer.subject()),
             ));
         }
-        lines.push(match all.unverified.is_empty() {
-            true => ("verified", "boot loader, kernel and all layers".to_owned()),
-            false => ("NOT VERIFIED", all.unverified.join(", ")),
-        });
+        let parts = "keys, entries, boot loader, kernel and all layers";
+        if !all.unverified.is_empty() {
+            lines.push(("NOT VERIFIED", all.unverified.join(", ")));
+        } else if all.is_signer_checked {
+            lines.push(("verified", parts.to_owned()));
+        } else {
+            lines.push(("consistent", parts.to_owned()));
+            let hint = "signer not checked: pass --recipe NAME or --certificates DIR";
+            lines.push(("warning", hint.to_owned()));
+        }
     }
     if found.is_encrypted {
         lines.push(("state", "encrypted, with the node's layer in it".to_owned()));
+    }
+    for name in &found.exposed_layers {
+        let text = format!("{name} has a node's keys, until this node next opens its state");
+        lines.push(("NOT ENCRYPTED", text));
     }
     if let Some(until) = found.until() {
         lines.push((
@@ -236,6 +307,7 @@ mod tests {
             generation: 0,
             signatures: None,
             is_encrypted: false,
+            exposed_layers: vec![evil.to_owned()],
         };
         for text in [text(&found), report_of(&found)] {
             let allowed = |c: char| c == '\n' || c.is_ascii_graphic() || c == ' ';

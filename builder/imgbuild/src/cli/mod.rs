@@ -158,7 +158,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Pki(args) => pki::pki(terminal, &args),
         CliCommand::NodeLayer(args) => node_layer::node_layer(terminal, &global, &args),
         CliCommand::Flash(args) => flash::flash(terminal, &global, &args),
-        CliCommand::Inspect { path, report } => inspect::inspect(terminal, &path, report),
+        CliCommand::Inspect(args) => inspect::inspect(terminal, &args),
         CliCommand::Release(args) => release::release(terminal, &global, &args),
         CliCommand::Verify(args) => release::verify(terminal, &global, &args),
         CliCommand::Reproduce { name } => reproduce::reproduce(terminal, &global, &name),

@@ -167,7 +167,11 @@ fn encrypted_node<'p>(project: &'p Project, name: &str) -> Result<&'p NodeName> 
         })
 }
 
-fn secret_of(terminal: &Terminal, project: &Project, args: &SecretArgs) -> Result<ClusterSecret> {
+pub(super) fn secret_of(
+    terminal: &Terminal,
+    project: &Project,
+    args: &SecretArgs,
+) -> Result<ClusterSecret> {
     let file = SecretFile::new(
         &args.opening.options(args.secret.as_ref()),
         project.secret_path(),

@@ -34,6 +34,8 @@ pub(crate) struct Flash {
     pub(crate) device: PathBuf,
     /// Bytes written.
     pub(crate) written: u64,
+    /// Bytes that were zeroed first, so that an encrypted node's disk shows nothing of an earlier use.
+    pub(crate) erased: u64,
     /// Duration in seconds, including verification.
     pub(crate) seconds: f64,
 }
@@ -80,6 +82,9 @@ pub(crate) struct Inspection {
     pub(crate) signatures: Option<BootSignatures>,
     /// Whether the node's layer has moved into its encrypted state, which happens at its first start.
     pub(crate) encrypted: bool,
+    /// Node layers that anyone can read on the boot partition of an encrypted node. It erases them when it next
+    /// opens its state.
+    pub(crate) exposed_layers: Vec<String>,
 }
 
 /// The signatures of the boot loader, the kernel and the layers.
@@ -87,8 +92,11 @@ pub(crate) struct Inspection {
 pub(crate) struct BootSignatures {
     /// The subject of the certificate that has signed the kernel; null if that signature is not valid.
     pub(crate) signer: Option<String>,
-    /// The SHA-256 of that certificate: compare it with that of `secure-boot/db.der`.
+    /// The SHA-256 of that certificate, as of the file `secure-boot/db.der`.
     pub(crate) sha256: Option<String>,
+    /// Whether the keys were compared with the cluster's (`--recipe` or `--certificates`). If not, anyone may have
+    /// signed the disk.
+    pub(crate) signer_checked: bool,
     /// The files that its signatures do not cover. If there are any, an `error` follows.
     pub(crate) unverified: Vec<String>,
 }

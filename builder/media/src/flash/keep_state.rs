@@ -108,6 +108,7 @@ impl<'a> SystemImage<'a> {
                 meanwhile,
             },
             stale: Vec::new(),
+            erased: 0..0,
             marks: Vec::new(),
         })
     }

@@ -14,12 +14,16 @@ mod preparation;
 mod target;
 mod write;
 
+pub use preparation::OldData;
+
 use crate::inspect::NodeIdentity;
 use crate::medium::{LARGEST, Medium};
+use crate::opened::Opened;
 use content::DiskContent;
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, quoted, with_causes};
+use imgbuild_system::boot::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
 use preparation::{Preparation, unreadable_image};
 use std::io;
@@ -32,6 +36,8 @@ use target::WriteTarget;
 pub struct Flashed {
     pub device: PathBuf,
     pub written: u64,
+    /// Bytes that were zeroed first.
+    pub erased: u64,
     /// How long it took, reading back included.
     pub seconds: f64,
 }
@@ -81,6 +87,24 @@ pub fn check_image(
             let error = Failure::Device.error(format!("{} is the image itself", device.display()));
             Err(error.hint("pass the device or file to write it to"))
         }
+    }
+}
+
+/// Erases for the image of an encrypted node, and for one that cannot be unpacked to find that out.
+pub fn old_data_for_image(path: &Path) -> OldData {
+    let Ok(medium) = Medium::open(path, LARGEST) else {
+        return OldData::Erase;
+    };
+    let is_encrypted = Opened::new(&medium).is_ok_and(|disk| {
+        [VM_COMMAND_LINE, PI_COMMAND_LINE]
+            .into_iter()
+            .filter_map(|file| disk.text(file).ok().flatten())
+            .any(|line| line.contains("imgbuild.encrypt="))
+    });
+    if is_encrypted {
+        OldData::Erase
+    } else {
+        OldData::Leave
     }
 }
 
@@ -137,10 +161,15 @@ fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
 }
 
 /// Writes content to a device and reads it back.
-pub fn flash(path: &Path, content: &dyn DiskContent, events: &Events) -> Result<Flashed, AnyError> {
+pub fn flash(
+    path: &Path,
+    content: &dyn DiskContent,
+    old_data: OldData,
+    events: &Events,
+) -> Result<Flashed, AnyError> {
     let started = Instant::now();
     let mut device = open(path)?;
-    let preparation = Preparation::new(content, device.size())?;
+    let preparation = Preparation::new(content, device.size())?.erasing(old_data, device.size());
     write(&mut device, path, content, &preparation, started, events)
 }
 
@@ -150,6 +179,7 @@ pub fn flash_keeping_state(
     path: &Path,
     content: &dyn DiskContent,
     node: &NodeIdentity,
+    old_data: OldData,
     events: &Events,
 ) -> Result<Flashed, AnyError> {
     let started = Instant::now();
@@ -160,7 +190,10 @@ pub fn flash_keeping_state(
     };
     let card = Medium::open(path, LARGEST).map_err(keep)?;
     let kept = SystemImage::find(&card, content, node).map_err(keep)?;
-    let preparation = kept.preparation().map_err(unreadable_image)?;
+    let preparation = kept
+        .preparation()
+        .map_err(unreadable_image)?
+        .erasing(old_data, kept.size().get());
     write(&mut device, path, &kept, &preparation, started, events)
 }
 
@@ -192,6 +225,7 @@ fn write(
     Ok(Flashed {
         device: path.to_owned(),
         written,
+        erased: preparation.erased.end - preparation.erased.start,
         seconds: started.elapsed().as_secs_f64(),
     })
 }

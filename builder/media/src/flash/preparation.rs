@@ -9,6 +9,15 @@ use std::ops::Range;
 
 const MIB: u64 = PIECE;
 
+/// The fate of the blocks of a medium that the image does not use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OldData {
+    /// Faster, and enough for a node whose disk is readable anyway.
+    Leave,
+    /// An encrypted node never overwrites most blocks, so they would show the data and keys of an earlier use.
+    Erase,
+}
+
 /// What happens to a medium besides the image being written to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Preparation {
@@ -16,6 +25,8 @@ pub(crate) struct Preparation {
     pub(crate) last: LastPiece,
     /// Ranges that are cleared of what an earlier use left there.
     pub(crate) stale: Vec<Range<u64>>,
+    /// The range that must keep nothing of an earlier use; empty unless the node is encrypted.
+    pub(crate) erased: Range<u64>,
     /// The offsets of the marks that show whether the medium is as large as it claims.
     pub(crate) marks: Vec<u64>,
 }
@@ -61,7 +72,16 @@ impl Preparation {
                 meanwhile: Vec::new(),
             },
             stale: stale.map(|at| at..(at + MIB).min(size)).collect(),
+            erased: 0..0,
             marks,
         })
+    }
+
+    /// Also erases everything from the end of the last piece up to `end`, if `old_data` asks for that.
+    pub(crate) fn erasing(mut self, old_data: OldData, end: u64) -> Self {
+        if old_data == OldData::Erase {
+            self.erased = (self.last.at + PIECE).min(end)..end;
+        }
+        self
     }
 }

@@ -14,6 +14,11 @@ pub(crate) trait WriteTarget {
     /// Zeroes a range in the fastest way there is.
     fn zero(&mut self, range: Range<u64>) -> io::Result<()>;
 
+    /// Zeroes a range, and releases its blocks if the medium can do that.
+    fn erase(&mut self, range: Range<u64>) -> io::Result<()> {
+        self.zero(range)
+    }
+
     /// Returns when all that was written is on the medium.
     fn settle(&mut self) -> io::Result<()>;
 

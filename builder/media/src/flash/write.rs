@@ -2,7 +2,7 @@
 //!
 //! 1. The MiB without which nothing boots from the card becomes zero: the first one, or where the
 //!    node's data stay, the first one of the boot partition.
-//! 2. What is stale goes: the old table's copy at the end, an old `/var`.
+//! 2. What is stale goes: the old table's copy at the end, an old `/var`; for an encrypted node, everything.
 //! 3. All but that MiB is written, and marks beyond the image up to the far end.
 //! 4. Everything is read back from the medium and compared; the marks are taken away.
 //! 5. That MiB is written and read back.
@@ -97,6 +97,7 @@ pub(crate) fn write(
         buffer: Vec::new(),
     };
     run.clear()?;
+    run.erase(events)?;
     let written = run.body(events)?;
     let marks = run.mark()?;
     run.settle(needed.get())?;
@@ -167,6 +168,26 @@ impl FlashRun<'_> {
         for range in &self.preparation.stale {
             self.zero(range.clone())?;
         }
+        Ok(())
+    }
+
+    fn erase(&mut self, events: &Events) -> Result<(), CardWriteError> {
+        let range = self.preparation.erased.clone();
+        if range.is_empty() {
+            return Ok(());
+        }
+        let task = events.start("erasing", Some(range.end - range.start), Unit::Bytes);
+        let mut at = range.start;
+        while at < range.end {
+            let end = (at + UNSETTLED).min(range.end);
+            self.target
+                .erase(at..end)
+                .map_err(|source| CardWriteError::Write { at, source })?;
+            self.settle(end)?;
+            task.advance(end - at);
+            at = end;
+        }
+        task.done();
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! The files of a node's own layer: which differ, and which may change under running programs.
 
 use imgbuild_base::{Kind, Tree};
-use imgbuild_cluster::{CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, trust};
+use imgbuild_cluster::{CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Paths of the files that are others, new or gone.
@@ -24,7 +24,7 @@ pub(super) fn differing(before: &BTreeMap<String, String>, own: &Tree) -> BTreeS
 
 /// Files that say of others how old they are, how long they hold or whom they name.
 pub(super) fn is_stamp(path: &str) -> bool {
-    let stamps = [CLOCK_FLOOR, CERTIFICATES_UNTIL, "etc/.updated"];
+    let stamps = [CLOCK_FLOOR, CERTIFICATES_UNTIL, LOCK_TIME, "etc/.updated"];
     stamps.contains(&path) || path.starts_with(trust::DIR)
 }
 

@@ -27,6 +27,12 @@ pub(super) fn running<'s>(
     system: &NodeSystem,
     state: &'s NodeState,
 ) -> Result<&'s Generation, AnyError> {
+    if state.protection.runs_changed_files {
+        return Err(only_whole(format!(
+            "the boot partition of {} was changed: it does not have the system that runs",
+            system.node
+        )));
+    }
     let running = state.generations.get(&state.running);
     running.ok_or_else(|| {
         only_whole(format!(

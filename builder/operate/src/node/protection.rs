@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use imgbuild_base::Digest;
 use imgbuild_formats::efi_variable::SignatureList;
+use imgbuild_pki::Certificate;
 use imgbuild_recipe::resolved::Encryption;
 use std::collections::BTreeMap;
 
@@ -17,10 +18,23 @@ pub struct Protection {
     pub encryption: Encryption,
     /// Whether the TPM's key is not bound to the firmware's keys, because those are being replaced.
     pub is_resealing: bool,
+    /// Whether it runs generation 0, but the boot partition has other files under that generation's names.
+    pub runs_changed_files: bool,
+    /// Reported by signed and encrypted nodes while they keep generation 0; not by older agents.
+    pub(super) factory: Option<FactoryCommandLine>,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
     /// What the firmware trusts.
     pub(crate) db: Vec<SignatureList>,
+}
+
+/// Digests of the signed command line of generation 0, which identifies that whole system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct FactoryCommandLine {
+    /// As the encrypted state records it.
+    pub(super) kept: Digest,
+    /// As the boot partition has it.
+    pub(super) found: Option<Digest>,
 }
 
 /// Whether an update of the firmware's db ends the replacement of a key.
@@ -39,6 +53,12 @@ impl Protection {
             ["encrypted", "tpm2"] => self.encryption = Encryption::Tpm2,
             ["encrypted", _] => self.encryption = Encryption::Key,
             ["resealing"] => self.is_resealing = true,
+            ["factory", kept, found] => {
+                self.factory = Some(FactoryCommandLine {
+                    kept: kept.parse().ok()?,
+                    found: found.parse().ok(),
+                });
+            }
             ["chain", digest, path] => {
                 self.chain.insert(path.to_owned(), digest.parse().ok()?);
             }
@@ -47,6 +67,20 @@ impl Protection {
             _ => {}
         }
         Some(())
+    }
+
+    /// The subjects of the certificates in the firmware's db that are not the cluster's.
+    pub(crate) fn foreign_certificates(&self) -> Vec<String> {
+        self.db
+            .iter()
+            .filter(|list| !list.is_of_imgbuild())
+            .flat_map(SignatureList::certificates)
+            .filter(|der| Some(Digest::of(der)) != self.signer)
+            .map(|der| match Certificate::from_der(der.to_vec()) {
+                Ok(certificate) => certificate.subject().to_owned(),
+                Err(_) => format!("SHA-256 {}", Digest::of(der)),
+            })
+            .collect()
     }
 
     /// Whose keys have verified the start: `own`, `debian` or `off`.

@@ -164,7 +164,30 @@ impl NodeState {
             };
             state.generations.insert(number, generation);
         }
+        // The state trusts every list that it is given, so none may be derived from these files.
+        if state.is_factory_changed() {
+            state.generations.remove(&0);
+            state.protection.runs_changed_files = state.running == 0;
+        }
         Ok(state)
+    }
+
+    /// Whether generation 0 of a signed and encrypted node differs from the system that its state has approved. That
+    /// generation has no list: it is whatever files the boot partition has.
+    fn is_factory_changed(&self) -> bool {
+        let Some(first) = self.generations.get(&0) else {
+            return false;
+        };
+        let Some(factory) = self.protection.factory else {
+            // An older initramfs withdraws its approval when it finds a change. The agent then omits the entry.
+            let is_protected =
+                self.protection.signer.is_some() && self.protection.encryption.is_on();
+            return is_protected && self.running == 0 && first.tries.is_none();
+        };
+        // `health` lists no files.
+        let is_listed_wrongly =
+            !self.files.is_empty() && first.digests(FileRole::CommandLine) != [factory.kept];
+        factory.found != Some(factory.kept) || is_listed_wrongly
     }
 
     /// The generation that the next start is of.
@@ -378,6 +401,35 @@ mod tests {
         assert_eq!(state(&[etcd, own], &[&four]).fallback(1), None);
         let upgraded = [base, "store/etcd", own];
         assert_eq!(state(&[base, own], &[&upgraded]).fallback(1), None);
+    }
+
+    #[test]
+    fn a_changed_generation_0_is_not_built_upon() {
+        let [kept, other] = ["kept", "other"].map(|text| Digest::of(text.as_bytes()));
+        let file = |digest: Digest| format!("file {digest} 1 loader/cmdline.txt\n");
+        let entry = "entry 0.conf x\n";
+        let intact = format!("factory {kept} {kept}\n{entry}");
+        for (lines, is_changed) in [
+            (intact.clone(), false),
+            (format!("{intact}{}", file(kept)), false),
+            (format!("factory {kept} {other}\n"), true),
+            (format!("factory {kept} -\n"), true),
+            // It was changed between the agent's two looks.
+            (format!("{intact}{}", file(other)), true),
+            (
+                format!("{intact}{}file {other} 1 cmdline.txt\n", file(kept)),
+                true,
+            ),
+            // The agent of 2e30602.
+            (format!("{entry}{}", file(kept)), false),
+            (file(other), true),
+        ] {
+            let text =
+                format!("running 0\nloader systemd-boot\nsigner {kept}\nencrypted tpm2\n{lines}");
+            let state = NodeState::parse(&text).unwrap();
+            assert_eq!(state.protection.runs_changed_files, is_changed, "{lines}");
+            assert_eq!(state.generations.contains_key(&0), !is_changed, "{lines}");
+        }
     }
 
     #[test]

@@ -27,6 +27,10 @@ const LOADER_CONF: &str = "timeout 0\neditor no\nsecure-boot-enroll if-safe\n";
 /// Linux cuts off what is longer (`COMMAND_LINE_SIZE`), less space for the words of an entry.
 const LONGEST_COMMAND_LINE: usize = 2048 - 64;
 
+/// The newest systemd-stub that was seen to refuse the `initrd` of a loader's entry. From 261 on, it adds that file
+/// to the signed initramfs instead (systemd pull request 41748). Before raising this, boot the test `secured`.
+const NEWEST_STUB: u32 = 257;
+
 /// The recipe decides none of this.
 fn fault(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(error)
@@ -39,6 +43,8 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
             .file(path)
             .ok_or_else(|| fault(format!("the boot files have no {path}")))
     };
+    let stub = EfiProgram::parse(file(STUB)?).map_err(fault)?;
+    check_stub(&stub)?;
     let (kernel, initramfs) = (file(KERNEL)?, file(INITRAMFS)?);
     let words = String::from_utf8_lossy(file(VM_COMMAND_LINE)?);
     let words = command_line(&words, [kernel, initramfs], layers, keys)?;
@@ -48,7 +54,7 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
         (".initrd", initramfs),
         (".linux", kernel),
     ];
-    let unified = EfiProgram::parse(file(STUB)?).and_then(|stub| stub.with_sections(&sections));
+    let unified = stub.with_sections(&sections);
 
     let mut files = BootPartition {
         tree: Tree::new(),
@@ -74,6 +80,25 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
         }
     }
     Ok(files.tree)
+}
+
+/// Refuses a stub that may let unsigned files into the initramfs.
+fn check_stub(stub: &EfiProgram<'_>) -> Result<(), AnyError> {
+    // `#### LoaderInfo: systemd-stub 257.13-1 ####`
+    let magic = String::from_utf8_lossy(stub.section(".sdmagic").unwrap_or_default());
+    let version = magic.split_once("systemd-stub ").and_then(|(_, rest)| {
+        let major = rest.split(|c: char| !c.is_ascii_digit()).next()?;
+        major.parse::<u32>().ok()
+    });
+    let name = match version {
+        Some(..=NEWEST_STUB) => return Ok(()),
+        Some(version) => format!("systemd-stub {version}"),
+        None => "a systemd-stub of unknown version".to_owned(),
+    };
+    let error = Failure::Recipe.error(format!(
+        "cannot sign {name}: versions after {NEWEST_STUB} may add unsigned files to the initramfs"
+    ));
+    Err(error.hint("use the package systemd-boot-efi of Debian 13, or update imgbuild"))
 }
 
 fn command_line(

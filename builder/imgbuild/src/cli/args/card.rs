@@ -1,7 +1,8 @@
-//! Options of `node-layer` and `flash`.
+//! Options of `node-layer`, `flash` and `inspect`.
 
 use super::common::KeyArgs;
 use super::complete;
+use super::secret::SecretArgs;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -54,4 +55,29 @@ pub(crate) struct FlashArgs {
 
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
+}
+
+/// Options of `inspect`.
+#[derive(Args, Debug)]
+pub(crate) struct InspectArgs {
+    /// A raw image, also compressed as .zst or .xz, or a card's whole device.
+    #[arg(value_name = "FILE|DEVICE")]
+    pub(crate) path: PathBuf,
+
+    /// Print a report about a board that you have tested, to share with others.
+    ///
+    /// Fill in the rest before you send it. It contains no names, addresses or keys.
+    #[arg(long)]
+    pub(crate) report: bool,
+
+    /// Require the Secure Boot keys of this recipe's cluster. Needs its secret.
+    #[arg(long, value_name = "NAME", add = complete::recipes())]
+    pub(crate) recipe: Option<String>,
+
+    /// Require the Secure Boot keys in this directory: secure-boot/ of a build or a release.
+    #[arg(long, value_name = "DIR", conflicts_with = "recipe")]
+    pub(crate) certificates: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) secret: SecretArgs,
 }

@@ -1,0 +1,45 @@
+//! Checks that an unprivileged user of a booted node cannot read its keys or data.
+
+use crate::support::vm::console::Console;
+
+const AS_NOBODY: &str = "/usr/sbin/chroot --userspec=65534:65534 --groups= /";
+/// A private key, a password hash, or the start of a layer. The brackets keep `grep` from finding its own arguments.
+const SECRETS: &str = r"-e 'PRIVATE KE[Y]-' -e '[$]6[$][a-z]*[$]' -e '^hsq[s]'";
+
+/// Asserts that root can open every file that matches the patterns, and the user nobody none of them.
+#[track_caller]
+pub(crate) fn assert_private(console: &mut Console, patterns: &str) {
+    let script = r#"'for file; do if (: <$file) 2>/dev/null; then echo $file; fi; done' sh"#;
+    let all = console.run(&format!("printf '%s\\n' {patterns}"));
+    assert_eq!(console.run(&format!("sh -c {script} {patterns}")), all);
+    assert_eq!(
+        console.run(&format!("{AS_NOBODY} sh -c {script} {patterns}")),
+        ""
+    );
+}
+
+/// Searches all that nobody can read. The node needs `grep` and `find`.
+#[track_caller]
+pub(crate) fn assert_no_way_to_keys(console: &mut Console) {
+    // This remounts the boot partition for writing, and back.
+    console.run("SSH_ORIGINAL_COMMAND='keep 0' /usr/lib/imgbuild/agent");
+    assert_private(console, "/boot/layers/20-* /dev/vda* /dev/loop0 /dev/vcs1");
+    // Each is enough: the first for an older initramfs, the second until systemd has started.
+    assert_eq!(console.run("stat -c %a /run/initramfs /boot/"), "700\n700");
+
+    let search = format!("grep -rlsa -D skip {SECRETS}");
+    let control = console.run(&format!(
+        "{search} /etc/shadow /etc/ssh/*key /boot/layers/20-* | wc -l"
+    ));
+    assert_eq!(control, "3");
+    let places = "/boot/ /dev/shm /etc /opt /root /run /srv /tmp /usr/lib/imgbuild /usr/local /var \
+                  /proc/cmdline /proc/[0-9]*/cmdline /proc/[0-9]*/environ";
+    assert_eq!(console.ask(&format!("{AS_NOBODY} {search} {places}")).0, "");
+    let readable = format!(
+        "{AS_NOBODY} find /dev /var/lib/etcd* '(' -type b -o -path '/var/*' -type f ')' -readable"
+    );
+    assert_eq!(console.ask(&format!("{readable} 2>/dev/null")).0, "");
+    // Members of the group systemd-journal read this.
+    let journal = format!("journalctl --no-pager --all -o export | grep -ac {SECRETS}");
+    assert_eq!(console.ask(&journal).0, "0");
+}
