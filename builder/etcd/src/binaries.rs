@@ -28,7 +28,7 @@ pub enum BinaryOrigin {
     Build {
         version: EtcdVersion,
         go: GoVersion,
-        /// SHA-256 of the bundle of modules.
+        /// SHA-256 of the bundle of modules, as in the lock.
         modules: Digest,
         /// Every module compiled in, `path version`, and its hash in go.sum.
         module_hashes: BTreeMap<String, H1>,

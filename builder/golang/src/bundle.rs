@@ -5,7 +5,15 @@
 
 use imgbuild_base::{AnyError, Digest, Failure, Hashed, TreePath};
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+/// A bundle on disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BundleFile {
+    pub path: PathBuf,
+    /// Its SHA-256.
+    pub digest: Digest,
+}
 
 pub struct Writer<W: Write> {
     tar: tar::Builder<Hashed<W>>,
@@ -143,7 +151,7 @@ mod tests {
     use super::*;
     use std::os::unix::fs::PermissionsExt as _;
 
-    fn bundle(dir: &Path) -> (std::path::PathBuf, Digest) {
+    fn bundle(dir: &Path) -> (PathBuf, Digest) {
         let out = dir.join("bundle.tar");
         let long = format!("src/{}/file", "x".repeat(150));
         let digest = publish(&out, None, |writer| {

@@ -1,5 +1,6 @@
 //! Running the pinned compiler on the locked modules, in a sandbox.
 
+use crate::bundle::BundleFile;
 use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
 use crate::host::write_main_module;
 use crate::lock::GoLock;
@@ -11,11 +12,12 @@ use std::path::Path;
 /// this runs.
 #[derive(Clone, Debug)]
 pub struct CompileRequest<'a> {
-    /// What the bundles are checked against, and what to build.
+    /// What the toolchain and the modules are checked against, and what to build.
     pub lock: &'a GoLock,
     /// The toolchain's bundle for this host.
     pub toolchain: &'a Path,
-    pub modules: &'a Path,
+    /// Any bundle of the lock's modules: go checks each of them against the lock's `go.sum`.
+    pub modules: &'a BundleFile,
     pub arch: Arch,
     /// String variables set at link time (`-X`): `package.name` and value.
     pub values: &'a [(String, String)],
@@ -38,7 +40,7 @@ pub fn compile(request: &CompileRequest<'_>, events: &Events) -> Result<Compiled
     let lock = request.lock;
     let mut compiler = Compiler::set_up(&CompilerSetup {
         toolchain: (&lock.toolchain, request.toolchain),
-        modules: (lock.modules, request.modules),
+        modules: request.modules,
         arch: request.arch,
         scratch: request.scratch,
         namespaces: request.namespaces,

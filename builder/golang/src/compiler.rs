@@ -1,13 +1,13 @@
 //! The compiler, ready to run: the toolchain and the modules unpacked and checked, a directory
 //! to build in, and the sandbox around all three.
 
-use crate::bundle;
+use crate::bundle::{self, BundleFile};
 use crate::host::tail;
 use crate::lock::{HostPlatform, ToolchainLock};
 use crate::sandbox::{Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput};
 use crate::toolchain;
 use imgbuild_base::event::{Task, Unit};
-use imgbuild_base::{AnyError, Arch, Digest, Events, Failure};
+use imgbuild_base::{AnyError, Arch, Events, Failure};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -27,8 +27,7 @@ pub(crate) fn no_host() -> AnyError {
 pub(crate) struct CompilerSetup<'a> {
     /// The compiler, and its bundle for this host.
     pub(crate) toolchain: (&'a ToolchainLock, &'a Path),
-    /// The modules' bundle and its digest.
-    pub(crate) modules: (Digest, &'a Path),
+    pub(crate) modules: &'a BundleFile,
     pub(crate) arch: Arch,
     /// An existing empty directory.
     pub(crate) scratch: &'a Path,
@@ -59,7 +58,7 @@ impl Compiler {
         };
         let (go, modules, build) = (dir("go")?, dir("modules")?, dir("build")?);
         toolchain::unpack(request.toolchain.0, host, request.toolchain.1, &go)?;
-        bundle::unpack(request.modules.1, request.modules.0, &modules)?;
+        bundle::unpack(&request.modules.path, request.modules.digest, &modules)?;
         for name in ["out", "tmp"] {
             fs_err::create_dir(build.join(name))?;
         }

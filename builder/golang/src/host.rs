@@ -2,6 +2,7 @@ use crate::GoLock;
 use crate::stall::StallTimeout;
 use imgbuild_base::{AnyError, Failure};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -52,8 +53,14 @@ pub struct HostGo {
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Downloaded {
     pub(crate) zip: PathBuf,
-    pub(crate) go_mod: PathBuf,
     pub(crate) sum: String,
+}
+
+/// The part of that output that go fills in before it fetches the module's archive.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct DownloadedGoMod {
+    go_mod: PathBuf,
 }
 
 impl HostGo {
@@ -136,18 +143,39 @@ impl HostGo {
         home: &Path,
         modules: &[String],
     ) -> Result<Vec<Downloaded>, AnyError> {
+        let (output, what) = self.mod_download(home, modules)?;
+        json_stream(&said(output, &what)?).map_err(|error| no_json(&what, error))
+    }
+
+    /// Downloads the `go.mod` files of modules given as `path@version`, and returns their paths.
+    ///
+    /// This also works for modules that need a newer Go. go refuses those, but only after it has
+    /// downloaded and verified their `go.mod`, and it still prints where that is
+    /// (`cmd/go/internal/modcmd/download.go`, `DownloadModule`).
+    pub(crate) fn download_go_mods(
+        &self,
+        home: &Path,
+        modules: &[String],
+    ) -> Result<Vec<PathBuf>, AnyError> {
+        let (output, what) = self.mod_download(home, modules)?;
+        match json_stream::<DownloadedGoMod>(&output.stdout) {
+            Ok(found) if found.len() == modules.len() => {
+                Ok(found.into_iter().map(|module| module.go_mod).collect())
+            }
+            _ => Err(failed(output, &what)),
+        }
+    }
+
+    /// Runs `go mod download -json`. Returns its output, successful or not, and the command for messages.
+    fn mod_download(&self, home: &Path, modules: &[String]) -> Result<(Output, String), AnyError> {
         let mut command = self.command(home, home, "");
         command.args(["mod", "download", "-json"]).args(modules);
         let what = format!("mod download {}", modules.join(" "));
-        let text = download(&mut command, home, &what)?;
-        serde_json::Deserializer::from_slice(&text)
-            .into_iter()
-            .collect::<Result<_, _>>()
-            .map_err(|error| no_json(&what, error))
+        Ok((run_until_stalled(&mut command, home, &what)?, what))
     }
 
     /// What the `go.mod` in a directory says, as `go mod edit -json` prints it.
-    pub(crate) fn read_go_mod<T: serde::de::DeserializeOwned>(
+    pub(crate) fn read_go_mod<T: DeserializeOwned>(
         &self,
         home: &Path,
         dir: &Path,
@@ -194,6 +222,10 @@ pub(crate) fn download(
     home: &Path,
     what: &str,
 ) -> Result<Vec<u8>, AnyError> {
+    said(run_until_stalled(command, home, what)?, what)
+}
+
+fn run_until_stalled(command: &mut Command, home: &Path, what: &str) -> Result<Output, AnyError> {
     let output = StallTimeout::OF_A_PROXY
         .run(command, &watched(home))
         .map_err(|source| cannot_start(command, source))?;
@@ -205,7 +237,7 @@ pub(crate) fn download(
             silence.as_secs()
         ))
     };
-    said(output.ok_or_else(silent)?, what)
+    output.ok_or_else(silent)
 }
 
 /// Where whatever a command of [`HostGo::command`] downloads arrives, archive by archive or as a
@@ -229,10 +261,14 @@ fn said(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
     if output.status.success() {
         return Ok(output.stdout);
     }
+    Err(failed(output, what))
+}
+
+fn failed(output: Output, what: &str) -> AnyError {
     // With -json a failure is told on standard output.
     let said = [output.stderr, output.stdout].concat();
     let (status, said) = (output.status, tail(&said));
-    Err(Failure::Other.error(format!("go {what} failed ({status}): {said}")))
+    Failure::Other.error(format!("go {what} failed ({status}): {said}"))
 }
 
 /// The last lines of what a program wrote, for an error.
@@ -244,6 +280,12 @@ pub(crate) fn tail(text: &[u8]) -> String {
 
 fn json<'a, T: Deserialize<'a>>(text: &'a [u8], what: &str) -> Result<T, AnyError> {
     serde_json::from_slice(text).map_err(|error| no_json(what, error))
+}
+
+fn json_stream<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<Vec<T>> {
+    serde_json::Deserializer::from_slice(text)
+        .into_iter()
+        .collect()
 }
 
 #[cfg(test)]
@@ -315,6 +357,31 @@ mod tests {
             .env("NO_PROXY", "127.0.0.1")
             .args(["mod", "download", "-json", "example.org/m@v1.0.0"]);
         patience.run(&mut command, &watched(home.path())).unwrap()
+    }
+
+    #[test]
+    fn reads_the_go_mod_of_a_module_that_needs_a_newer_go() {
+        const GO_MOD: &str = "module example.org/m\n\ngo 1.999.0\n";
+        let proxy = tempfile::tempdir().unwrap();
+        let dir = proxy.path().join("example.org/m/@v");
+        fs_err::create_dir_all(&dir).unwrap();
+        fs_err::write(dir.join("v1.0.0.info"), r#"{"Version":"v1.0.0"}"#).unwrap();
+        fs_err::write(dir.join("v1.0.0.mod"), GO_MOD).unwrap();
+        let archive = zip_of(&[("example.org/m@v1.0.0/go.mod", GO_MOD.as_bytes())]);
+        fs_err::write(dir.join("v1.0.0.zip"), archive).unwrap();
+        let go = HostGo::find().expect("go is installed");
+        let go = go.offline(proxy.path());
+        let home = tempfile::tempdir().unwrap();
+        let mut modules = vec!["example.org/m@v1.0.0".to_owned()];
+
+        let error = go.download(home.path(), &modules).unwrap_err();
+        assert!(error.to_string().contains("requires go"), "{error}");
+        let paths = go.download_go_mods(home.path(), &modules).unwrap();
+        assert_eq!(fs_err::read_to_string(&paths[0]).unwrap(), GO_MOD);
+
+        modules.push("example.org/missing@v1.0.0".to_owned());
+        let error = go.download_go_mods(home.path(), &modules).unwrap_err();
+        assert!(error.to_string().contains("no such file"), "{error}");
     }
 
     #[test]

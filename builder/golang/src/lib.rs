@@ -6,8 +6,8 @@
 //!    down as a [`GoLock`]. Go itself checks every module against the public checksum
 //!    database while doing so.
 //! 2. [`toolchain::acquire`] and [`modules::acquire`] turn the lock into two [`bundle`]s: plain
-//!    tar files in one canonical form, whose SHA-256 is in the lock. It does not matter where
-//!    the bytes come from, so any proxy and any mirror will do.
+//!    tar files. Both are verified by their contents, the toolchain against a SHA-256 and the
+//!    modules against `go.sum`, so any proxy and any mirror will do.
 //! 3. [`compile`] unpacks both and runs the compiler in a [`sandbox`]: no network, nothing of
 //!    the host's file system but the inputs, no variable of the host's environment.
 //!

@@ -140,7 +140,8 @@ pub struct ToolchainLock {
 #[serde(deny_unknown_fields)]
 pub struct GoLock {
     pub toolchain: ToolchainLock,
-    /// SHA-256 of the modules' bundle ([`crate::modules`]).
+    /// SHA-256 of the modules' bundle ([`crate::modules`]) as it was downloaded when locking. Stores and
+    /// caches are asked for it, but `go_sum` is the pin: a bundle with the same contents is as good.
     pub modules: Digest,
     /// What to build: the program's file name, and its package.
     pub programs: BTreeMap<String, String>,

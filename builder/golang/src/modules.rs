@@ -1,20 +1,23 @@
 //! The modules a build needs as a [`bundle`](crate::bundle): their `go.mod` files and their
 //! archives, laid out as a module proxy serves them (`<path>/@v/<version>.mod`, `.zip`), each
 //! checked against the lock's `go.sum` before it gets there.
+//!
+//! `go.sum` covers the names and contents of a module's files, not their order or compression in the
+//! archive. Those differ between proxies and between versions of Go, and so does the bundle's digest.
 
-use crate::bundle::publish;
+use crate::bundle::{BundleFile, publish};
 use crate::dirhash::H1;
 use crate::download_progress::{cache, counted};
 use crate::gosum::{GoSum, ModuleHash};
 use crate::host::{HostGo, write_main_module};
 use crate::lock::GoLock;
-use imgbuild_base::{AnyError, Digest, Events, Failure};
+use imgbuild_base::{AnyError, Events, Failure};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
 /// Downloads what the lock lists through `go` (the pinned one, with the user's settings:
-/// [`HostGo::with_binary`]) and writes the pinned bundle to `out`. `scratch` is an existing
+/// [`HostGo::with_binary`]) and writes the bundle to `out`. `scratch` is an existing
 /// empty directory; the caller removes it. How far it is is told to `events`.
 ///
 /// # Errors
@@ -25,7 +28,7 @@ pub fn acquire(
     scratch: &Path,
     out: &Path,
     events: &Events,
-) -> Result<(), AnyError> {
+) -> Result<BundleFile, AnyError> {
     let source = scratch.join("main");
     write_main_module(lock, &source)?;
     let packages: Vec<&str> = lock.programs.values().map(String::as_str).collect();
@@ -34,16 +37,11 @@ pub fn acquire(
     counted(events, "downloading Go modules", total, scratch, || {
         go.load(scratch, &source, &packages)
     })?;
-    pack(&cache(scratch), &lock.go_sum, out, Some(lock.modules)).map(|_| ())
+    pack(&cache(scratch), &lock.go_sum, out)
 }
 
 /// Checks every file that `sum` lists and writes them as a bundle.
-pub(crate) fn pack(
-    cache: &Path,
-    sum: &GoSum,
-    out: &Path,
-    pinned: Option<Digest>,
-) -> Result<Digest, AnyError> {
+pub(crate) fn pack(cache: &Path, sum: &GoSum, out: &Path) -> Result<BundleFile, AnyError> {
     let mut files = BTreeMap::new();
     for (module, expected) in sum.iter() {
         let name = file_name(module);
@@ -67,10 +65,14 @@ pub(crate) fn pack(
         }
         files.insert(name, bytes);
     }
-    publish(out, pinned, |writer| {
+    let digest = publish(out, None, |writer| {
         files
             .iter()
             .try_for_each(|(name, bytes)| writer.add(name, false, bytes))
+    })?;
+    Ok(BundleFile {
+        path: out.to_owned(),
+        digest,
     })
 }
 
@@ -120,18 +122,18 @@ mod tests {
 
         let dir = cache_with(&module, &bytes);
         let out = dir.path().join("out.tar");
-        pack(dir.path(), &sum, &out, None).unwrap();
+        pack(dir.path(), &sum, &out).unwrap();
         assert!(out.exists());
 
         let other = zip_of(&[("example.org/VividCortex/ewma@v1.2.0/a.go", b"package b")]);
         let dir = cache_with(&module, &other);
         let out = dir.path().join("out.tar");
-        let error = pack(dir.path(), &sum, &out, None).unwrap_err();
+        let error = pack(dir.path(), &sum, &out).unwrap_err();
         assert!(error.to_string().contains("has hash"), "{error}");
         assert!(!out.exists());
 
         let empty = tempfile::tempdir().unwrap();
-        let error = pack(empty.path(), &sum, &out, None).unwrap_err();
+        let error = pack(empty.path(), &sum, &out).unwrap_err();
         assert!(error.to_string().contains("did not download"), "{error}");
     }
 }

@@ -1,5 +1,6 @@
 //! From "these programs at that version" to a [`GoLock`]. Needs the network.
 
+use crate::bundle::BundleFile;
 use crate::compiler;
 use crate::download_progress::{cache, counted};
 use crate::gosum::{GoSum, GoSumError};
@@ -8,13 +9,14 @@ use crate::lock::{GoLock, GoVersion, HostPlatform, ToolchainLock};
 use crate::modules::{self, file_name};
 use crate::toolchain::{self, ToolchainSources};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, Digest, Events, Failure};
+use imgbuild_base::{AnyError, Events, Failure};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// The Go with which a host that has none asks about modules. Any recent one will do.
-const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
+/// The Go that a host without one uses to download `go.mod` files and the toolchain that they name.
+/// It may be older than that toolchain.
+pub const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
 
 #[derive(Clone, Debug)]
 pub struct ResolveRequest<'a> {
@@ -33,9 +35,10 @@ pub struct ResolveRequest<'a> {
 pub struct Resolved {
     /// What to write into the lock.
     pub lock: GoLock,
-    /// The bundles that were made on the way, so that a build need not fetch them again:
-    /// digest and file, in the scratch directory.
-    pub bundles: Vec<(Digest, std::path::PathBuf)>,
+    /// The toolchains' bundles in the scratch directory, so that a build need not fetch them again.
+    pub toolchains: Vec<BundleFile>,
+    /// The modules' bundle, likewise.
+    pub modules: BundleFile,
 }
 
 /// Resolves. `scratch` is an existing empty directory that holds about 1 GiB meanwhile; the
@@ -75,7 +78,7 @@ pub fn resolve(
         go: Some(asking),
         ..sources
     };
-    let mut bundles = Vec::new();
+    let mut toolchains = Vec::new();
     let mut toolchain = ToolchainLock {
         version,
         bundles: BTreeMap::new(),
@@ -92,10 +95,13 @@ pub fn resolve(
         task.done();
         fs_err::remove_dir_all(&work)?;
         toolchain.bundles.insert(platform, digest);
-        bundles.push((digest, bundle.clone()));
         if platform == host {
             crate::bundle::unpack(&bundle, digest, &dir("pinned")?)?;
         }
+        toolchains.push(BundleFile {
+            path: bundle,
+            digest,
+        });
     }
     let pinned = asking.with_binary(&scratch.join("pinned/bin/go"));
 
@@ -122,18 +128,17 @@ pub fn resolve(
     let needed = cache(&second);
     go_sum.retain(|module| needed.join(file_name(module)).is_file());
 
-    let bundle = scratch.join("modules.tar");
-    let modules = modules::pack(&needed, &go_sum, &bundle, None)?;
-    bundles.push((modules, bundle));
+    let modules = modules::pack(&needed, &go_sum, &scratch.join("modules.tar"))?;
     Ok(Resolved {
         lock: GoLock {
             toolchain,
-            modules,
+            modules: modules.digest,
             programs: request.programs.clone(),
             go_mod: fs_err::read_to_string(source.join("go.mod"))?,
             go_sum,
         },
-        bundles,
+        toolchains,
+        modules,
     })
 }
 
@@ -149,8 +154,8 @@ fn wanted_go(
         .map(|(path, version)| format!("{path}@{version}"))
         .collect();
     let mut newest = None;
-    for (downloaded, name) in go.download(home, &names)?.iter().zip(&names) {
-        let text = fs_err::read_to_string(&downloaded.go_mod)?;
+    for (go_mod, name) in go.download_go_mods(home, &names)?.iter().zip(&names) {
+        let text = fs_err::read_to_string(go_mod)?;
         let version = go_of(&text).ok_or_else(|| no_go(name))?;
         newest = newest.max(Some(version));
     }

@@ -20,8 +20,12 @@ use std::fmt::Display;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Where Go publishes its archives; the first one forwards to the second.
-const ARCHIVES: [&str; 2] = ["https://go.dev/dl", "https://dl.google.com/go"];
+/// The documented address of Go's archives. It redirects to [`FILE_SERVER`], but only for archives:
+/// for `ARCHIVE.sha256` it returns a web page with status 200 (golang/go issue 41894).
+const DOWNLOAD_SITE: &str = "https://go.dev/dl";
+
+/// The server that has the archives and their checksums.
+const FILE_SERVER: &str = "https://dl.google.com/go";
 
 /// From where a toolchain may come.
 #[derive(Clone, Copy)]
@@ -97,23 +101,25 @@ fn obtain(
     let name = format!("go{version}.{host}.tar.gz");
     let path = scratch.join(&name);
     let mut failures = Vec::new();
-    for base in ARCHIVES {
+    for base in [DOWNLOAD_SITE, FILE_SERVER] {
         let url = format!("{base}/{name}");
         match (sources.fetch)(&url, &path) {
             Ok(()) => {
                 if unpinned {
-                    check_published(&url, &path, sources.fetch)?;
+                    check_published(&name, &path, sources.fetch)?;
                 }
                 return from_archive(fs_err::File::open(&path)?);
             }
             Err(error) => failures.push(with_causes(&*error)),
         }
     }
-    Err(Failure::Fetch.error(format!(
-        "cannot download Go {version} for {host}: {module}; {}. Install a go command with a reachable \
-         GOPROXY, or make {}/{name} reachable",
-        failures.join("; "),
-        ARCHIVES[0]
+    let error = Failure::Fetch.error(format!(
+        "cannot download Go {version} for {host}: {module}; {}",
+        failures.join("; ")
+    ));
+    Err(error.hint(format!(
+        "make {FILE_SERVER} reachable, or install a go command with a reachable GOPROXY and without \
+         GOSUMDB=off (go refuses to download a toolchain without its checksum database)"
     )))
 }
 
@@ -163,18 +169,24 @@ fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
     Ok(files)
 }
 
-fn check_published(url: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyError> {
-    let beside = path.with_extension("sha256");
-    fetch(&format!("{url}.sha256"), &beside).map_err(|error| bad(with_causes(&*error)))?;
-    let expected = fs_err::read_to_string(&beside)?.trim().to_owned();
+/// Checks the downloaded archive `name` against the checksum that Go publishes for it.
+fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyError> {
+    let url = format!("{FILE_SERVER}/{name}.sha256");
+    let checksum = path.with_extension("sha256");
+    fetch(&url, &checksum).map_err(|error| bad(with_causes(&*error)))?;
+    let text = fs_err::read(&checksum)?;
+    let Ok(expected) = String::from_utf8_lossy(&text).trim().parse::<Digest>() else {
+        let error = Failure::Fetch.error(format!("{url} did not return a SHA-256 checksum"));
+        return Err(error.hint("check whether a proxy or a login page intercepts the request"));
+    };
     let mut hasher = imgbuild_base::Hasher::new();
     io::copy(&mut fs_err::File::open(path)?, &mut hasher)?;
     let found = hasher.finish();
-    if found.to_string() == expected {
+    if found == expected {
         Ok(())
     } else {
         Err(Failure::Fetch.error(format!(
-            "{url} has SHA-256 {found}, but {url}.sha256 has {expected}"
+            "{name} has SHA-256 {found}, but {url} has {expected}"
         )))
     }
 }
@@ -319,24 +331,42 @@ mod tests {
         assert!(error.to_string().contains("no such host"), "{error}");
     }
 
-    #[test]
-    fn a_wrong_published_checksum_is_refused() {
+    /// Pins a toolchain while `dl.google.com` returns `checksum` for it. `go.dev` redirects archives
+    /// and returns a page for the checksum (golang/website, `internal/dl/server.go`, `getHandler`).
+    fn discover_with(checksum: &str) -> Result<Digest, AnyError> {
         let dir = tempfile::tempdir().unwrap();
         let fetch = |url: &str, to: &Path| {
-            let text = if url.ends_with(".sha256") {
-                Vec::new()
-            } else {
+            let body = if url.ends_with(".tar.gz") {
                 archive()
+            } else if url.starts_with("https://go.dev/") {
+                PAGE.into()
+            } else {
+                checksum.into()
             };
-            Ok(fs_err::write(to, text)?)
+            Ok(fs_err::write(to, body)?)
         };
         let sources = ToolchainSources {
             go: None,
             fetch: &fetch,
         };
         let (version, host) = (GoVersion::new(1, 2, 3), HostPlatform::LinuxArm64);
-        let error =
-            discover(version, host, sources, dir.path(), &dir.path().join("out")).unwrap_err();
+        discover(version, host, sources, dir.path(), &dir.path().join("out"))
+    }
+
+    const PAGE: &str = "<!DOCTYPE html>\n<html></html>\n";
+
+    #[test]
+    fn the_checksum_comes_from_the_file_server() {
+        discover_with(&Digest::of(&archive()).to_string()).unwrap();
+    }
+
+    #[test]
+    fn a_wrong_published_checksum_is_refused() {
+        let error = discover_with(&Digest::of(b"other").to_string()).unwrap_err();
         assert!(error.to_string().contains(".sha256 has"), "{error}");
+        assert_eq!(
+            discover_with(PAGE).unwrap_err().to_string(),
+            "https://dl.google.com/go/go1.2.3.linux-arm64.tar.gz.sha256 did not return a SHA-256 checksum"
+        );
     }
 }

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 use imgbuild_base::{Arch, Digest, Event, Events};
+use imgbuild_golang::bundle::BundleFile;
 use imgbuild_golang::sandbox::Namespaces;
 use imgbuild_golang::{
     CompileRequest, GoLock, GoVersion, H1, HostPlatform, ToolchainLock, bundle, compile,
@@ -53,7 +54,11 @@ fn same_program_in_every_confinement() {
     let dir = tempfile::tempdir().unwrap();
     let host = HostPlatform::current().unwrap();
     let (toolchain, toolchain_digest) = installed_go(dir.path());
-    let (modules, lock) = module(dir.path());
+    let (path, lock) = module(dir.path());
+    let modules = BundleFile {
+        path,
+        digest: lock.modules,
+    };
     let lock = GoLock {
         toolchain: ToolchainLock {
             version: GoVersion::new(1, 0, 0),
@@ -119,14 +124,18 @@ fn same_program_in_every_confinement() {
         "a path of this host leaks"
     );
 
+    // The bundle is checked by its contents, not by the digest in the lock.
+    let (archive, go_mod) = (lock.modules().next().unwrap().1, H1::of_go_mod(GO_MOD));
+    let go_sum = lock.go_sum.to_string();
+    let go_sum = go_sum.replace(&archive.to_string(), &go_mod.to_string());
     let other = GoLock {
-        modules: Digest::of(b"other"),
+        go_sum: go_sum.parse().unwrap(),
         ..lock.clone()
     };
     let error = build(&other, "other", Namespaces::Try)
         .map(|_| ())
         .unwrap_err();
-    assert!(error.to_string().contains("SHA-256"), "{error}");
+    assert!(error.to_string().contains("checksum mismatch"), "{error}");
 
     let mut missing = lock;
     missing.programs = [("x".to_owned(), "example.org/missing".to_owned())].into();

@@ -8,6 +8,7 @@ use super::sets::{BasePackages, combine};
 use crate::lock::selection::selection;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::resources::Resources;
+use crate::steps::go::store_modules;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Epoch, Events};
 use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
@@ -382,13 +383,17 @@ impl Resolver<'_> {
             .and_then(|lock| lock.etcds().find(|old| old.is(source)));
         match (source, old) {
             (_, Some(old)) if !self.update.updates("etcd") => Ok(Some(old.clone())),
-            (EtcdSource::Build { .. }, _) => self.build_lock(version).map(Some),
+            (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
             (EtcdSource::Release { .. }, _) => self.release_lock(version).map(Some),
             (EtcdSource::Debian, _) => Ok(None),
         }
     }
 
-    fn build_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
+    fn build_lock(
+        &self,
+        version: EtcdVersion,
+        old: Option<&EtcdLock>,
+    ) -> Result<EtcdLock, LockingError> {
         let scratch = self.resources.store.scratch()?;
         let go = HostGo::find();
         let fetch = fetch_to_file(&self.resources.fetcher);
@@ -400,13 +405,19 @@ impl Resolver<'_> {
         let request = build::request(&modules);
         let resolved = imgbuild_golang::resolve(&request, sources, scratch.path(), self.events)
             .map_err(|source| LockingError::Modules { version, source })?;
-        for (digest, path) in &resolved.bundles {
-            adopt(&self.resources.store, path, *digest).map_err(LockingError::Keep)?;
+        let mut go = resolved.lock;
+        // A proxy that only compresses differently must not change the lock, and with it the images.
+        if let Some(EtcdLock::Build(old)) = old
+            && old.go.go_sum == go.go_sum
+        {
+            go.modules = old.go.modules;
         }
-        Ok(EtcdLock::Build(BuildLock {
-            version,
-            go: resolved.lock,
-        }))
+        let store = &self.resources.store;
+        for bundle in &resolved.toolchains {
+            adopt(store, &bundle.path, bundle.digest).map_err(LockingError::Keep)?;
+        }
+        store_modules(store, &go, &resolved.modules).map_err(LockingError::Keep)?;
+        Ok(EtcdLock::Build(BuildLock { version, go }))
     }
 
     fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {

@@ -7,6 +7,7 @@ use crate::realise::StepError;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use imgbuild_base::Digest;
 use imgbuild_debian::lock::LockedPackage;
+use imgbuild_store::StepKey;
 use std::fmt::Debug;
 
 /// Work that a step does: its fields are all that running it takes, and its inputs are named by
@@ -36,12 +37,17 @@ pub trait Step: Debug + Send + Sync + Sized + 'static {
 }
 
 /// How the store keeps a step's result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredAs {
     /// As an object that the lock names.
     Object {
         digest: Digest,
         len: Option<u64>,
+    },
+    /// As the object that the lock names, or as an equivalent one that is recorded under `key`.
+    ObjectOrEquivalent {
+        digest: Digest,
+        key: StepKey,
     },
     /// Under the step's key.
     Result,

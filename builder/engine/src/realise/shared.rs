@@ -147,10 +147,12 @@ impl NamedInput {
 /// The files that the lock names among these steps.
 fn inputs(steps: &[&dyn SharedStep]) -> Vec<NamedInput> {
     let inputs = steps.iter().filter_map(|step| match step.stored_as() {
-        StoredAs::Object { digest, .. } => Some(NamedInput {
-            name: step.view().name.to_string(),
-            digest,
-        }),
+        StoredAs::Object { digest, .. } | StoredAs::ObjectOrEquivalent { digest, .. } => {
+            Some(NamedInput {
+                name: step.view().name.to_string(),
+                digest,
+            })
+        }
         StoredAs::Result | StoredAs::Nothing => None,
     });
     inputs.collect()

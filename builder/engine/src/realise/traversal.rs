@@ -55,6 +55,11 @@ impl Realisation {
                 let what = &name.to_string();
                 Ok(self.store().holds(&ExpectedObject { digest, len, what })?)
             }
+            StoredAs::ObjectOrEquivalent { digest, key } => {
+                let (len, what) = (None, &name.to_string());
+                Ok(self.store().holds(&ExpectedObject { digest, len, what })?
+                    || self.store().result(&key)?.is_some())
+            }
             StoredAs::Result => Ok(self.store().result(key)?.is_some()),
             StoredAs::Nothing => Ok(false),
         }
@@ -167,6 +172,10 @@ impl Realisation {
         for step in graph.shared() {
             match step.stored_as() {
                 StoredAs::Object { digest, .. } => drop(content.objects.insert(digest)),
+                StoredAs::ObjectOrEquivalent { digest, key } => {
+                    content.objects.insert(digest);
+                    content.steps.insert(key);
+                }
                 StoredAs::Result => drop(content.steps.insert(step.view().key.clone())),
                 StoredAs::Nothing => {}
             }

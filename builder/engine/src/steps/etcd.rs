@@ -1,7 +1,7 @@
 //! Provides etcd's programs, from one of three sources: upstream's archive, Go modules, Debian's packages.
 
 use super::fetch::FetchRelease;
-use super::go::{FetchModules, FetchToolchain};
+use super::go::{FetchModules, FetchToolchain, bundle_file};
 use super::unpack::UnpackPackage;
 use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
@@ -127,7 +127,7 @@ impl StoredStep for ProvideEtcd {
                 ..
             } => EtcdInputs::Build {
                 lock: Box::new(lock.clone()),
-                modules: run.file(modules)?,
+                modules: run.go_modules(modules)?,
                 toolchain: run.file(toolchain)?,
             },
             Self::Debian { packages, .. } => {
@@ -171,7 +171,7 @@ fn compiled(
         &CompileRequest {
             lock: &lock.go,
             toolchain: toolchain.path(),
-            modules: modules.path(),
+            modules: &bundle_file(modules),
             arch,
             values: &[],
             scratch: scratch.path(),

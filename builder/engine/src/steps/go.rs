@@ -4,11 +4,13 @@ use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::realise::realisation::{FixedOutput, Realisation};
+use crate::realise::timing::timed;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Digest};
+use imgbuild_golang::bundle::BundleFile;
 use imgbuild_golang::toolchain::{self, ToolchainSources};
 use imgbuild_golang::{GoLock, HostGo, HostPlatform, ToolchainLock, modules};
-use imgbuild_store::VerifiedObject;
+use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, StoreError, VerifiedObject};
 use std::path::Path;
 
 /// Gets the pinned Go compiler. It is one for each kind of machine that imgbuild runs on, but
@@ -73,6 +75,9 @@ impl FixedOutput for FetchToolchain {
 }
 
 /// Gets the pinned Go modules.
+///
+/// The lock's `go.sum` pins their contents. Its digest of their bundle only matches if the archives are
+/// compressed as they were when locking. Any other bundle is recorded under [`equivalent_key`].
 #[derive(Debug)]
 pub struct FetchModules {
     /// Their digest, and what they are.
@@ -100,31 +105,103 @@ impl Step for FetchModules {
     }
 
     fn stored_as(&self) -> StoredAs {
-        StoredAs::locked_object(self)
+        StoredAs::ObjectOrEquivalent {
+            digest: self.lock.modules,
+            key: equivalent_key(&self.lock),
+        }
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.ensure_file(step)
+        run.go_modules(step).map(drop)
     }
 }
 
-impl FixedOutput for FetchModules {
-    fn expected(&self) -> Result<(Digest, Option<u64>), StepError> {
-        Ok((self.lock.modules, None))
-    }
-
-    fn obtain(step: &StepHandle<Self>, run: &Realisation) -> Result<VerifiedObject, StepError> {
-        let work = step.work();
+impl FetchModules {
+    fn download(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
         online(&run.resources, "Go modules")?;
-        let toolchain = run.file(&work.toolchain)?;
+        let toolchain = run.file(&self.toolchain)?;
         let scratch = run.store().scratch()?;
-        let go = unpacked_go(&work.lock.toolchain, &toolchain, scratch.path())?;
-        let bundle = scratch.path().join("modules.bundle");
+        let go = unpacked_go(&self.lock.toolchain, &toolchain, scratch.path())?;
+        let out = scratch.path().join("modules.bundle");
         let downloads = scratch.path().join("downloads");
         fs_err::create_dir(&downloads)?;
-        modules::acquire(&work.lock, &go, &downloads, &bundle, &run.events)
+        let bundle = modules::acquire(&self.lock, &go, &downloads, &out, &run.events)
             .map_err(StepError::fetching_go)?;
-        adopt(run.store(), &bundle, work.lock.modules)
+        store_modules(run.store(), &self.lock, &bundle)
+    }
+}
+
+impl Realisation {
+    /// A bundle of the pinned modules, from a store or downloaded.
+    pub(crate) fn go_modules(
+        &self,
+        step: &StepHandle<FetchModules>,
+    ) -> Result<VerifiedObject, StepError> {
+        let (lock, what) = (&step.work().lock, step.name().to_string());
+        if let Some(object) = stored_modules(self.store(), lock, &what)? {
+            return Ok(object);
+        }
+        if let Some(inputs) = &self.resources.inputs
+            && let Some(object) = stored_modules(inputs, lock, &what)?
+        {
+            return store_modules(self.store(), lock, &bundle_file(&object));
+        }
+        let _guard = self.store().lock(step.key(), &what)?;
+        // Another imgbuild may have downloaded them while this one waited.
+        if let Some(object) = stored_modules(self.store(), lock, &what)? {
+            return Ok(object);
+        }
+        timed(&self.events, step.name(), || step.work().download(self))
+            .map_err(|error| error.doing(step.name().doing()))
+    }
+}
+
+/// The name of the bundle in the record under [`equivalent_key`].
+const BUNDLE: &str = "bundle";
+
+/// The key of a bundle that has the lock's modules, however they are compressed.
+fn equivalent_key(lock: &GoLock) -> StepKey {
+    let go_sum = Digest::of(lock.go_sum.to_string().as_bytes());
+    StepKey::new(FetchModules::KIND.store_kind(), go_sum)
+}
+
+fn stored_modules(
+    store: &Store,
+    lock: &GoLock,
+    what: &str,
+) -> Result<Option<VerifiedObject>, StoreError> {
+    let (digest, len) = (lock.modules, None);
+    if let Some(object) = store.read(&ExpectedObject { digest, len, what })? {
+        return Ok(Some(object));
+    }
+    match store.result(&equivalent_key(lock))? {
+        Some(result) => store.output(&result, BUNDLE),
+        None => Ok(None),
+    }
+}
+
+/// Stores a bundle whose modules were checked against the lock's `go.sum`.
+pub(crate) fn store_modules(
+    store: &Store,
+    lock: &GoLock,
+    bundle: &BundleFile,
+) -> Result<VerifiedObject, StepError> {
+    let object = adopt(store, &bundle.path, bundle.digest)?;
+    if bundle.digest != lock.modules {
+        let result = StepResult {
+            what: FetchModules::KIND.name().to_owned(),
+            outputs: [(BUNDLE.to_owned(), (&object).into())].into(),
+            ..StepResult::default()
+        };
+        store.record(&equivalent_key(lock), &result)?;
+    }
+    Ok(object)
+}
+
+pub(crate) fn bundle_file(object: &VerifiedObject) -> BundleFile {
+    BundleFile {
+        path: object.path().to_owned(),
+        digest: object.digest(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Compiles etcd the way upstream does, for `imgbuild reproduce`: gets the compiler, puts the repository
 //! together, compiles.
 
-use super::go::{FetchToolchain, online, unpacked_go, with_sources};
+use super::go::{FetchToolchain, bundle_file, online, unpacked_go, with_sources};
 use crate::plan::facts::Input;
 use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
@@ -10,9 +10,7 @@ use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{Arch, Digest};
 use imgbuild_etcd::EtcdVersion;
 use imgbuild_etcd::reproduce::MAIN_MODULES;
-use imgbuild_golang::repository::{
-    self, BundleFile, Bundles, Commit, RepositoryBuild, RepositoryRequest,
-};
+use imgbuild_golang::repository::{self, Bundles, Commit, RepositoryBuild, RepositoryRequest};
 use imgbuild_golang::sandbox::Namespaces;
 use imgbuild_golang::{CompiledProgram, GoSum, GoVersion, HostPlatform, ToolchainLock, toolchain};
 use imgbuild_store::VerifiedObject;
@@ -221,13 +219,9 @@ impl StoredStep for CompileAsUpstream {
         run: &Realisation,
     ) -> Result<Products, StepError> {
         let scratch = run.store().scratch()?;
-        let bundle = |object: &VerifiedObject| BundleFile {
-            path: object.path().to_owned(),
-            digest: object.digest(),
-        };
         let bundles = Bundles {
-            tree: bundle(&repository.tree),
-            modules: bundle(&repository.modules),
+            tree: bundle_file(&repository.tree),
+            modules: bundle_file(&repository.modules),
         };
         let request = RepositoryBuild {
             toolchain: (&compiler.lock, compiler.bundle.path()),

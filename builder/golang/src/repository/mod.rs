@@ -12,7 +12,7 @@ mod commit;
 
 pub use commit::{Commit, CommitError};
 
-use crate::bundle::{self, publish};
+use crate::bundle::{self, BundleFile, publish};
 use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
 use crate::dirhash::H1;
 use crate::download_progress::cache;
@@ -22,11 +22,11 @@ use crate::lock::ToolchainLock;
 use crate::module_zip;
 use crate::modules;
 use crate::sandbox::Namespaces;
-use imgbuild_base::{AnyError, Arch, Digest, Events, Failure, TreePath};
+use imgbuild_base::{AnyError, Arch, Events, Failure, TreePath};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Where the repository is while it is built.
 const DIR: &str = "repository";
@@ -48,14 +48,6 @@ pub struct RepositoryRequest<'a> {
     pub programs: &'a [MainModule],
     /// Hashes that modules must have, where they are in it.
     pub known: &'a GoSum,
-}
-
-/// A file and its digest.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BundleFile {
-    pub path: PathBuf,
-    /// Its SHA-256.
-    pub digest: Digest,
 }
 
 /// What a repository's programs are compiled from.
@@ -148,10 +140,7 @@ pub fn acquire(
             })?,
             path: tree,
         },
-        modules: BundleFile {
-            digest: modules::pack(&downloaded, &sum, &modules, None)?,
-            path: modules,
-        },
+        modules: modules::pack(&downloaded, &sum, &modules)?,
     })
 }
 
@@ -283,7 +272,7 @@ pub fn build(
     let Bundles { tree, modules } = request.bundles;
     let mut compiler = Compiler::set_up(&CompilerSetup {
         toolchain: request.toolchain,
-        modules: (modules.digest, &modules.path),
+        modules,
         arch: request.arch,
         scratch: request.scratch,
         namespaces: request.namespaces,

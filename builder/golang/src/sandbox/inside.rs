@@ -74,9 +74,9 @@ fn serve() -> Result<i32, String> {
     };
     let restricted = restrict(&sandbox.mounts, path);
     if let (false, Err(why)) = (inside, &restricted) {
-        return Err(format!(
-            "this host allows neither user namespaces nor landlock ({why}); enable one of them (kernel.unprivileged_userns_clone, user.max_user_namespaces, lsm=landlock)"
-        ));
+        report(&SandboxReport::Unsupported(why.clone()))
+            .map_err(|error| format!("reporting: {error}"))?;
+        return Ok(1);
     }
     // Last, since it denies what the steps above are made of.
     let files = if inside {
@@ -333,7 +333,7 @@ fn restrict(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), St
         .and_then(|rules| rules.restrict_self())
         .map_err(|error| text(&error))?;
     if status.ruleset == RulesetStatus::NotEnforced {
-        return Err("the kernel has no landlock".to_owned());
+        return Err("the kernel lacks it, or a system call filter blocks it".to_owned());
     }
     Ok(())
 }

@@ -125,6 +125,8 @@ pub struct SandboxOutput {
 #[derive(Serialize, Deserialize)]
 enum SandboxReport {
     Confined(Confinement),
+    /// The host denies namespaces, and landlock failed for this reason. Nothing was run.
+    Unsupported(String),
     Failed(String),
 }
 
@@ -185,6 +187,7 @@ impl Sandbox {
                     confinement,
                 })
             }
+            (Some(SandboxReport::Unsupported(why)), _) => Err(unsupported(&why)),
             (Some(SandboxReport::Failed(why)), _) => Err(refused(&why)),
             _ => Err(Failure::Other.error(format!(
                 "the sandbox's helper ended early ({}): {}",
@@ -203,6 +206,21 @@ fn no_helper(error: io::Error) -> AnyError {
 /// The program could not be confined.
 fn refused(why: &str) -> AnyError {
     Failure::Other.error(format!("confining the program: {why}"))
+}
+
+/// Docker's default seccomp profile denies `unshare`, and its AppArmor profile denies `mount`
+/// (moby/profiles, `seccomp/default.json` and `apparmor/template.go`). No sysctl changes that.
+fn unsupported(landlock: &str) -> AnyError {
+    let error = Failure::Other.error(format!(
+        "cannot sandbox the Go compiler: user namespaces are denied, and landlock is not available \
+         ({landlock})"
+    ));
+    error.hint(
+        "in a container, pass `--security-opt seccomp=unconfined --security-opt apparmor=unconfined` \
+         to `docker run` (in Kubernetes, set both profiles to Unconfined). On a host, allow user \
+         namespaces with the sysctls user.max_user_namespaces and kernel.unprivileged_userns_clone. \
+         To build without compiling, set etcd.source = \"release\" (amd64, arm64) or \"debian\"",
+    )
 }
 
 /// Waits for a program's end; `told` gets each line of its standard error as it comes.

@@ -12,6 +12,7 @@ use imgbuild_golang::sandbox::{
 };
 use nix::libc;
 use probe::{INHERITED, Outside};
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use std::net::{TcpListener, UdpSocket};
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -31,13 +32,18 @@ fn main() {
         Some("probe") => return probe::probe(&arguments[2..]),
         Some("unprivileged") => return confined_everywhere(Path::new(&arguments[2])),
         Some("sleeper") => return sleeper(Path::new(&arguments[2])),
+        Some("container") => return in_a_container(Path::new(&arguments[2])),
         Some("--list") => return,
         _ => {}
     }
-    let tests: [(&str, fn()); 4] = [
+    let tests: [(&str, fn()); 5] = [
         ("confined", confined),
         ("confined_without_privilege", confined_without_privilege),
         ("failures_are_told", failures_are_told),
+        (
+            "refusal_names_container_options",
+            refusal_names_container_options,
+        ),
         ("dies_with_its_parent", dies_with_its_parent),
     ];
     for (name, test) in tests {
@@ -251,6 +257,49 @@ fn failures_are_told() {
     let output = failing.run(&Events::none()).unwrap();
     assert_eq!(output.status.code(), Some(101));
     assert!(String::from_utf8_lossy(&output.stderr).contains("bad probe arguments"));
+}
+
+fn refusal_names_container_options() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut command = Command::new("/proc/self/exe");
+    command.arg("container").arg(dir.path());
+    assert!(command.status().unwrap().success());
+}
+
+/// Makes a system call fail in this process and its children.
+fn deny(call: libc::c_long, errno: i32) {
+    let filter = SeccompFilter::new(
+        [(call, Vec::new())].into(),
+        SeccompAction::Allow,
+        SeccompAction::Errno(errno.unsigned_abs()),
+        std::env::consts::ARCH.try_into().unwrap(),
+    );
+    seccompiler::apply_filter(&BpfProgram::try_from(filter.unwrap()).unwrap()).unwrap();
+}
+
+fn in_a_container(dir: &Path) {
+    let sandbox = sandbox(dir, &outside(dir), Namespaces::Try);
+    let made = dir.join("scratch/made");
+
+    // Docker's default without CAP_SYS_ADMIN (moby/profiles, seccomp/default.json).
+    deny(libc::SYS_unshare, libc::EPERM);
+    let output = sandbox.run(&Events::none()).unwrap();
+    assert_eq!(output.confinement, Confinement::Landlock { filter: true });
+    fs_err::remove_file(&made).unwrap();
+
+    // A kernel without CONFIG_SECURITY_LANDLOCK (kernel/sys_ni.c).
+    deny(libc::SYS_landlock_create_ruleset, libc::ENOSYS);
+    let error = sandbox.run(&Events::none()).unwrap_err();
+    assert!(error.to_string().contains("cannot sandbox"), "{error}");
+    let hint = error.class().hint.unwrap();
+    for remedy in [
+        "--security-opt seccomp=unconfined --security-opt apparmor=unconfined",
+        "user.max_user_namespaces",
+        "etcd.source = \"release\"",
+    ] {
+        assert!(hint.contains(remedy), "{hint}");
+    }
+    assert!(!made.exists(), "the program ran unconfined");
 }
 
 /// A parent that is about to be killed.
