@@ -50,6 +50,7 @@ mod secure_boot;
 mod secured_disks;
 mod store;
 mod terminals;
+mod tour;
 mod troubles;
 mod typed;
 mod updates;

@@ -3,6 +3,9 @@
 pub mod apt_repository;
 pub mod cache_storage;
 pub mod debian_archive;
+pub mod go_downloads;
+pub mod go_proxy;
 pub mod http;
+pub mod internet;
 pub mod object_storage;
 pub mod snapshot;

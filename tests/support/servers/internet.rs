@@ -1,0 +1,144 @@
+//! A network namespace in which HTTPS servers on loopback have the names of real ones, so that
+//! default addresses can be tested and nothing else can be reached.
+
+use crate::support::{must, tool};
+use nix::sched::{CloneFlags, unshare};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use std::collections::BTreeMap;
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, Mutex};
+
+pub enum Response {
+    Ok(Vec<u8>),
+    Redirect(String),
+    NotFound,
+}
+
+/// Responds to a path, given without its leading slash.
+pub type Site = Box<dyn Fn(&str) -> Response + Send + Sync>;
+
+/// A site that serves fixed files.
+pub fn files(files: BTreeMap<String, Vec<u8>>) -> Site {
+    Box::new(move |path| {
+        let file = files.get(path).cloned();
+        file.map_or(Response::NotFound, Response::Ok)
+    })
+}
+
+struct Sites {
+    by_name: BTreeMap<&'static str, Site>,
+    requests: Mutex<Vec<String>>,
+}
+
+pub struct Internet {
+    sites: Arc<Sites>,
+    /// The CA of all sites, for `SSL_CERT_FILE`.
+    pub ca: PathBuf,
+}
+
+impl Internet {
+    /// Runs `test` in a thread that has only these sites. Servers and programs that it starts are in the
+    /// same namespace.
+    pub fn with(
+        dir: &Path,
+        sites: impl IntoIterator<Item = (&'static str, Site)>,
+        test: impl FnOnce(&Self) + Send,
+    ) {
+        let sites = Arc::new(Sites {
+            by_name: sites.into_iter().collect(),
+            requests: Mutex::default(),
+        });
+        std::thread::scope(|scope| {
+            scope.spawn(|| test(&Self::enter(dir, sites)));
+        });
+    }
+
+    fn enter(dir: &Path, sites: Arc<Sites>) -> Self {
+        let names: Vec<&str> = sites.by_name.keys().copied().collect();
+        fs_err::create_dir_all(dir).unwrap();
+        let hosts = dir.join("hosts");
+        fs_err::write(&hosts, format!("127.0.0.1 localhost {}\n", names.join(" "))).unwrap();
+        unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS).unwrap();
+        tool("mount", &["--make-rprivate", "/"]);
+        tool("mount", &["--bind", hosts.to_str().unwrap(), "/etc/hosts"]);
+        tool("ip", &["link", "set", "lo", "up"]);
+
+        let tls = Arc::new(tls_config(dir, &names));
+        let listener = TcpListener::bind("127.0.0.1:443").unwrap();
+        let served = Arc::clone(&sites);
+        std::thread::spawn(move || {
+            for stream in listener.incoming().map_while(Result::ok) {
+                let (tls, sites) = (Arc::clone(&tls), Arc::clone(&served));
+                // The client reports a broken connection.
+                std::thread::spawn(move || drop(respond(stream, tls, &sites)));
+            }
+        });
+        Self {
+            sites,
+            ca: dir.join("ca.crt"),
+        }
+    }
+
+    /// The requests since the last call, each as `HOST/PATH`.
+    pub fn take_requests(&self) -> Vec<String> {
+        std::mem::take(&mut self.sites.requests.lock().unwrap())
+    }
+}
+
+/// Writes `ca.crt` and issues one certificate for all names.
+fn tls_config(dir: &Path, names: &[&str]) -> ServerConfig {
+    let issue = |name: &str, options: &str| {
+        let line = format!(
+            "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -days 2 -subj /CN={name} \
+             -keyout {name}.key -out {name}.crt {options}"
+        );
+        let mut openssl = Command::new("openssl");
+        must(openssl.current_dir(dir).args(line.split_whitespace()));
+    };
+    issue("ca", "");
+    let options = format!(
+        "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:{}",
+        names.join(",DNS:")
+    );
+    issue("sites", &options);
+    let certificate = CertificateDer::from_pem_file(dir.join("sites.crt")).unwrap();
+    let key = PrivateKeyDer::from_pem_file(dir.join("sites.key")).unwrap();
+    ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key)
+        .unwrap()
+}
+
+fn respond(stream: TcpStream, tls: Arc<ServerConfig>, sites: &Sites) -> io::Result<()> {
+    let mut stream = StreamOwned::new(ServerConnection::new(tls).unwrap(), stream);
+    let head: Vec<String> = BufReader::new(&mut stream)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let path = head.first().and_then(|line| line.split(' ').nth(1));
+    let (Some(host), Some(path)) = (stream.conn.server_name(), path) else {
+        return Ok(());
+    };
+    sites.requests.lock().unwrap().push(format!("{host}{path}"));
+    let (status, body) = match sites.by_name[host](&path[1..]) {
+        Response::Ok(body) => ("200 OK".to_owned(), body),
+        Response::Redirect(to) => (format!("302 Found\r\nLocation: {to}"), Vec::new()),
+        Response::NotFound => ("404 Not Found".to_owned(), Vec::new()),
+    };
+    let length = body.len();
+    write!(
+        stream,
+        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
+    )?;
+    stream.write_all(&body)?;
+    stream.conn.send_close_notify();
+    stream.flush()
+}
