@@ -75,6 +75,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         out: path,
         names: request.names.clone(),
         images,
+        boards: assembly.nodes_by_boards(),
         admin,
         secret: (file.path().to_owned(), new_secret),
         facts: composer.facts()?,

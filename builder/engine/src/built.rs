@@ -6,6 +6,7 @@ use imgbuild_base::{Digest, NodeName};
 use imgbuild_cluster::ClusterSummary;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Format;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -52,6 +53,8 @@ pub struct Built {
     pub names: OutputNames,
     /// The images and other files: by format, in the order of the recipe.
     pub images: Vec<BuiltImage>,
+    /// The nodes by the Raspberry Pi models that their images boot, in words.
+    pub boards: BTreeMap<String, Vec<NodeName>>,
     pub admin: PathBuf,
     /// The secret's file, and whether this build made it.
     pub secret: (PathBuf, bool),

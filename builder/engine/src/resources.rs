@@ -1,5 +1,6 @@
 //! The resources of a run: store, network, threads.
 
+use crate::lock::Lock;
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cache::Cache;
 use imgbuild_etcd::Locations;
@@ -104,6 +105,35 @@ impl Resources {
             only_own: options.only_own,
             snapshot_note: Arc::new(Once::new()),
         })
+    }
+
+    /// The resources for building from a lock, with its snapshots as the last resort.
+    pub(crate) fn of_lock(
+        options: &ResourceOptions,
+        recipe: &Recipe,
+        lock: &Lock,
+        events: &Events,
+    ) -> Result<Self, AnyError> {
+        let snapshot = SnapshotTime::Locked(lock.debian.snapshot.clone());
+        Self::new(options, recipe, Some(snapshot), events)?
+            .with_kernel_snapshot(options, recipe, lock)
+    }
+
+    /// Adds the snapshot that has the lock's kernel, if that is older than the other packages.
+    pub(crate) fn with_kernel_snapshot(
+        mut self,
+        options: &ResourceOptions,
+        recipe: &Recipe,
+        lock: &Lock,
+    ) -> Result<Self, AnyError> {
+        if let Some(time) = &lock.debian.kernel_snapshot {
+            let snapshot = SnapshotTime::Locked(time.clone());
+            let mut more = mirrors(options, recipe, Some(snapshot))
+                .map_err(|error| Failure::Fetch.error(error))?;
+            more.retain(|mirror| !self.mirrors.contains(mirror));
+            self.mirrors.extend(more);
+        }
+        Ok(self)
     }
 
     /// The same with an empty store at `path`, whose inputs come from this one, and without a cache:

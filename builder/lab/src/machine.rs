@@ -298,7 +298,8 @@ impl Machine {
         // These models restart at once when their watchdog is switched on, and only one processor is on.
         let command_line = format!("{command_line} systemd.watchdog_sec=0 nr_cpus=1");
         args.pair("-append", command_line);
-        let file = self.extract(boot, device_tree)?;
+        let config = self.text(boot, "config.txt")?;
+        let file = self.extract(boot, &with_os_prefix(&config, device_tree))?;
         args.pair("-dtb", file);
         args.pair(
             "-drive",
@@ -320,18 +321,14 @@ impl Machine {
     /// partition's config.txt names them.
     fn boot_files(&self, args: &mut Arguments, boot: Option<&Tree>) -> Result<String, AnyError> {
         let config = self.text(boot, "config.txt")?;
-        // Of lines that say the same, the last counts.
-        let value = |key: &str| {
-            let mut lines = config.lines().rev();
-            let found = lines.find_map(|line| line.strip_prefix(key));
-            found.and_then(|rest| rest.split_whitespace().next())
-        };
-        let kernel = value("kernel=").unwrap_or("kernel7.img");
-        args.pair("-kernel", self.extract(boot, kernel)?);
-        if let Some(initramfs) = value("initramfs ") {
-            args.pair("-initrd", self.extract(boot, initramfs)?);
+        let path = |key| setting(&config, key).map(|name| with_os_prefix(&config, name));
+        let kernel = path("kernel=").unwrap_or_else(|| "kernel7.img".to_owned());
+        args.pair("-kernel", self.extract(boot, &kernel)?);
+        if let Some(initramfs) = path("initramfs ") {
+            args.pair("-initrd", self.extract(boot, &initramfs)?);
         }
-        let command_line = self.text(boot, value("cmdline=").unwrap_or("cmdline.txt"))?;
+        let command_line = path("cmdline=").unwrap_or_else(|| "cmdline.txt".to_owned());
+        let command_line = self.text(boot, &command_line)?;
         let mut words = vec![command_line.trim()];
         words.extend(self.accelerator.kernel_argument());
         Ok(words.join(" "))
@@ -428,6 +425,20 @@ impl Machine {
         let parts: Vec<String> = self.mac.iter().map(|byte| format!("{byte:02x}")).collect();
         parts.join(":")
     }
+}
+
+/// The value in the last line of config.txt that starts with `key`.
+fn setting<'a>(config: &'a str, key: &str) -> Option<&'a str> {
+    let rest = config.lines().rev().find_map(|line| line.strip_prefix(key));
+    rest?.split_whitespace().next()
+}
+
+/// The path from which the firmware loads a kernel, initramfs, command line or device tree.
+fn with_os_prefix(config: &str, name: &str) -> String {
+    format!(
+        "{}{name}",
+        setting(config, "os_prefix=").unwrap_or_default()
+    )
 }
 
 /// A path as the value of one of QEMU's comma-separated options, where a comma is doubled.

@@ -7,6 +7,7 @@
 //! - [`signatures`] checks what a cluster's own key has signed.
 //! - [`flash`] writes to cards and disks and reads them back.
 
+pub mod boards;
 pub mod description;
 pub mod flash;
 mod generation;

@@ -13,7 +13,9 @@ pub use bios::{BiosError, CORE_SECTOR, start as bios_start};
 pub use error::BootError;
 pub use options::BootOptions;
 pub use partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE};
-pub use raspberry_pi::start as raspberry_pi_start;
+pub use raspberry_pi::{
+    PiBoards, start as raspberry_pi_start, start_with_prefix as raspberry_pi_start_with_prefix,
+};
 pub use uefi::{KernelFiles, entry as loader_entry};
 
 use crate::{BaseSystem, Board, initramfs};
@@ -174,7 +176,7 @@ mod tests {
         assert!(tree.at("debians.dtbo").is_none());
         options.config = &[];
         let tree = make(&testing::base(), &options).unwrap().files;
-        assert!(tree.at("overlays").is_none());
+        assert!(tree.at("overlays/debians.dtbo").is_none());
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub use request::{BaseRequest, PackageChoices};
 use crate::packages::Feature;
 use crate::prune::{Keep, PruneOptions};
 use crate::requested_packages::RequestedPackages;
-use crate::{OverlayError, dpkg, ld_so, units, users};
+use crate::{Board, OverlayError, dpkg, ld_so, units, users};
 use bytes::Bytes;
 use imgbuild_base::{Kind, Meta, Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
@@ -99,6 +99,9 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     tree.remove(&known("etc/motd"));
     layout::make_directories(&mut tree, epoch);
     put_own(&mut tree, overlays.base(epoch), &named);
+    if request.board == Board::RaspberryPi {
+        put_own(&mut tree, overlays.raspberry_pi(epoch), &named);
+    }
     users::mend_shells(&mut tree);
     services::set_up(&mut tree, overlays, &named, epoch)?;
     services.retain(|unit| !units::is_masked(&tree, unit));
@@ -136,7 +139,7 @@ fn prune(
     let options = PruneOptions {
         docs: request.choices.docs,
         modules: true,
-        overlays: false,
+        firmware: false,
     };
     let keep = Keep::of_base(request.overlays, options)?;
     let keep = keep.judge()?;
@@ -185,7 +188,7 @@ fn put_all(tree: &mut Tree, from: Tree) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Board, Overlays, testing};
+    use crate::{Overlays, testing};
     use imgbuild_base::{Arch, Epoch};
 
     #[test]

@@ -43,7 +43,8 @@ const COMMANDS: [&str; 30] = [
 ];
 
 /// The files that `init` sources in every image.
-const COMMON_PARTS: [&str; 7] = [
+const COMMON_PARTS: [&str; 8] = [
+    "board",
     "boot-partition",
     "console",
     "generations",
@@ -114,6 +115,11 @@ pub fn build(
             );
         }
         commands.extend(*more);
+    }
+    // Over Wi-Fi, a Pi 4 can do without the drivers that the 32-bit kernel lacks.
+    if arch == Arch::Armhf && !base.features.contains(&Feature::Wifi) {
+        let boards = overlays.bytes("pi/unsupported-armhf.txt")?;
+        put("unsupported-boards", plain, boards.clone());
     }
     if base.features.contains(&Feature::Verified) {
         // No program of a layer may run before that layer is verified.

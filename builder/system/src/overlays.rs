@@ -74,6 +74,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/lib/imgbuild/page",
     "base/usr/lib/imgbuild/report",
     "base/usr/lib/imgbuild/screen",
+    "initramfs/board",
     "initramfs/boot-partition",
     "initramfs/console",
     "initramfs/encrypted",
@@ -85,9 +86,13 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "initramfs/state",
     "initramfs/state-device",
     "initramfs/verified",
+    "pi/bcm2712d0.dtbo",
+    "pi/bcm2712d0.dts",
     "pi/cmdline.txt",
     "pi/config.txt",
+    "pi/etc/systemd/system.conf.d/imgbuild.pi.conf",
     "pi/modules.txt",
+    "pi/unsupported-armhf.txt",
     "vm/cmdline.txt",
     "vm/grub.cfg",
     "vm/modules.txt",
@@ -154,9 +159,18 @@ impl Overlays {
     /// root, 0755 when they begin with `#!`, else 0644.
     #[must_use]
     pub fn base(&self, epoch: Epoch) -> Tree {
+        self.system_files("base/", epoch)
+    }
+
+    /// The files that only the base layers of Raspberry Pis have.
+    pub(crate) fn raspberry_pi(&self, epoch: Epoch) -> Tree {
+        self.system_files("pi/", epoch)
+    }
+
+    fn system_files(&self, folder: &str, epoch: Epoch) -> Tree {
         let mut tree = Tree::new();
         for (path, bytes) in &self.files {
-            let Some(path) = path.strip_prefix("base/") else {
+            let Some(path) = path.strip_prefix(folder) else {
                 continue;
             };
             if !path.contains('/') {

@@ -19,8 +19,8 @@ pub struct PruneOptions {
     /// Every kernel module is kept, because the recipe names some, which may be of kinds that no
     /// image has otherwise. Unused ones are dropped when the image is composed.
     pub modules: bool,
-    /// The Raspberry Pi's device tree overlays are kept, because the recipe loads some.
-    pub overlays: bool,
+    /// All of the Raspberry Pi's firmware is kept, because the recipe's lines of config.txt may load any of it.
+    pub firmware: bool,
 }
 
 /// The lists that say which files of packages are kept.
@@ -92,9 +92,8 @@ impl Keep {
         if options.modules {
             lines.push((BASE, 0, "keep usr/lib/modules/**"));
         }
-        if options.overlays {
-            let all = "keep usr/lib/raspi-firmware/overlays/*.dtbo";
-            lines.push((BASE, 0, all));
+        if options.firmware {
+            lines.push((BASE, 0, "keep usr/lib/raspi-firmware/**"));
         }
         let mut parsed = Vec::new();
         let mut hasher = Hasher::new();

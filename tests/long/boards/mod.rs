@@ -1,5 +1,8 @@
 //! Raspberry Pis.
 
 mod clocks;
+mod device_trees;
+mod hardware;
+mod held_kernel;
 mod late_peer;
 mod raspberry_pis;

@@ -7,6 +7,7 @@ mod support;
 
 mod deploy;
 mod local_users;
+mod raspberry_pi;
 mod run;
 mod screen;
 mod secured;

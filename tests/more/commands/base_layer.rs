@@ -279,13 +279,16 @@ fn is_any(list: &[(&str, &str)], path: &str) -> bool {
         })
 }
 
-/// The files that come from `overlays/base` in the sources.
+/// The files that come from `overlays/base` and `overlays/pi` in the sources.
 fn overlay() -> BTreeSet<String> {
-    let base = repository().join("overlays/base");
-    files_below(&base)
-        .iter()
-        .map(|file| file.strip_prefix(&base).unwrap().display().to_string())
-        .collect()
+    let mut paths = BTreeSet::new();
+    for folder in ["overlays/base", "overlays/pi"] {
+        let folder = repository().join(folder);
+        for file in files_below(&folder) {
+            paths.insert(file.strip_prefix(&folder).unwrap().display().to_string());
+        }
+    }
+    paths
 }
 
 fn compare(recipe: &str) {

@@ -90,6 +90,20 @@ impl<'a> Assembly<'a> {
         &self.shared
     }
 
+    /// The nodes by the Raspberry Pi models that their disks boot, in words.
+    pub(crate) fn nodes_by_boards(&self) -> BTreeMap<String, Vec<NodeName>> {
+        let mut nodes: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
+        for disk in &self.shared {
+            if let Some(boards) = &disk.boards {
+                nodes
+                    .entry(boards.clone())
+                    .or_default()
+                    .extend_from_slice(&disk.nodes);
+            }
+        }
+        nodes
+    }
+
     /// The layers on these disks by name, each once.
     pub fn disk_layers(&self) -> BTreeMap<&str, &SharedLayer> {
         let layers = self.shared.iter().flat_map(|disk| &disk.layers);

@@ -23,6 +23,8 @@ pub struct SharedDisk {
     pub layers: Vec<SharedLayer>,
     /// What the disk is made from, as a digest.
     pub key: Digest,
+    /// The Raspberry Pi models that it boots, in words.
+    pub boards: Option<String>,
     /// The base layer's paths, with the content that tells of users and units.
     pub(super) outline: Tree,
     /// The same in the form that node layers are made with.
@@ -67,6 +69,7 @@ impl SharedDisk {
         Ok(Self {
             nodes: nodes.map(|(name, _)| name.clone()).collect(),
             key: key(&options, &layers, boot_digests, boot_keys.as_deref()),
+            boards: run.boards(&steps.boot)?,
             boot_keys,
             layers,
             below: LowerLayers::new(outline.clone())?,

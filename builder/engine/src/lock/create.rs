@@ -68,14 +68,14 @@ impl NewLock {
     ) -> Result<Self, AnyError> {
         let path = project.lock_path()?;
         let old = project.lock()?;
-        let resources = ResourceOptions {
+        let resource_options = ResourceOptions {
             // A trial installation for a lock is not a reusable result.
             cache: None,
             ..resources.clone()
         };
         let now = epoch::now(events)?;
         let snapshot = SnapshotTime::Present(snapshot_time(now)?);
-        let resources = Resources::new(&resources, &project.recipe, Some(snapshot), events)?;
+        let resources = Resources::new(&resource_options, &project.recipe, Some(snapshot), events)?;
         let keyring = keyring(options.keyring.as_deref())?;
         let mut others = repositories::indexes(project, &resources, now, events)?;
         others.extend(own_packages::index(project, &resources)?);
@@ -92,6 +92,8 @@ impl NewLock {
             events,
         }
         .lock()?;
+        let resources =
+            resources.with_kernel_snapshot(&resource_options, &project.recipe, &lock)?;
         let is_same = |old: &Lock| old.debian == lock.debian && old.inputs == lock.inputs;
         let new = match options.diff_only || old.as_ref().is_some_and(is_same) {
             true => lock,

@@ -64,6 +64,13 @@ pub struct Lock {
 pub struct Debian {
     /// The newest index that was used, as the snapshot archive names times.
     pub snapshot: String,
+    /// An earlier time of the snapshot archive, which has the kernel that is held back for `[updates]`.
+    #[serde(
+        rename = "kernel-snapshot",
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub kernel_snapshot: Option<String>,
     /// The suites that were looked into.
     pub suites: Vec<SuiteName>,
     #[serde(rename = "package")]

@@ -10,6 +10,7 @@ pub mod create;
 pub mod diff;
 mod error;
 mod format;
+mod held_kernel;
 mod indexes;
 mod locking;
 pub(crate) mod own_packages;

@@ -1,6 +1,7 @@
 //! Pinning a recipe's inputs again: the only command that asks what is newest.
 
 use super::format::{Debian, EtcdLock, Lock};
+use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
 use super::locking::LockingError;
 use super::own_packages;
@@ -152,18 +153,28 @@ impl Resolver<'_> {
         let indexes = self.parse(&archive)?;
         let bases = self.recipe.bases().into_iter();
         let resolved = bases.map(|base| Ok((base, self.packages(&indexes, base)?)));
-        let resolved = match resolved.collect::<Result<_, LockingError>>() {
+        let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
             Err(error @ LockingError::Resolve(_)) => {
                 return Err(self.in_other_components().unwrap_or(error));
             }
             other => other?,
         };
+        let kernel_snapshot = self.old.and_then(|old| {
+            held_kernel::hold(
+                self.recipe,
+                self.update,
+                &old.debian,
+                &mut resolved,
+                self.events,
+            )
+        });
         let combined = combine(self.recipe.image.board, resolved)?;
         let records = indexes.iter().flat_map(|index| &index.records);
         let names = records.map(|record| record.name.to_owned()).collect();
         task.done();
         let debian = Debian {
             snapshot: snapshot_time(archive.newest)?,
+            kernel_snapshot,
             suites: archive.suites,
             packages: combined.packages,
             whole: combined.whole,

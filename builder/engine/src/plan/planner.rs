@@ -98,13 +98,12 @@ impl<'a> Planner<'a> {
         let mut wishes = PruneOptions {
             docs: recipe.bases().iter().any(|base| base.docs),
             modules: false,
-            overlays: false,
+            firmware: false,
         };
         let keep = Keep::of_base(&overlays, wishes)?;
         let mut nodes = recipe.nodes.iter();
-        let has_overlays = nodes.any(|node| node.system.overlay_files().next().is_some());
         let keep_of_firmware = PruneOptions {
-            overlays: has_overlays,
+            firmware: nodes.any(|node| !node.system.config_txt.is_empty()),
             ..wishes
         };
         let keep_of_firmware = Keep::of_base(&overlays, keep_of_firmware)?;

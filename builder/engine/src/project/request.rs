@@ -15,7 +15,6 @@ use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, RecipeFiles};
-use imgbuild_fetch::mirrors::SnapshotTime;
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Format, Node, UnitAction};
@@ -111,14 +110,13 @@ impl Request {
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
         let wanted = wanted(&project.recipe, &options.nodes)?;
-        let snapshot = Some(SnapshotTime::Locked(lock.debian.snapshot.clone()));
         let image = &project.recipe.image;
         let formats = match &options.formats[..] {
             [] => &image.formats[..],
             given => given,
         };
         let formats = formats::all(formats, image, options.base_url.as_ref())?;
-        let resources = Resources::new(resources, &project.recipe, snapshot, &events)?;
+        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
         let times = epoch::settle(&project.recipe, &lock, &events)?;
         authority::check(&project, &options.authority, times.certificates)?;
@@ -158,8 +156,7 @@ impl Request {
         events: Events,
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
-        let snapshot = Some(SnapshotTime::Locked(lock.debian.snapshot.clone()));
-        let resources = Resources::new(resources, &project.recipe, snapshot, &events)?;
+        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
         Ok(Self {
             times: epoch::settle(&project.recipe, &lock, &events)?,

@@ -24,6 +24,9 @@ const LOADER: &str = "loader";
 /// The name of the digest of the boot files' tree among the step's values.
 const BOOT_TREE: &str = "tree";
 
+/// The name of the supported Raspberry Pi models among the step's values.
+const BOARDS: &str = "boards";
+
 /// Makes what a board starts from. What it shares with the base (board, our own files, time) is
 /// taken from there.
 #[derive(Debug)]
@@ -42,8 +45,8 @@ impl Step for MakeBootFiles {
     const KIND: Kind = Kind {
         name: "boot",
         // 2: with the digest of the files' tree. 3: kernel and initramfs are two files. 4: the initramfs and
-        // GRUB are compressed less.
-        version: 4,
+        // GRUB are compressed less. 5: a Raspberry Pi's firmware files follow config.txt.
+        version: 5,
         doing: ("building the boot files", "building the boot files for {}"),
         kept: ResultStorage::Store,
         is_shared: true,
@@ -91,9 +94,12 @@ impl StoredStep for MakeBootFiles {
             },
         )?;
         let packed = run.put(&[&packed_tree::encode(&boot.files)?])?;
-        let products = Products::default()
+        let mut products = Products::default()
             .object(BOOT, &packed)
             .value(BOOT_TREE, boot.files.digest());
+        if let Some(boards) = boot::PiBoards::of_boot_files(&boot.files) {
+            products = products.value(BOARDS, boards);
+        }
         Ok(match &boot.loader {
             Some(loader) => products.object(LOADER, &run.put(&[&loader.to_bytes()])?),
             None => products,
@@ -125,6 +131,14 @@ impl Realisation {
     pub(crate) fn boot_files(&self, step: &StepHandle<MakeBootFiles>) -> Result<Tree, StepError> {
         let object = self.object(step, BOOT)?;
         Ok(packed_tree::decode(object.bytes())?)
+    }
+
+    /// The Raspberry Pi models that the boot files support, in words.
+    pub(crate) fn boards(
+        &self,
+        step: &StepHandle<MakeBootFiles>,
+    ) -> Result<Option<String>, StepError> {
+        Ok(self.result(step)?.values.get(BOARDS).cloned())
     }
 
     /// What a PC's BIOS starts.

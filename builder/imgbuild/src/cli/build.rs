@@ -8,7 +8,7 @@ use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::date;
-use imgbuild_base::{ByteSize, counted, quoted};
+use imgbuild_base::{ByteSize, NodeName, counted, quoted};
 use imgbuild_engine::build;
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
@@ -146,6 +146,14 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
         },
         date(built.facts.certificates_until),
     ));
+    for (boards, nodes) in &built.boards {
+        let names: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
+        text.push_str(&if built.boards.len() == 1 {
+            format!("boards: {boards}\n")
+        } else {
+            format!("boards for {}: {boards}\n", names.join(", "))
+        });
+    }
     let (secret, new) = &built.secret;
     if *new {
         text.push_str(&format!(

@@ -306,6 +306,9 @@ impl Session<'_> {
             ByteSize::bytes(done.written),
             done.seconds
         ));
+        if let Some(boards) = imgbuild_media::boards::of_card(&done.device) {
+            self.terminal.summary(&format!("boards: {boards}"));
+        }
     }
 }
 

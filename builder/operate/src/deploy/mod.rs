@@ -9,6 +9,7 @@ mod boot_chain;
 mod changes;
 mod clocks;
 mod cluster_health;
+mod device_trees;
 mod new_generation;
 mod node_files;
 mod plan;

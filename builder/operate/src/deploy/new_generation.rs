@@ -1,5 +1,6 @@
 //! What a node is to run, as a generation on its boot partition.
 
+use super::device_trees;
 use super::renewal::Renewal;
 use crate::node::{
     BACK, CERTIFICATES, FileRole, Generation, Loader, NodeState, own_directory, own_layers,
@@ -70,6 +71,8 @@ impl NewGeneration {
                 return Err(error
                     .hint("write its card again, and keep its data: imgbuild flash --keep-state"));
             }
+        } else if device_trees::are_needed(&system.boot, state) {
+            parts = device_trees::boot_files(&system.boot, state);
         } else if system.boot_keys.is_some() {
             add(FileRole::Kernel, file(UNIFIED_KERNEL), "efi");
             words = String::from_utf8_lossy(&file(VM_COMMAND_LINE))
@@ -251,7 +254,7 @@ fn is_own(word: &str) -> bool {
 }
 
 /// The directory of files that hold no keys.
-const SHARED: &str = "store";
+pub(super) const SHARED: &str = "store";
 
 fn own_part(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
     let directory = own_directory(state.protection.encryption);

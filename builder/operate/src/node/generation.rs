@@ -32,7 +32,7 @@ impl Loader {
 /// What a file is in a generation. They are listed in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileRole {
-    /// The kernel; in a unified kernel image, with its initramfs.
+    /// The kernel; in a unified kernel image, with its initramfs. A Raspberry Pi's device trees follow it.
     Kernel,
     /// Its initramfs, where that is its own file.
     Initramfs,

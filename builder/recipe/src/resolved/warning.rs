@@ -206,6 +206,11 @@ pub enum Warning {
          parameters; use an overlay (dtoverlay=NAME)"
     )]
     IdleDeviceTreeParameter { node: NodeName, line: ConfigLine },
+    #[error(
+        "{node}: WPA3 probably does not work: a Raspberry Pi's Wi-Fi chip needs SAE offload, which Debian 13's \
+         wpa_supplicant lacks; let the access point accept WPA2 as well, and set security = \"wpa2\""
+    )]
+    Wpa3 { node: NodeName },
     #[error("{node}: the quota of {quota} is above 8 GiB, the maximum that etcd recommends")]
     LargeQuota { node: NodeName, quota: ByteSize },
 }

@@ -29,6 +29,12 @@ impl ConfigLine {
             .unwrap_or_default()
     }
 
+    /// The text after the setting's name and `=`, without a comment.
+    pub fn value(&self) -> &str {
+        let value = self.0.split_once('=').map_or("", |(_, value)| value);
+        value.split_whitespace().next().unwrap_or_default()
+    }
+
     /// The device tree overlay that it loads.
     #[must_use]
     pub fn overlay(&self) -> Option<&str> {

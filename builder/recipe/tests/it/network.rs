@@ -208,6 +208,12 @@ fn wifi_takes_the_clusters_address_unless_the_node_is_wired() {
     let wifi = third.network.wifi.as_ref().unwrap();
     assert_eq!((wifi.ssid.as_str(), wifi.hidden), ("attic", true));
     assert_eq!(wifi.security, WifiSecurity::Wpa3);
+    let mut warnings = texts(&recipe.warnings);
+    warnings.retain(|warning| warning.contains("WPA3 probably does not work"));
+    assert!(
+        matches!(&warnings[..], [one] if one.starts_with("n2: ")),
+        "{warnings:?}"
+    );
     assert_eq!(wifi.country.to_string(), "AT");
     assert!(
         matches!(&wifi.passphrase, PassphraseSource::Environment(name) if name.as_str() == "ATTIC")

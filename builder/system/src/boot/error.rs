@@ -4,6 +4,7 @@ use super::bios::BiosError;
 use crate::OverlayError;
 use crate::initramfs::InitramfsError;
 use imgbuild_base::Arch;
+use imgbuild_recipe::values::ConfigLine;
 
 #[derive(Debug, thiserror::Error)]
 pub enum BootError {
@@ -23,6 +24,13 @@ pub enum BootError {
          recipe, and Debian has only {known}"
     )]
     NoDeviceTree { name: String, known: String },
+    #[error(
+        "`image.config_txt` sets {line}, but Debian's firmware and kernel have no file {file:?}, so the card \
+         would not boot: correct the name, or remove the line"
+    )]
+    NoFirmwareFile { line: ConfigLine, file: String },
+    #[error("the kernel's device tree {0} is damaged, or does not describe four processors")]
+    DamagedDeviceTree(&'static str),
     #[error("overlays/pi/config.txt: {0}")]
     Template(#[from] minijinja::Error),
     #[error("{0} does not support UEFI: a VM must be amd64 or arm64")]
@@ -35,7 +43,9 @@ impl BootError {
     pub const fn is_recipe_error(&self) -> bool {
         matches!(
             self,
-            Self::Bios(BiosError::Word(_)) | Self::NoDeviceTree { .. }
+            Self::Bios(BiosError::Word(_))
+                | Self::NoDeviceTree { .. }
+                | Self::NoFirmwareFile { .. }
         )
     }
 }

@@ -4,7 +4,7 @@
 use super::one_node::OneNode;
 use crate::checker::mistake;
 use crate::keys::network;
-use crate::resolved::{Board, Warning};
+use crate::resolved::{Board, Warning, WifiSecurity};
 use crate::values::{InterfaceName, MacAddress};
 
 /// Debian's packages that join a wireless network, as files of the recipe's say.
@@ -66,6 +66,15 @@ fn is_alone(at: &OneNode<'_>, name: &InterfaceName) -> bool {
 
 pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.network;
+    if own
+        .wifi
+        .as_ref()
+        .is_some_and(|wifi| wifi.security == WifiSecurity::Wpa3)
+    {
+        warnings.push(Warning::Wpa3 {
+            node: at.node.name.clone(),
+        });
+    }
     let mut check = |name: &InterfaceName, mac: Option<MacAddress>, extra: bool| {
         let (span, path) = match extra {
             false => at.network(&network::INTERFACE),

@@ -1,0 +1,114 @@
+//! Keeps the kernel of Raspberry Pis that update themselves.
+//!
+//! A Pi cannot roll back from a kernel or initramfs that hangs, so it refuses a release in which either has changed.
+//! Debian replaces its kernel every few weeks; without this, no other fix would reach these nodes after that.
+
+use super::format::Debian;
+use super::resolve::UpdatePolicy;
+use super::sets::BasePackages;
+use imgbuild_base::Events;
+use imgbuild_debian::lock::{LockedPackage, PackageArch};
+use imgbuild_debian::relation::PackageName;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{BaseSpec, Board};
+use std::collections::BTreeSet;
+
+/// Whether a package is a part of the kernel or of the initramfs.
+fn is_boot_package(name: &str) -> bool {
+    let kernel = [
+        "linux-image-",
+        "linux-base-",
+        "linux-binary-",
+        "linux-modules-",
+    ];
+    name == "busybox-static" || kernel.iter().any(|start| name.starts_with(start))
+}
+
+/// Debian's metapackages that select a kernel, such as `linux-image-arm64`, and whether each is from backports.
+fn flavours<'a>(
+    recipe: &Recipe,
+    packages: impl IntoIterator<Item = &'a LockedPackage>,
+) -> BTreeSet<(PackageName, bool)> {
+    let suite = recipe.image.suite;
+    let is_flavour = |package: &&LockedPackage| {
+        let flavour = package.name.as_str().strip_prefix("linux-image-");
+        flavour.is_some_and(|flavour| flavour.starts_with(char::is_alphabetic))
+            && package.suite.as_str().starts_with(&suite.to_string())
+    };
+    packages
+        .into_iter()
+        .filter(is_flavour)
+        .map(|package| {
+            (
+                package.name.clone(),
+                package.suite.as_str() == suite.backports(),
+            )
+        })
+        .collect()
+}
+
+/// Puts the boot packages of the `old` lock back, unless the user asked for a different kernel. If that holds an
+/// update back, returns the time at which the snapshot archive has them.
+pub(super) fn hold(
+    recipe: &Recipe,
+    update: &UpdatePolicy,
+    old: &Debian,
+    resolved: &mut [(&BaseSpec, BasePackages)],
+    events: &Events,
+) -> Option<String> {
+    let is_requested = matches!(update, UpdatePolicy::Update(names) if names.iter().any(|name| is_boot_package(name)));
+    if recipe.image.board != Board::RaspberryPi || recipe.updates.is_none() || is_requested {
+        return None;
+    }
+    let held: BTreeSet<PackageName> = resolved
+        .iter_mut()
+        .filter_map(|(base, new)| hold_in_base(recipe, old, base, new))
+        .collect();
+    for flavour in &held {
+        events.warn(format!(
+            "kept the locked kernel and initramfs although Debian has updates for them, because Raspberry Pis do \
+             not install those automatically; to get them, run `imgbuild lock NAME --update {flavour}`, then \
+             `imgbuild deploy NAME --allow-kernel-change`"
+        ));
+    }
+    (!held.is_empty()).then(|| {
+        old.kernel_snapshot
+            .as_ref()
+            .unwrap_or(&old.snapshot)
+            .clone()
+    })
+}
+
+/// Returns the kernel's metapackage if `new` had to be changed.
+fn hold_in_base(
+    recipe: &Recipe,
+    old: &Debian,
+    base: &BaseSpec,
+    new: &mut BasePackages,
+) -> Option<PackageName> {
+    // The old lock has no set for this base if the recipe's other packages have changed.
+    let mut held = old
+        .of(base, recipe.image.board)
+        .unwrap_or_else(|_| old.packages.iter().collect());
+    held.retain(|package| is_boot_package(package.name.as_str()));
+    let wanted = flavours(recipe, &new.packages);
+    let is_same_arch = held.iter().all(|package| {
+        package.arch == PackageArch::Only(recipe.image.arch) || package.arch == PackageArch::All
+    });
+    let is_current = |old: &&LockedPackage| new.packages.iter().any(|new| new.sha256 == old.sha256);
+    if wanted != flavours(recipe, held.iter().copied())
+        || !is_same_arch
+        || held.iter().all(is_current)
+    {
+        return None;
+    }
+    let (flavour, _) = wanted.into_iter().next()?;
+    new.packages
+        .retain(|package| !is_boot_package(package.name.as_str()));
+    new.whole.retain(|name| !is_boot_package(name.as_str()));
+    let names = held.iter().map(|package| &package.name);
+    new.whole
+        .extend(names.filter(|name| old.whole.contains(name)).cloned());
+    new.packages.extend(held.into_iter().cloned());
+    Some(flavour)
+}

@@ -1,0 +1,15 @@
+//! The Raspberry Pi models that a written card supports.
+
+use crate::medium::{LARGEST, Medium};
+use crate::opened::Opened;
+use imgbuild_system::boot::PiBoards;
+use std::path::Path;
+
+/// `None` for anything but a readable card or image for Raspberry Pis: `flash` also writes foreign images.
+pub fn of_card(path: &Path) -> Option<PiBoards> {
+    let card = Opened::new(Medium::open(path, LARGEST).ok()?).ok()?;
+    let config = card.text("config.txt").ok()??;
+    PiBoards::of_card(config.as_bytes(), |name| {
+        card.files().any(|(path, _)| path.as_str() == name)
+    })
+}

@@ -1,0 +1,84 @@
+//! The device trees on a card, and their overlays.
+
+use super::fdt;
+use crate::BaseSystem;
+use crate::boot::error::BootError;
+use crate::boot::options::BootOptions;
+use crate::boot::partition::BootPartition;
+use imgbuild_base::{Arch, Kind, Tree};
+use imgbuild_recipe::values::ConfigLine;
+
+/// Where the firmware looks for overlays, and where Debian's package has them.
+const OVERLAYS: &str = "overlays";
+
+pub(super) const PI_2: &str = "bcm2836-rpi-2-b.dtb";
+
+/// Version 1.2 has the processor of a Pi 3. Linux 6.12 has no tree for it.
+pub(super) const PI_2_V1_2: &str = "bcm2837-rpi-2-b.dtb";
+
+pub(super) fn put(
+    files: &mut BootPartition,
+    base: &BaseSystem,
+    options: &BootOptions<'_>,
+) -> Result<(), BootError> {
+    let trees = &base.kernel.device_trees;
+    if trees.iter().next().is_none() {
+        return Err(BootError::Missing {
+            what: "device trees of Raspberry Pis",
+            package: "linux-image-arm64 or linux-image-armmp",
+        });
+    }
+    for (path, entry) in trees.iter() {
+        if let Kind::File(body) = &entry.kind {
+            files.put(path.name(), body.bytes().clone());
+        }
+    }
+    if let (Some(tree), None) = (trees.file(PI_2), trees.file(PI_2_V1_2)) {
+        let tree = for_pi_2_v1_2(tree).ok_or(BootError::DamagedDeviceTree(PI_2))?;
+        files.put(PI_2_V1_2, tree);
+    }
+    // Also with a kernel that does not support the Pi 5: a deploy may bring one that does, but brings no overlays.
+    if options.arch == Arch::Arm64 {
+        let overlay = options.overlays.bytes("pi/bcm2712d0.dtbo")?;
+        files.put(&overlay_path("bcm2712d0"), overlay.clone());
+    }
+    for name in options.config.iter().filter_map(ConfigLine::overlay) {
+        let path = overlay_path(name);
+        let own = options.device_trees.get(name);
+        match own.or_else(|| base.firmware.file(&path)) {
+            Some(overlay) => files.put(&path, overlay.clone()),
+            None if files.tree.file(&path).is_some() => {}
+            None => {
+                return Err(BootError::NoDeviceTree {
+                    name: name.to_owned(),
+                    known: overlay_names(&base.firmware).join(" and "),
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+fn overlay_path(name: &str) -> String {
+    format!("{OVERLAYS}/{name}.dtbo")
+}
+
+fn overlay_names(firmware: &Tree) -> Vec<&str> {
+    let paths = firmware.iter().map(|(path, _)| path);
+    paths
+        .filter(|path| path.is_within(OVERLAYS))
+        .filter_map(|path| path.name().strip_suffix(".dtbo"))
+        .collect()
+}
+
+/// Renumbers the processors of the Pi 2's tree: a BCM2836 counts them from 0xf00, a BCM2837 from 0. Linux uses only
+/// one if it does not find its own number (`arm_dt_init_cpu_maps` in arch/arm/kernel/devtree.c).
+fn for_pi_2_v1_2(tree: &[u8]) -> Option<Vec<u8>> {
+    let mut patched = tree.to_vec();
+    for number in 0..4_u32 {
+        let value = fdt::find_property(tree, &["cpus", &format!("cpu@{number}")], "reg")?;
+        let cell: &mut [u8; 4] = patched.get_mut(value)?.try_into().ok()?;
+        *cell = number.to_be_bytes();
+    }
+    Some(patched)
+}

@@ -1,0 +1,101 @@
+//! The firmware files on a card: those that every card has, and those that lines of `config.txt` select.
+//!
+//! See "Boot options" and "Legacy memory options" in Raspberry Pi's documentation of config.txt. A board that
+//! misses one of these files shows nothing but a blinking LED.
+
+use crate::boot::error::BootError;
+use crate::boot::partition::BootPartition;
+use imgbuild_base::{Kind, Tree};
+use imgbuild_recipe::values::ConfigLine;
+
+/// The cut-down variants (`cd`) are among them because `gpu_mem=16` selects those, and owners add that line by hand.
+const ALWAYS: [&str; 9] = [
+    "bootcode.bin",
+    "start.elf",
+    "fixup.dat",
+    "start4.elf",
+    "fixup4.dat",
+    "start_cd.elf",
+    "fixup_cd.dat",
+    "start4cd.elf",
+    "fixup4cd.dat",
+];
+
+/// The additional firmware files that a line selects, on a Pi 2 or 3 and on a Pi 4.
+fn selected_by(line: &ConfigLine) -> Vec<&str> {
+    match (line.key(), line.value()) {
+        (_, "0") => Vec::new(),
+        ("start_x", _) => vec!["start_x.elf", "fixup_x.dat", "start4x.elf", "fixup4x.dat"],
+        ("start_debug", _) => vec![
+            "start_db.elf",
+            "fixup_db.dat",
+            "start4db.elf",
+            "fixup4db.dat",
+        ],
+        ("start_file" | "fixup_file", file) => vec![file],
+        _ => Vec::new(),
+    }
+}
+
+/// Copies the needed files from `package`, the content of raspi-firmware.
+pub(super) fn put(
+    files: &mut BootPartition,
+    package: &Tree,
+    lines: &[ConfigLine],
+) -> Result<(), BootError> {
+    if !ALWAYS.iter().any(|name| package.file(name).is_some()) {
+        return Err(BootError::Missing {
+            what: "the Raspberry Pi's firmware",
+            package: "raspi-firmware",
+        });
+    }
+    let selected: Vec<&str> = lines.iter().flat_map(selected_by).collect();
+    for (path, entry) in package.iter() {
+        let name = path.as_str();
+        if let Kind::File(body) = &entry.kind
+            && (ALWAYS.contains(&name)
+                || name.starts_with("LICENCE")
+                || selected.iter().any(|file| is_same_file(file, name)))
+        {
+            files.put(name, body.bytes().clone());
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a line that selects a file which is not on the card.
+pub(super) fn check_named_files(card: &Tree, lines: &[ConfigLine]) -> Result<(), BootError> {
+    // Under a filter such as `[pi5]`, a device tree may be meant for a board that this kernel does not support.
+    let trees = for_all_boards(lines).filter(|line| line.key() == "device_tree");
+    let firmware = lines
+        .iter()
+        .flat_map(|line| selected_by(line).into_iter().map(move |file| (line, file)));
+    let is_on_card = |file| {
+        card.iter()
+            .any(|(path, _)| is_same_file(file, path.as_str()))
+    };
+    let mut named = firmware.chain(trees.map(|line| (line, line.value())));
+    match named.find(|(_, file)| !is_on_card(file)) {
+        Some((line, file)) => Err(BootError::NoFirmwareFile {
+            line: line.clone(),
+            file: file.to_owned(),
+        }),
+        None => Ok(()),
+    }
+}
+
+/// Whether a name in `config.txt` refers to a path on the card. FAT ignores case.
+pub(super) fn is_same_file(name: &str, path: &str) -> bool {
+    name.trim_start_matches('/').eq_ignore_ascii_case(path)
+}
+
+/// The lines that no filter restricts. A filter applies until `[all]`.
+pub(super) fn for_all_boards(lines: &[ConfigLine]) -> impl Iterator<Item = &ConfigLine> {
+    let mut is_filtered = false;
+    lines.iter().filter(move |line| {
+        if line.as_str().starts_with('[') {
+            is_filtered = !line.as_str().starts_with("[all]");
+        }
+        !is_filtered
+    })
+}
