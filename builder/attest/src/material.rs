@@ -123,7 +123,7 @@ impl Material {
 }
 
 /// The package URL of a Go module; the type's definition wants small letters.
-fn golang(path: &str, version: &str) -> String {
+pub(crate) fn golang(path: &str, version: &str) -> String {
     let parts: Vec<String> = path.split('/').map(encoded).collect();
     let path = parts.join("/").to_ascii_lowercase();
     format!("pkg:golang/{path}@{}", encoded(version))
@@ -131,7 +131,7 @@ fn golang(path: &str, version: &str) -> String {
 
 /// A text as part of a package URL: all but letters, digits, `.`, `-`, `_`, `~` and the colon
 /// is escaped, byte by byte.
-fn encoded(text: &str) -> String {
+pub(crate) fn encoded(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

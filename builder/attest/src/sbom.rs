@@ -5,6 +5,10 @@
 //! in a machine's words is under `licenses`; for the rest there is NOASSERTION. The property
 //! `imgbuild:copyright` names the file of the package that has the text.
 
+mod scanners;
+
+pub use scanners::{SourcePackage, identity};
+
 use crate::licence::Licence;
 use crate::manifest::Builder;
 use crate::material::{Material, MaterialKind};
@@ -23,12 +27,24 @@ pub struct ImageContent<'a> {
     pub epoch: Epoch,
     /// All that is contained, in any order.
     pub parts: Vec<SbomItem>,
+    /// Debian's major version.
+    pub debian: &'a str,
+    pub embedded: BTreeSet<EmbeddedModule>,
+}
+
+/// Go code inside a downloaded program. It has no hash in the bill, because the lock pins only the download.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EmbeddedModule {
+    Module { path: String, version: String },
+    StandardLibrary { go: String },
 }
 
 /// Something that images contain.
 #[derive(Clone, Debug)]
 pub struct SbomItem {
     pub material: Material,
+    /// Set for Debian packages.
+    pub source: Option<SourcePackage>,
     /// Its licences, if they are known.
     pub licences: BTreeSet<Licence>,
     /// The file that has the licences' texts.
@@ -84,6 +100,8 @@ struct SbomComponent {
     licenses: Vec<LicenceChoice>,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     purl: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    cpe: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     components: Vec<SbomComponent>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -115,6 +133,20 @@ impl Bom {
     pub fn new(content: &ImageContent<'_>) -> Result<Self, BomError> {
         let mut parts: Vec<&SbomItem> = content.parts.iter().collect();
         parts.sort_by(|a, b| a.material.cmp(&b.material));
+        let mut components: Vec<SbomComponent> = parts
+            .into_iter()
+            .map(|part| component(part, content.debian))
+            .collect();
+        for module in &content.embedded {
+            let module = match module {
+                EmbeddedModule::Module { path, version } => scanners::go_module(path, version),
+                EmbeddedModule::StandardLibrary { go } => scanners::standard_library(go),
+            };
+            if components.iter().all(|known| known.purl != module.purl) {
+                components.push(module);
+            }
+        }
+        components.push(scanners::debian(content.debian));
         let builder = Builder::this();
         let mut bom = Self {
             bom_format: "CycloneDX".to_owned(),
@@ -132,13 +164,14 @@ impl Bom {
                     }],
                 },
                 component: SbomComponent {
-                    kind: "operating-system".to_owned(),
+                    // Trivy would take an "operating-system" for the distribution.
+                    kind: "container".to_owned(),
                     reference: format!("{}-{}", content.name, content.arch),
                     name: content.name.to_owned(),
                     ..SbomComponent::default()
                 },
             },
-            components: parts.into_iter().map(component).collect(),
+            components,
         };
         bom.serial_number = serial(&serde_json::to_vec(&bom)?);
         Ok(bom)
@@ -156,18 +189,19 @@ impl Bom {
         }
     }
 
-    /// All that is contained, by package URL, with its hash.
+    /// All that is contained, by the [`identity`] of its package URL, with its hash.
     #[must_use]
-    pub fn contents(&self) -> BTreeMap<&str, Digest> {
+    pub fn contents(&self) -> BTreeMap<String, Digest> {
         let parts = self.components.iter();
         parts
-            .filter_map(|part| Some((part.purl.as_str(), part.hashes.first()?.content)))
+            .filter_map(|part| Some((identity(&part.purl), part.hashes.first()?.content)))
             .collect()
     }
 
     /// All that is contained, in the order of the bill, for people.
     pub fn listed(&self) -> impl Iterator<Item = ListedPackage<'_>> {
-        self.components.iter().map(|part| ListedPackage {
+        let packages = self.components.iter().filter(|part| !part.purl.is_empty());
+        packages.map(|part| ListedPackage {
             name: &part.name,
             version: &part.version,
             licences: part.licenses.iter().map(|one| one.license.name()).collect(),
@@ -196,7 +230,7 @@ pub enum BomError {
     Time(Epoch),
 }
 
-fn component(part: &SbomItem) -> SbomComponent {
+fn component(part: &SbomItem, debian: &str) -> SbomComponent {
     let material = &part.material;
     let property = |name: &str, value: &str| Property {
         name: format!("imgbuild:{name}"),
@@ -217,18 +251,23 @@ fn component(part: &SbomItem) -> SbomComponent {
         true => unknown.iter().collect(),
         false => known.collect(),
     };
-    SbomComponent {
-        kind: match material.kind {
-            MaterialKind::Package | MaterialKind::GoModule | MaterialKind::StandardLibrary => {
-                "library"
+    let named = match material.kind {
+        MaterialKind::StandardLibrary => scanners::standard_library(&material.version),
+        kind => SbomComponent {
+            kind: match kind {
+                MaterialKind::Archive | MaterialKind::Toolchain => "application",
+                // Also firmware: Trivy skips components of that type.
+                _ => "library",
             }
-            MaterialKind::Firmware => "firmware",
-            MaterialKind::Archive | MaterialKind::Toolchain => "application",
-        }
-        .to_owned(),
-        reference: material.purl.clone(),
-        name: material.name.clone(),
-        version: material.version.clone(),
+            .to_owned(),
+            reference: material.purl.clone(),
+            name: material.name.clone(),
+            version: material.version.clone(),
+            purl: material.purl.clone(),
+            ..SbomComponent::default()
+        },
+    };
+    let mut component = SbomComponent {
         hashes: vec![sha256(material.digest)],
         licenses: licences
             .into_iter()
@@ -236,10 +275,14 @@ fn component(part: &SbomItem) -> SbomComponent {
                 license: one.clone(),
             })
             .collect(),
-        purl: material.purl.clone(),
         components: part.files.iter().map(file).collect(),
         properties,
+        ..named
+    };
+    if let Some(source) = &part.source {
+        scanners::add_source(&mut component, source, debian);
     }
+    component
 }
 
 fn file((path, digest): (&String, &Digest)) -> SbomComponent {

@@ -8,7 +8,7 @@
 use imgbuild_attest::licence::Licence;
 use imgbuild_attest::manifest::{Builder, Packing};
 use imgbuild_attest::provenance::{ReleaseOrigin, Statement, StatementError};
-use imgbuild_attest::sbom::{Bom, BomError, ImageContent, SbomItem};
+use imgbuild_attest::sbom::{Bom, BomError, ImageContent, SbomItem, SourcePackage, identity};
 use imgbuild_attest::{FileRecord, Material, ReleasePath, json};
 use imgbuild_base::{Arch, Digest, Epoch};
 use prost_reflect::{DescriptorPool, DynamicMessage};
@@ -50,6 +50,12 @@ fn bom() -> Bom {
                 "raspi-firmware" => [("start.elf".to_owned(), Digest::of(b"elf"))].into(),
                 _ => Default::default(),
             },
+            source: Some(SourcePackage::new(
+                Some("glibc (1:2.41-1)"),
+                "libc6",
+                "2.41-12",
+            ))
+            .filter(|_| material.name == "libc6"),
             material,
         })
         .collect();
@@ -58,6 +64,8 @@ fn bom() -> Bom {
         arch: Arch::Amd64,
         epoch: EPOCH,
         parts,
+        debian: "13",
+        embedded: Default::default(),
     };
     Bom::new(&content).unwrap()
 }
@@ -98,14 +106,25 @@ fn a_bill_of_materials_is_valid_and_complete() {
     assert_valid(&value);
     assert_eq!(value["metadata"]["timestamp"], "2026-11-20T15:29:14Z");
     let components = value["components"].as_array().unwrap();
-    assert_eq!(components.len(), 5, "all but the toolchain");
+    assert_eq!(components.len(), 6, "Debian, and all but the toolchain");
     let kinds: Vec<&str> = components
         .iter()
         .map(|one| one["type"].as_str().unwrap())
         .collect();
     assert_eq!(
         kinds,
-        ["library", "firmware", "library", "application", "library"]
+        [
+            "library",
+            "library",
+            "library",
+            "application",
+            "library",
+            "operating-system"
+        ]
+    );
+    assert_eq!(
+        components[0]["purl"],
+        "pkg:deb/debian/libc6@2.41-12?arch=amd64&distro=debian-13&upstream=glibc%401:2.41-1"
     );
     let licences = &components[0]["licenses"];
     assert_eq!(
@@ -121,10 +140,22 @@ fn a_bill_of_materials_is_valid_and_complete() {
     let read = Bom::read(text.as_bytes()).unwrap();
     assert_eq!(read, bom());
     for material in materials() {
-        let listed = read.contents().get(material.purl.as_str()).copied();
+        let listed = read.contents().get(&identity(&material.purl)).copied();
         let expected = material.kind.is_contained().then_some(material.digest);
         assert_eq!(listed, expected, "{}", material.purl);
     }
+}
+
+/// Up to 2e30602, bills named packages as the provenance does.
+#[test]
+fn bill_of_an_older_release_has_the_same_contents() {
+    let mut old = serde_json::to_value(bom()).unwrap();
+    let components = old["components"].as_array_mut().unwrap();
+    components.pop();
+    components[0]["purl"] = json!("pkg:deb/debian/libc6@2.41-12?arch=amd64&distro=trixie");
+    components[4]["purl"] = json!("pkg:golang/std@1.26.10");
+    let old = Bom::read(old.to_string().as_bytes()).unwrap();
+    assert_eq!(old.contents(), bom().contents());
 }
 
 /// The judge judges: what is not CycloneDX does not pass.

@@ -65,4 +65,6 @@ pub use resolved::Recipe;
 pub use write::complete::complete;
 pub use write::draft;
 pub use write::edit::{EditError, with_etcd_version};
+pub use write::mask::{masked_text, without_credentials};
 pub use write::print::KeyLocations;
+pub use write::public::{is_public_recipe, public_recipe};

@@ -3,4 +3,6 @@
 pub(crate) mod complete;
 pub mod draft;
 pub(crate) mod edit;
+pub(crate) mod mask;
 pub(crate) mod print;
+pub(crate) mod public;

@@ -7,6 +7,7 @@ use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::first_year::{Year, done, etcd_started};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
+use crate::support::vm::secured_node::SecuredNode;
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
@@ -85,10 +86,40 @@ fn renew_deploy_and_roll_back(commit: &str) {
     assert_eq!(kept.as_deref(), Some("through everything"));
 }
 
+/// The signed command line has a root hash for each shared layer, and that version had one layer less.
+#[test]
+fn a_signed_node_of_2e30602_takes_the_modules_layer_and_rolls_back() {
+    let _turn = boot_slots::machine();
+    let older = Older::compile("2e30602");
+    let one_node = |text: String| first_nodes(&text, 1).to_owned();
+    let mut node = SecuredNode::start_with(older.imgbuild(), &[], one_node);
+    node.fill();
+
+    let deployed = done(&mut node.imgbuild("deploy --yes"));
+    let changes = deployed["changes"].as_array().unwrap();
+    assert!(changes.contains(&"kernel modules".into()), "{deployed}");
+    let status = node.status();
+    assert_eq!(status["nodes"][0]["secure_boot"], "own", "{status}");
+    node.assert_data_kept();
+
+    let back = done(&mut node.imgbuild("deploy --yes --rollback"));
+    assert_eq!(back["changes"][0], "back to generation 0", "{back}");
+    node.assert_data_kept();
+}
+
 /// A release is intact, and not blamed for what has changed in imgbuild since.
 #[test]
 fn a_release_of_1830d8f_is_verified() {
-    let older = Older::compile("1830d8f");
+    verify_release("1830d8f");
+}
+
+#[test]
+fn a_release_of_2e30602_is_verified() {
+    verify_release("2e30602");
+}
+
+fn verify_release(commit: &str) {
+    let older = Older::compile(commit);
     let dir = scratch();
     let (key, public) = (dir.path().join("key"), dir.path().join("key.pub"));
     let mut generate = Command::new("minisign");

@@ -1,5 +1,9 @@
 //! What is to be built, settled: the recipe, its lock, what is written where and with what.
 
+mod published;
+
+pub use published::PublicInputs;
+
 use crate::lock::{Lock, ScriptProblem, own_packages};
 use crate::output;
 use crate::output::names::{NameTemplate, OutputNames};
@@ -108,6 +112,7 @@ impl Request {
         options: &BuildOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
+        published::require_full_recipe(&project)?;
         let lock = project.matching_lock()?;
         let wanted = wanted(&project.recipe, &options.nodes)?;
         let image = &project.recipe.image;

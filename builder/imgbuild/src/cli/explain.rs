@@ -26,12 +26,14 @@ pub(crate) fn show(
     let file = project.file_name();
     let places = project.places().clone();
     let complete = imgbuild_recipe::complete(project.text(), &file, &places, project.defaults())?;
+    let complete =
+        imgbuild_recipe::masked_text(&complete).map_err(|error| Failure::Recipe.error(error))?;
     let written = match places.is_empty() {
         true => "",
         false => ", and the source of every other value",
     };
     let mut text = format!("# {file}, with every default{written}\n{complete}\n");
-    let recipe = project.recipe.clone();
+    let recipe = project.recipe.clone().masked();
     let request = Request::new(
         project,
         &global.resources()?,

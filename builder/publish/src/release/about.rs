@@ -157,9 +157,10 @@ impl ReleaseDraft<'_> {
             to,
             [
                 unpack,
-                "# the node's layer, which needs the cluster's secret".to_owned(),
+                "# the node's layer, which needs your own recipe and the cluster's secret"
+                    .to_owned(),
                 format!(
-                    "imgbuild node-layer recipe/{recipe}.toml {name} --secret {recipe}.secret --out ."
+                    "imgbuild node-layer {recipe}.toml {name} --secret {recipe}.secret --out ."
                 ),
                 format!("mcopy -i {name}.img@@{start} 20-{name}-*.squashfs ::layers/"),
             ],

@@ -6,19 +6,21 @@ use super::error::ReleaseError;
 use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, path};
 use super::request::ReleaseRequest;
 use super::staging::Staging;
-use super::{materials, notes, page};
+use super::{go_programs, materials, notes, page};
 use imgbuild_attest::manifest::{self, Builder, ImageRecord};
 use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
 use imgbuild_attest::sbom::{Bom, ImageContent};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Sums, json};
 use imgbuild_base::Tree;
 use imgbuild_engine::images::assembly::Assembly;
+use imgbuild_engine::project::request::PublicInputs;
 use imgbuild_engine::realise;
 use imgbuild_pki::SecretFingerprint;
 
 /// All that documents are written from, and where to.
 pub(super) struct Documents<'a> {
     pub(super) request: &'a ReleaseRequest,
+    pub(super) inputs: &'a PublicInputs,
     pub(super) assembly: &'a Assembly<'a>,
     pub(super) staging: &'a Staging,
     /// By what the secret is recognised that nodes' own images were made with.
@@ -87,15 +89,15 @@ impl Documents<'_> {
 
     /// Recipe and lock, with which anybody can build the same.
     fn inputs(&self) -> Result<(FileRecord, FileRecord), ReleaseError> {
-        let project = &self.request.build.project;
-        let name = project.name();
-        let lock = project.lock_file()?;
-        let (lock, _) = lock.ok_or_else(|| ReleaseError::NoLock(name.to_owned()))?;
+        let name = self.request.build.project.name();
         let put = |kind: &str, text: &str| {
             let path = path(&format!("recipe/{name}.{kind}"))?;
             self.staging.put(path, text.as_bytes())
         };
-        Ok((put("toml", project.text())?, put("lock", &lock)?))
+        Ok((
+            put("toml", &self.inputs.recipe)?,
+            put("lock", &self.inputs.lock)?,
+        ))
     }
 
     fn bill(&self) -> Result<Bom, ReleaseError> {
@@ -111,6 +113,8 @@ impl Documents<'_> {
             arch,
             epoch: plan.epoch,
             parts: materials::contained(&build.lock, arch, &packages, &boots),
+            debian: build.project.recipe.image.suite.version(),
+            embedded: go_programs::modules(self.assembly)?,
         })?)
     }
 

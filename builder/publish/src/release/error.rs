@@ -32,8 +32,6 @@ pub enum ReleaseError {
     Other(#[from] AnyError),
     #[error(transparent)]
     Project(#[from] ProjectError),
-    #[error("the lock of {0} no longer exists")]
-    NoLock(String),
     #[error(transparent)]
     Secret(#[from] SecretFileError),
     /// A file's name that a release cannot have.
@@ -87,9 +85,6 @@ impl Classified for ReleaseError {
                 Failure::Storage.hint("pass a writable directory with --out DIR")
             }
             Self::Io(_) => Failure::Storage.into(),
-            Self::NoLock(_) => Failure::Lock.hint(
-                "run `imgbuild lock NAME`, and commit the lock together with the recipe",
-            ),
             Self::OtherKey { .. } => Failure::Recipe.hint(
                 "sign with the matching secret key, or first change `key` in [updates] and deploy it to \
                  the nodes",

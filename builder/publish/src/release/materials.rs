@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use imgbuild_attest::licence::Licence;
-use imgbuild_attest::sbom::SbomItem;
+use imgbuild_attest::sbom::{SbomItem, SourcePackage};
 use imgbuild_attest::{Material, MaterialKind};
 use imgbuild_base::{Arch, Digest, Kind, Tree};
 use imgbuild_debian::copyright;
@@ -83,6 +83,7 @@ pub(super) fn contained(
         .map(|material| {
             let mut contained = SbomItem {
                 licences: Default::default(),
+                source: None,
                 copyright: None,
                 files: BTreeMap::new(),
                 material,
@@ -90,6 +91,13 @@ pub(super) fn contained(
             let kind = contained.material.kind;
             if matches!(kind, MaterialKind::Package | MaterialKind::Firmware) {
                 let name = contained.material.name.as_str();
+                let package = packages
+                    .iter()
+                    .find(|(locked, _)| locked.name.as_str() == name);
+                contained.source = package.map(|(_, package)| {
+                    let field = package.control().get("Source");
+                    SourcePackage::new(field, name, &contained.material.version)
+                });
                 if let Some((path, text)) = copyright_of(&trees, name) {
                     let licences = copyright::licences(text).unwrap_or_default();
                     let licences = licences.iter().map(|one| Licence::of_debian(one));

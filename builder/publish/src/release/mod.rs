@@ -7,6 +7,7 @@
 mod about;
 mod documents;
 mod error;
+mod go_programs;
 mod images;
 mod import;
 pub(crate) mod materials;
@@ -53,6 +54,7 @@ pub struct Released {
 pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     let build = &request.build;
     updates::check(request)?;
+    let inputs = build.public_inputs()?;
     let access = match request.secrets {
         true => FilePermissions::Private,
         false => FilePermissions::Public,
@@ -73,6 +75,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     let updates = updates::write(&assembly, &layers, &staging)?;
     let documents = Documents {
         request,
+        inputs: &inputs,
         assembly: &assembly,
         staging: &staging,
         secret: secret.as_ref().map(ClusterSecret::fingerprint),

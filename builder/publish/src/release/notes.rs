@@ -54,17 +54,10 @@ pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
     ways(&mut text, &about.checks());
     text.push_str(
         "\n## Use\n\nAn image without keys does not boot yet: it needs the node's own layer, \
-         `20-NODE-….squashfs`, in `layers/` on its first partition. Whoever has the cluster's \
-         secret can create it: `imgbuild node-layer NAME NODE`.\n",
+         `20-NODE-….squashfs`, in `layers/` on its first partition. Create it from the cluster's \
+         own recipe and secret: `imgbuild node-layer NAME NODE`.\n",
     );
     ways(&mut text, &about.ways());
-    // Writing to a string cannot fail.
-    let _ = write!(
-        text,
-        "\nTo build the same kind of cluster with your own keys, use copies of `recipe/{}.toml` \
-         and its lock with imgbuild.\n",
-        about.name
-    );
     text
 }
 

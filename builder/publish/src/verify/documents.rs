@@ -4,7 +4,7 @@ use super::files::ReleaseFiles;
 use super::problems::Problems;
 use crate::release::{MANIFEST, PROVENANCE, materials};
 use imgbuild_attest::provenance::Statement;
-use imgbuild_attest::sbom::Bom;
+use imgbuild_attest::sbom::{Bom, identity};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Material, PublicKey, ReleasePath};
 use imgbuild_base::Digest;
 use imgbuild_engine::lock::Lock;
@@ -173,7 +173,7 @@ fn bills(
     }
     let contained = materials.iter().filter(|one| one.kind.is_contained());
     let expected = contained
-        .map(|one| (one.purl.clone(), one.digest))
+        .map(|one| (identity(&one.purl), one.digest))
         .collect();
     for file in manifest.sboms.values() {
         let path = file.path.as_str();
@@ -187,11 +187,7 @@ fn bills(
                 continue;
             }
         };
-        let listed = bill.contents().into_iter();
-        let listed = listed
-            .map(|(purl, digest)| (purl.to_owned(), digest))
-            .collect();
-        same(path, "the part", &expected, &listed, problems);
+        same(path, "the part", &expected, &bill.contents(), problems);
         if bill.about() != (manifest.name.as_str(), Some(manifest.builder.clone())) {
             problems.add(format!(
                 "{path} belongs to another release or builder than {MANIFEST}"

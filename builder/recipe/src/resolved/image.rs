@@ -372,6 +372,13 @@ impl Suite {
         }
     }
 
+    /// Debian's major version.
+    pub const fn version(self) -> &'static str {
+        match self {
+            Self::Trixie => "13",
+        }
+    }
+
     /// The suite that has newer packages made for this one; they are taken by name only.
     #[must_use]
     pub const fn backports(self) -> &'static str {

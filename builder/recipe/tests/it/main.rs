@@ -15,6 +15,7 @@ mod overrides;
 mod packages;
 mod programs;
 mod protection;
+mod public;
 mod recipes;
 mod shipped;
 mod system;

@@ -117,7 +117,10 @@ fn the_bill_of_materials_is_valid_and_names_everything() {
     let sums = lock["etcd"]["build"]["go"]["go_sum"].as_str().unwrap();
     let modules = sums.lines().filter(|line| !line.contains("/go.mod "));
     let listed = components.iter().filter(|one| {
-        one["purl"].as_str().unwrap().starts_with("pkg:golang/") && one["name"] != "std"
+        one["purl"]
+            .as_str()
+            .is_some_and(|purl| purl.starts_with("pkg:golang/"))
+            && one["name"] != "stdlib"
     });
     assert_eq!(listed.count(), modules.count());
 }

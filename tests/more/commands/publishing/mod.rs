@@ -4,6 +4,8 @@
 mod forger;
 mod made;
 mod page;
+mod scanners;
+mod secrets;
 mod tampering;
 
 use crate::support::fixtures::inputs::{files_below, recipe_copy};

@@ -1,7 +1,7 @@
 //! A release's page, as Chromium shows it, with its scripts and without.
 
 use super::{IMAGE, published, text};
-use crate::support::fixtures::inputs::{assert_says, sha256, write_secret};
+use crate::support::fixtures::inputs::{assert_says, recipe_copy, sha256};
 use crate::support::{extract_boot, must, scratch, shared_store};
 use std::path::Path;
 use std::process::Command;
@@ -96,7 +96,7 @@ fn a_browser_shows_what_is_in_a_release() {
     for command in &verify {
         in_release(command);
     }
-    write_secret(&release.join("vm-1node.secret"));
+    recipe_copy(&release, "vm-1node");
     for command in &others {
         in_release(command);
     }

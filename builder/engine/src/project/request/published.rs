@@ -1,0 +1,107 @@
+//! The recipe and lock as they go into a release.
+
+use super::Request;
+use crate::lock::Lock;
+use crate::plan::{Plan, PlanInput};
+use crate::project::{Project, ProjectError};
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_recipe::{Recipe, is_public_recipe, public_recipe, without_credentials};
+use std::collections::BTreeSet;
+
+/// The texts from which anyone can rebuild the shared parts of a cluster, and nothing else.
+#[derive(Debug)]
+pub struct PublicInputs {
+    pub recipe: String,
+    pub lock: String,
+}
+
+impl Request {
+    /// Reduces the recipe to what shared parts need, and checks that it still gives the same ones.
+    pub fn public_inputs(&self) -> Result<PublicInputs, AnyError> {
+        let project = &self.project;
+        let (lock, lock_name) = project
+            .lock_file()?
+            .ok_or_else(|| ProjectError::NoLock(project.name().to_owned()))?;
+        let public = PublicInputs {
+            recipe: public_recipe(project.text(), &project.recipe)
+                .map_err(|error| Failure::Recipe.error(error))?,
+            // It repeats the URLs of the recipe's repositories.
+            lock: without_credentials(&lock),
+        };
+        self.check_same_shared_parts(&public, &lock_name)
+            .map_err(|error| {
+                error
+                    .while_doing("removing private settings from the release's recipe")
+                    .hint("this is a bug in imgbuild: report it with the output of `imgbuild show NAME`")
+            })?;
+        self.warn_of_debconf_passwords();
+        Ok(public)
+    }
+
+    fn check_same_shared_parts(
+        &self,
+        public: &PublicInputs,
+        lock_name: &str,
+    ) -> Result<(), AnyError> {
+        let mut source = self.project.source.clone();
+        source.text.clone_from(&public.recipe);
+        let recipe = source.settle().map_err(ProjectError::Mistakes)?.recipe;
+        Lock::parse(&public.lock, lock_name)?.check(&recipe)?;
+        let (full, reduced) = (
+            self.plan_for(&self.project.recipe)?,
+            self.plan_for(&recipe)?,
+        );
+        if full.platforms != reduced.platforms || full.platform_of != reduced.platform_of {
+            return Err(Failure::Other.error("the result would build different images"));
+        }
+        Ok(())
+    }
+
+    fn plan_for(&self, recipe: &Recipe) -> Result<Plan, AnyError> {
+        Ok(Plan::new(&PlanInput {
+            recipe,
+            lock: &self.lock,
+            epoch: self.times.now,
+            shared: self.times.shared,
+            nodes: &Vec::from_iter(&recipe.nodes),
+            formats: &self.formats,
+            sources: &self.sources,
+            owner: &self.project.root_owner(),
+        })?)
+    }
+
+    /// Answers decide the base layer, so they cannot be left out.
+    fn warn_of_debconf_passwords(&self) {
+        let questions: BTreeSet<_> = self
+            .project
+            .recipe
+            .bases()
+            .into_iter()
+            .flat_map(|base| &base.debconf)
+            .filter(|(question, answer)| question.asks_for_secret() && !answer.as_str().is_empty())
+            .map(|(question, _)| question)
+            .collect();
+        for question in questions {
+            self.events.warn(format!(
+                "the release publishes the answer to {question} in `image.debconf`: if it is a secret, \
+                 remove it and configure the package with a [[file]]"
+            ));
+        }
+    }
+}
+
+/// Refuses a release's recipe, whose nodes would lack their real addresses, files and users.
+pub(super) fn require_full_recipe(project: &Project) -> Result<(), AnyError> {
+    if !is_public_recipe(project.file_text()) {
+        return Ok(());
+    }
+    Err(Failure::Recipe
+        .error(format!(
+            "{} is from a release, and has no settings of nodes",
+            project.file_name()
+        ))
+        .hint(
+            "use the recipe that the release was made from. To start your own cluster from this one, \
+             delete its first line and replace the placeholders",
+        ))
+}

@@ -1,0 +1,65 @@
+//! The Go modules inside programs that imgbuild did not compile. The lock pins only their archive.
+
+use super::error::ReleaseError;
+use imgbuild_attest::sbom::EmbeddedModule;
+use imgbuild_base::{Failure, Kind};
+use imgbuild_engine::images::assembly::Assembly;
+use imgbuild_engine::lock::EtcdLock;
+use imgbuild_engine::plan::LayerName;
+use imgbuild_formats::squashfs;
+use imgbuild_golang::BuildInfo;
+use std::collections::BTreeSet;
+
+/// Go's version of a module that was built from a directory.
+const UNVERSIONED: &str = "(devel)";
+
+/// Lists the modules that upstream's etcd programs record in their build information.
+pub(super) fn modules(assembly: &Assembly<'_>) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
+    let mut modules = BTreeSet::new();
+    let lock = &assembly.request().lock;
+    if !lock
+        .etcds()
+        .any(|etcd| matches!(etcd, EtcdLock::Release(_)))
+    {
+        return Ok(modules);
+    }
+    for layer in assembly.disk_layers().into_values() {
+        if layer.label() != LayerName::ETCD.label() {
+            continue;
+        }
+        let tree = squashfs::read(assembly.read(layer)?.body.bytes())
+            .map_err(|error| Failure::Other.error(error))?;
+        for (_, entry) in tree.iter() {
+            if let Kind::File(body) = &entry.kind
+                && let Ok(info) = BuildInfo::of(body.bytes())
+            {
+                modules.extend(of_program(&info));
+            }
+        }
+    }
+    Ok(modules)
+}
+
+fn of_program(info: &BuildInfo) -> Vec<EmbeddedModule> {
+    let module = |path: &str, version: &str| EmbeddedModule::Module {
+        path: path.to_owned(),
+        version: version.to_owned(),
+    };
+    let go = info.go.trim_start_matches("go").to_owned();
+    let mut modules = vec![EmbeddedModule::StandardLibrary { go }];
+    for dependency in info.modules.values() {
+        let used = dependency
+            .replaced
+            .as_ref()
+            .filter(|replacement| replacement.version != UNVERSIONED)
+            .unwrap_or(&dependency.module);
+        modules.push(module(&used.path, &used.version));
+    }
+    // Upstream builds from a checkout, so the main module has no version. All of etcd's modules have the same.
+    if info.main.path.starts_with("go.etcd.io/etcd/")
+        && let Some(api) = info.modules.get("go.etcd.io/etcd/api/v3")
+    {
+        modules.push(module(&info.main.path, &api.module.version));
+    }
+    modules
+}
