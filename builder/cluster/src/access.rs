@@ -1,8 +1,9 @@
 //! Logging in: over ssh with keys, on the console with or without a password.
 
-use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
+use crate::layout::IssueContext;
 use crate::lower_layers::LowerLayers;
+use crate::{ComposeNodeError, HostKeyGenerations};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
 use imgbuild_recipe::resolved::{Board, ConsoleAccess, ImageSpec, Node, Ssh};
@@ -11,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const SSHD: &str = include_str!("../../../overlays/node/sshd.conf");
 const SSHD_PROGRAM: &str = "usr/sbin/sshd";
+/// The ssh host key in a node's layer. Its public half has the same name with `.pub`.
+pub const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
 const SHADOW: &str = "etc/shadow";
 
 /// Adds the files to a node's layer.
@@ -18,14 +21,14 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     image: &ImageSpec,
     node: &Node,
-    secret: &ClusterSecret,
+    issuing: &IssueContext<'_>,
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
     match &node.access.ssh {
-        Some(ssh) => add_ssh(layer, node, secret, ssh)?,
+        Some(ssh) => add_ssh(layer, node, issuing, ssh)?,
         // A recipe that names openssh-server itself sets it up itself; only its keys are made here.
         None if below.kind(&TreePath::new(SSHD_PROGRAM)?).is_some() => {
-            add_host_key(layer, node, secret)?;
+            add_host_key(layer, node, issuing)?;
         }
         None => {}
     }
@@ -143,12 +146,29 @@ fn add_passwords(
     layer.file(SHADOW, meta.mode, owner, lines.concat())
 }
 
-/// The ssh host key of a node.
-///
-/// # Errors
-/// [`ComposeNodeError::HostKey`] when it cannot be encoded.
-pub fn host_key(secret: &ClusterSecret, node: &Node) -> Result<HostKey, ComposeNodeError> {
-    let label = KeyLabel::new(["ssh-host", node.name.as_str()]);
+/// The lines of a `known_hosts` file that accept the node's host keys under these names.
+pub fn known_hosts(
+    secret: &ClusterSecret,
+    node: &Node,
+    generations: HostKeyGenerations,
+    names: &[String],
+) -> Result<String, ComposeNodeError> {
+    generations
+        .accepted()
+        .map(|generation| Ok(host_key(secret, node, generation)?.known_hosts_line(names)))
+        .collect()
+}
+
+fn host_key(
+    secret: &ClusterSecret,
+    node: &Node,
+    generation: u32,
+) -> Result<HostKey, ComposeNodeError> {
+    let mut label = KeyLabel::new(["ssh-host", node.name.as_str()]);
+    // Released versions derived the first key without a number.
+    if generation > 0 {
+        label = label.with(generation.to_string());
+    }
     HostKey::derive(secret, &label, &format!("root@{}", node.hostname))
         .map_err(|error| ComposeNodeError::HostKey(node.name.to_string(), error))
 }
@@ -168,23 +188,20 @@ pub fn deploy_key(secret: &ClusterSecret) -> Result<HostKey, ComposeNodeError> {
 fn add_host_key(
     layer: &mut LayerTree,
     node: &Node,
-    secret: &ClusterSecret,
+    issuing: &IssueContext<'_>,
 ) -> Result<(), ComposeNodeError> {
-    let key = host_key(secret, node)?;
-    layer.key("etc/ssh/ssh_host_ed25519_key", Owner::ROOT, key.private())?;
-    layer.text(
-        "etc/ssh/ssh_host_ed25519_key.pub",
-        format!("{}\n", key.public()),
-    )
+    let key = host_key(issuing.secret, node, issuing.issuance.keys.ssh.current)?;
+    layer.key(HOST_KEY, Owner::ROOT, key.private())?;
+    layer.text(&format!("{HOST_KEY}.pub"), format!("{}\n", key.public()))
 }
 
 fn add_ssh(
     layer: &mut LayerTree,
     node: &Node,
-    secret: &ClusterSecret,
+    issuing: &IssueContext<'_>,
     ssh: &Ssh,
 ) -> Result<(), ComposeNodeError> {
-    add_host_key(layer, node, secret)?;
+    add_host_key(layer, node, issuing)?;
     layer.text("etc/ssh/sshd_config", SSHD.to_owned())?;
     layer.directory("root", 0o700, Owner::ROOT)?;
     layer.directory("root/.ssh", 0o700, Owner::ROOT)?;
@@ -194,7 +211,7 @@ fn add_ssh(
         .map(|key| format!("{}\n", key.line()))
         .collect();
     if node.access.deploy {
-        let key = deploy_key(secret)?;
+        let key = deploy_key(issuing.secret)?;
         keys.push(format!("restrict,command=\"{AGENT}\" {}\n", key.public()));
     }
     layer.file(

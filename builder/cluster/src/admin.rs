@@ -148,10 +148,10 @@ fn add_ssh(
         None => vec![("nodes", Vec::new())],
     };
     for node in recipe.nodes.iter().filter(|node| node.access.ssh.is_some()) {
-        let key = access::host_key(issuing.secret, node)?;
         let names = node.names().map(ToString::to_string);
         let names: Vec<String> = names.chain([node.address.to_string()]).collect();
-        lines.push_str(&key.known_hosts_line(&names));
+        let keys = issuing.issuance.keys.ssh;
+        lines.push_str(&access::known_hosts(issuing.secret, node, keys, &names)?);
         let group = match node.part {
             ClusterRole::Client { .. } => groups.last_mut(),
             ClusterRole::Member(_) | ClusterRole::None {} => groups.first_mut(),

@@ -12,7 +12,7 @@ use crate::{
 use imgbuild_base::{Digest, Epoch, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, RunMode};
+use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, PeerFilter, RunMode};
 
 /// Makes the node layers and the admin bundle of one cluster.
 ///
@@ -37,6 +37,12 @@ pub struct Composer<'a> {
 /// The file of a node's layer that says when the first of its certificates ends, in seconds since 1970:
 /// the node shows a reminder on its console.
 pub const CERTIFICATES_UNTIL: &str = "usr/lib/imgbuild/certificates-until";
+
+/// Counts the security fixes in node layers. The agent reports it, so that `status` can warn of older layers.
+///
+/// 1: the peer port refuses clients, and non-members have no certificate of an API server.
+const LAYER_REVISION: u32 = 1;
+const REVISION_FILE: &str = "usr/lib/imgbuild/layer-revision";
 
 /// The commands that tell whether the node works, one on each line: the agent runs them.
 const CHECKS: &str = "usr/local/lib/imgbuild/checks";
@@ -179,7 +185,7 @@ impl<'a> Composer<'a> {
         let mut layer = LayerTree::new(self.issuance.from);
         identity::add(&mut layer, self.recipe, node, self.secret)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
-        access::add(&mut layer, &self.recipe.image, node, self.secret, below)?;
+        access::add(&mut layer, &self.recipe.image, node, &self.issuing(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;
         match node.member() {
             Some(member) => {
@@ -206,6 +212,7 @@ impl<'a> Composer<'a> {
         // were renewed: /etc is as new (ConditionNeedsUpdate= of systemd.unit(5)).
         layer.stamp("etc/.updated", self.clock_floor())?;
         trust::add(&mut layer, &self.trusted)?;
+        layer.text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
         reload::add(&mut layer, self.recipe, node)?;
         layer.text(CERTIFICATES_UNTIL, format!("{}\n", self.until(node)?))?;
         if !node.checks.is_empty() {
@@ -401,6 +408,13 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// [`ComposeNodeError`] when it cannot be made.
     pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeNodeError> {
+        for member in self.recipe.members() {
+            if let PeerFilter::CommonNames(names) = self.recipe.peer_filter(member)
+                && names.iter().any(|name| name == wanted.common_name)
+            {
+                return Err(ComposeNodeError::ClientAsPeer(wanted.common_name.into()));
+            }
+        }
         let subject = CertificateHolder {
             organisation: wanted.organisation,
             ..CertificateHolder::client(

@@ -10,11 +10,12 @@ use crate::ComposeNodeError;
 use crate::data_dir;
 use crate::layer::plain;
 use crate::layout::CertificatePaths;
+use crate::peer_port::PEER_SAN;
 use crate::quote;
 use imgbuild_base::NodeName;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::{self, ConfigFileKey, OptionKind, OptionValue};
-use imgbuild_recipe::resolved::{ConfigStyle, Etcd, MemberNode, Node};
+use imgbuild_recipe::resolved::{ConfigStyle, Etcd, MemberNode, Node, PEER_HOSTS, PEER_NAMES};
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, ListenAddress};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -197,6 +198,13 @@ pub fn settings(
             None => settings.push(EtcdSetting { name, value }),
         }
     }
+    if !recipe.peer_filter(node).is_from_recipe() {
+        settings.retain(|setting| ![PEER_NAMES, PEER_HOSTS].contains(&setting.name));
+        settings.push(EtcdSetting {
+            name: PEER_HOSTS,
+            value: SettingValue::List(vec![PEER_SAN.to_string()]),
+        });
+    }
     Ok(settings)
 }
 
@@ -299,7 +307,8 @@ pub struct Rendered {
 /// # Errors
 /// [`ComposeNodeError::Path`] when the file's path would need quoting.
 pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, ComposeNodeError> {
-    let (text, path) = match (etcd.config, &etcd.config_path) {
+    let path = etcd.config_path.as_ref().filter(|_| !etcd.needs_flags());
+    let (text, path) = match (etcd.config, path) {
         (ConfigStyle::Flags, _) | (_, None) => {
             return Ok(Rendered {
                 file: None,

@@ -34,6 +34,11 @@ pub enum ComposeNodeError {
     Validity(#[from] ValidityError),
     #[error(transparent)]
     Issue(#[from] IssueError),
+    #[error(
+        "members would accept a client named {0} as one of them, because peer-cert-allowed-cn lists this \
+         name: choose a different name, or remove the option"
+    )]
+    ClientAsPeer(String),
     #[error("the ssh host key of {0}: {1}")]
     HostKey(String, PrivateKeyError),
     #[error("the key of `imgbuild deploy`")]

@@ -22,6 +22,37 @@ pub struct KeyGenerations {
     /// The signing key of Secure Boot, unless it is the first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<BootKeyGeneration>,
+    /// The nodes' ssh host keys, unless they are the first ones.
+    #[serde(default, skip_serializing_if = "HostKeyGenerations::is_first")]
+    pub ssh: HostKeyGenerations,
+}
+
+/// The generations of ssh host keys, counted from 0. Like certificates, replaced keys are accepted until the CA has
+/// been replaced too: a node that was offline, or has rolled back, still has one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HostKeyGenerations {
+    /// The generation in new node layers.
+    pub current: u32,
+    /// The oldest generation that is accepted.
+    pub oldest: u32,
+}
+
+impl HostKeyGenerations {
+    fn is_first(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub fn accepted(self) -> impl Iterator<Item = u32> {
+        (self.oldest..=self.current).rev()
+    }
+
+    pub const fn current_only(self) -> Self {
+        Self {
+            oldest: self.current,
+            ..self
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,16 +87,21 @@ impl Default for KeyGenerations {
             other: None,
             clients: None,
             boot: None,
+            ssh: HostKeyGenerations::default(),
         }
     }
 }
 
 impl KeyGenerations {
-    /// The same with new keys for members and clients.
+    /// The same with new TLS keys for members and clients, and new ssh host keys.
     #[must_use]
     pub fn with_new_leaves(self) -> Self {
         Self {
             exchanged: self.exchanged + 1,
+            ssh: HostKeyGenerations {
+                current: self.ssh.current + 1,
+                ..self.ssh
+            },
             ..self
         }
     }

@@ -5,8 +5,8 @@
 //! | kubeadm | `etcd-ca` | `etcd/server`, `etcd/peer` (both server and client, the node's names), `etcd/healthcheck-client`, `apiserver-etcd-client` (clients) |
 //! | shared | `Kubernetes` | `kubernetes.pem` (server and client, the names of all nodes that share it), the same on all of them |
 //!
-//! A node that only uses the cluster has the clients' certificates alone: in the shared layout a pair of its
-//! own at the same paths. Without etcd there is only the authority's certificate.
+//! A node that only uses the cluster has one client certificate: `etcd/healthcheck-client`, or in the shared layout
+//! its own pair at the same paths. Without etcd there is only the authority's certificate.
 //!
 //! The cluster has one authority, called as its layout has it, and nodes may differ in layout.
 //! The files may have other names, and the recipe may add client certificates. In both the keys
@@ -16,6 +16,7 @@
 
 use crate::layer::{LayerTree, Owner, SystemIds, plain};
 use crate::lower_layers::KeyOwners;
+use crate::peer_port::{self, PEER_SAN};
 use crate::{ComposeNodeError, Issuance};
 use imgbuild_base::{Epoch, TreePath};
 use imgbuild_pki::{
@@ -28,7 +29,7 @@ use imgbuild_recipe::resolved::{
     PkiClient, PkiLayout, PkiServer, ROOT,
 };
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr};
 
 /// Where a node finds its certificates, as absolute paths.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +63,16 @@ pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
         client_cert: at(&names.healthcheck.cert),
         client_key: at(&names.healthcheck.key),
     })
+}
+
+/// The paths, in the node's layer, of the API server's certificate and key if the layout has them and the node does
+/// not get them. Released versions put them on every node.
+pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
+    let pki = &node.pki;
+    let files = pki.files.apiserver.as_ref()?;
+    let is_withheld = !pki.apiserver_client && node.programs().is_some();
+    is_withheld
+        .then(|| [&files.cert, &files.key].map(|name| format!("{}/{name}", pki.layout.dir())))
 }
 
 /// Where a node has the administrator's certificate and key, once etcd has users: no other client of a
@@ -301,8 +312,12 @@ fn add_kubeadm(
     let client = CertificateUsage::Client;
     // The label is kubeadm's name of the file, whatever the recipe calls it.
     let mut pairs = Vec::new();
-    if node.member().is_some() {
-        pairs.push(("etcd/server", name, names(), both, ids.etcd, &files.server));
+    if let Some(member) = node.member() {
+        let mut served = names();
+        if !peer_port::clients_need_san(member) {
+            served.retain(|name| *name != AltName::Ip(PEER_SAN));
+        }
+        pairs.push(("etcd/server", name, served, both, ids.etcd, &files.server));
         pairs.push(("etcd/peer", name, names(), both, ids.etcd, &files.peer));
     }
     pairs.push((
@@ -313,7 +328,7 @@ fn add_kubeadm(
         Owner::ROOT,
         &files.healthcheck,
     ));
-    if let Some(files) = &files.apiserver {
+    if let Some(files) = node.pki.apiserver_files() {
         let label = "apiserver-etcd-client";
         pairs.push((label, API_SERVER, Vec::new(), client, Owner::ROOT, files));
     }
@@ -357,7 +372,7 @@ fn alt_names<'a>(nodes: impl IntoIterator<Item = &'a Node> + Clone) -> Vec<AltNa
             .map(|node| AltName::Ip(node.address)),
     );
     wanted.push(AltName::Ip(IpAddr::V4(Ipv4Addr::LOCALHOST)));
-    wanted.push(AltName::Ip(IpAddr::V6(Ipv6Addr::LOCALHOST)));
+    wanted.push(AltName::Ip(PEER_SAN));
     for san in nodes.into_iter().flat_map(|node| &node.extra_sans) {
         wanted.push(alt_name(san));
     }

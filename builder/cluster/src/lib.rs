@@ -40,6 +40,7 @@ pub mod layout;
 mod lower_layers;
 pub mod network;
 pub mod overlay;
+mod peer_port;
 pub mod pod;
 pub mod quorum;
 mod quote;
@@ -57,7 +58,7 @@ pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary
 pub use data_dir::{directories, log_dir};
 pub use error::ComposeNodeError;
 pub use files::RecipeFiles;
-pub use issuance::{BootKeyGeneration, Exchange, Issuance, KeyGenerations};
+pub use issuance::{BootKeyGeneration, Exchange, HostKeyGenerations, Issuance, KeyGenerations};
 pub use layer::{Owner, SystemIds};
 pub use lower_layers::{LowerLayers, users};
 pub use network::{Passphrase, PassphraseError, Passphrases};

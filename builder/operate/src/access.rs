@@ -55,7 +55,7 @@ impl Credentials {
         let sources = RecipeFiles::default();
         let composer = authority::composer(project, authority, &secret, issuance, &sources)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
-        let keys = can_change.then(|| SshKeys::new(&secret, &project.recipe));
+        let keys = can_change.then(|| SshKeys::new(&secret, &project.recipe, lock.keys().ssh));
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 

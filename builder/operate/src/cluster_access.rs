@@ -33,7 +33,7 @@ impl ClusterAccess {
             .secret()
             .read(request.secret_record(), &request.events)?;
         Ok(Self {
-            keys: SshKeys::new(&secret, recipe)?,
+            keys: SshKeys::new(&secret, recipe, request.lock.keys().ssh)?,
             client: EtcdClient::new(&Credentials::of(&request.composer(&secret)?)?)?,
             addresses: match LocalCluster::find(&request.out) {
                 Some(running) => running,

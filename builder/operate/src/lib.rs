@@ -27,6 +27,8 @@ mod cluster_access;
 pub mod defrag;
 pub mod deploy;
 mod downgrade;
+pub mod flaws;
+mod host_keys;
 pub mod interrupted_restore;
 mod leadership;
 pub mod maintenance_lock;

@@ -2,6 +2,7 @@
 
 use crate::deploy::run::{DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
+use crate::host_keys;
 use crate::stage::{Report, Stage};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{BootKeyGeneration, Exchange, KeyGenerations};
@@ -52,10 +53,12 @@ pub fn run(
     }
     let mut lock = project.matching_lock()?.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
-    if options.new_keys {
+    let begun = keys.exchange();
+    // Members show their certificates to anyone, so a leaked key would work with its new one.
+    let begins_new_ca = options.ca.is_some() && begun == Exchange::Settled;
+    if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();
     }
-    let begun = keys.exchange();
     let certificates = DeployOptions {
         goal: DeployGoal::Certificates,
         may_interrupt: options.may_interrupt,
@@ -69,6 +72,9 @@ pub fn run(
     let goal = options.ca.map_or(begun, |ca| goal(ca, begun));
     while keys.exchange() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete()) {
         keys = keys.next_authority();
+        if let (Exchange::Settled, Some((request, _))) = (keys.exchange(), &last) {
+            keys.ssh = host_keys::revoke_old(request)?;
+        }
         lock = lock.with_keys(keys);
         if matches!(keys.exchange(), Exchange::Offered | Exchange::Settled) {
             // Nothing is left to be done on the nodes.

@@ -13,6 +13,7 @@ mod image;
 mod network;
 mod node;
 mod part;
+mod peers;
 mod pki;
 mod protection;
 mod repository;
@@ -39,6 +40,7 @@ pub use network::{
 };
 pub use node::{MemberNode, Node};
 pub use part::{ClusterRole, MemberSettings, Programs};
+pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
 pub use pki::{
     ClientPlace, FilePair, KeyKind, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient,
     PkiFiles, PkiLayout, PkiServer,

@@ -1,4 +1,5 @@
 //! New kernels, and nodes that released versions built.
 
+mod flaws;
 mod kernels;
 mod released;

@@ -11,6 +11,14 @@ use std::process::Command;
 
 const NODE: &str = "etcd-0";
 
+fn host_key(cluster: &Cluster) -> String {
+    let port = cluster.node(NODE).ssh_port.unwrap().to_string();
+    let scan = ["-T", "120", "-t", "ed25519", "-p", &port, "127.0.0.1"];
+    let found = must(Command::new("ssh-keyscan").args(scan));
+    let (_, key) = found.split_once(" ssh-ed25519 ").unwrap();
+    key.trim().to_owned()
+}
+
 #[test]
 fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
     let _turn = boot_slots::machine();
@@ -75,6 +83,13 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
     assert_ne!(cluster.served_until(NODE), old);
     assert_eq!(etcd_started(&cluster, NODE), before);
     assert_eq!(done(&mut deploy())["effect"], "nothing");
+
+    // New keys: the ssh server shows its new one at once.
+    let old = host_key(&cluster);
+    let node = done(year.command("imgbuild renew vm-3node").arg("--keys"));
+    assert_eq!(node["effect"], "certificates");
+    assert_ne!(host_key(&cluster), old);
+    assert_eq!(etcd_started(&cluster, NODE), before);
 
     // A setting of etcd's: it alone starts again.
     let text = text.replacen("[etcd]\n", "[etcd]\nquota = \"1G\"\n", 1);

@@ -70,7 +70,6 @@ fn certificates_in_kubeadms_layout() {
             ("-checkhost", "localhost"),
             ("-checkip", "10.40.0.10"),
             ("-checkip", "127.0.0.1"),
-            ("-checkip", "::1"),
         ] {
             let says = tool(
                 "openssl",

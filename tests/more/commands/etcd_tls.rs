@@ -49,7 +49,7 @@ pub(super) fn lay_out_with(recipe: &Recipe, secret: [u8; 32], issuance: Issuance
     unpack(&composer.admin().unwrap(), &dir.join("admin"));
 }
 
-fn unpack(tree: &Tree, dir: &Path) {
+pub(super) fn unpack(tree: &Tree, dir: &Path) {
     for (path, entry) in tree.iter() {
         if let Kind::File(body) = &entry.kind {
             let to = dir.join(path.as_str());
@@ -91,7 +91,13 @@ pub(super) fn start(recipe: &Recipe, dir: &Path) -> Etcd {
 }
 
 /// The same with ports that were its own before.
-pub(super) fn start_at(
+pub(super) fn start_at(recipe: &Recipe, dir: &Path, ports: (u16, u16, u16)) -> Etcd {
+    start_program(&etcd_binaries().join("etcd"), recipe, dir, ports)
+}
+
+/// The same with another etcd.
+pub(super) fn start_program(
+    program: &Path,
     recipe: &Recipe,
     dir: &Path,
     (client, peer, metrics): (u16, u16, u16),
@@ -115,8 +121,9 @@ pub(super) fn start_at(
     if rustix::process::geteuid().is_root() {
         command.args(["--bounding-set=-all", "--inh-caps=-all"]);
     }
-    command.arg(etcd_binaries().join("etcd"));
-    if let Some(path) = &recipe.nodes[0].member().unwrap().etcd.config_path {
+    command.arg(program);
+    let etcd = recipe.nodes[0].member().unwrap().etcd;
+    if let Some(path) = etcd.config_path.as_ref().filter(|_| !etcd.needs_flags()) {
         let file = node.join(path.as_str());
         let text = here(&fs_err::read_to_string(&file).unwrap());
         fs_err::write(&file, &text).unwrap();

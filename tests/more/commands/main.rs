@@ -48,6 +48,7 @@ mod secret_encrypted;
 mod secrets;
 mod secure_boot;
 mod secured_disks;
+mod security;
 mod store;
 mod terminals;
 mod tour;

@@ -1,6 +1,7 @@
 //! Nodes and etcd members that run on this machine, without QEMU, and their clients.
 
 pub mod first_year;
+pub mod key_holders;
 pub mod loopback;
 pub mod namespaces;
 pub mod systems;

@@ -69,6 +69,46 @@ impl Machines {
         command
     }
 
+    /// A program of this machine that connects from a node's address.
+    pub fn command_from(&self, node: &str, program: impl AsRef<OsStr>) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args([
+            "--target",
+            &self.inmate(),
+            "--mount",
+            "--pid",
+            "--",
+            "nsenter",
+        ]);
+        command.arg(format!("--net=/run/netns/{node}")).arg(program);
+        command
+    }
+
+    /// A shell script that one of a node's accounts runs there.
+    pub fn shell(&self, node: &str, account: &str, script: &str) -> Command {
+        let passwd = fs_err::read_to_string(self.root(node).join("etc/passwd")).unwrap();
+        let mut lines = passwd
+            .lines()
+            .map(|line| line.split(':').collect::<Vec<_>>());
+        let fields = lines.find(|fields| fields[0] == account).unwrap();
+        let mut command = self.command_from(node, "chroot");
+        command
+            .arg(format!("--userspec=+{}:+{}", fields[2], fields[3]))
+            .arg("--groups=")
+            .arg(self.dir.path().join(node).join("root"))
+            .args(["/bin/sh", "-c"])
+            .arg(format!(
+                "export PATH=/usr/local/sbin:/usr/sbin:/usr/bin; {script}"
+            ));
+        command
+    }
+
+    /// A running node's root directory, as this machine sees it.
+    pub fn root(&self, node: &str) -> PathBuf {
+        let dir = self.dir.path().display();
+        format!("/proc/{}/root{dir}/{node}/root", self.inmate()).into()
+    }
+
     /// What such a command begins with.
     pub fn inside(&self) -> Vec<String> {
         let words = ["nsenter", "--target", &self.inmate(), "--net", "--"];

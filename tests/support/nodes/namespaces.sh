@@ -23,7 +23,8 @@ on() {
 # A boot partition of its own, which can be remounted, and a cable.
 plug() {
     mkdir -p "$dir/$1/boot" "$dir/$1/root" "$dir/$1/var" "$dir/$1/changes"
-    mount -t tmpfs boot "$dir/$1/boot"
+    # The initramfs mounts it for root alone.
+    mount -t tmpfs -o mode=700 boot "$dir/$1/boot"
     cp -r "$3/." "$dir/$1/boot"
     ip netns add "$1"
     ip link add "$1" type veth peer name eth0 netns "$1"
@@ -93,6 +94,8 @@ case "$*" in
     *reboot) : >/run/reboot ;;
     is-system-running) echo running ;;
     *"is-enabled etcd.service") [ -e /etc/systemd/system/etcd.service ] ;;
+    # The listener executes itself again. Connections stay, as with KillMode=process in Debian's ssh.service.
+    "try-restart ssh.service") read -r pid </run/sshd.pid && kill -HUP "$pid" ;;
     "stop etcd.service")
         ! runs || kill "$(cat /run/etcd.pid)"
         while runs; do sleep 0.1; done

@@ -70,9 +70,13 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         files: identity(client.name.as_str()),
         reload: "restart what reads its files only once",
     }));
+    let mut files = identity("client");
+    if recipe.any_ssh() {
+        files.push("ssh_known_hosts".to_owned());
+    }
     all.push(ClientCopies {
         machines: "other administrators, and machines that use --admin".to_owned(),
-        files: identity("client"),
+        files,
         reload: "",
     });
     all

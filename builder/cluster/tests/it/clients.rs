@@ -45,6 +45,8 @@ fn a_client_has_no_data_and_asks_all_members() {
         missing(member, client),
         [
             "etc/etcd/etcd.conf.yml",
+            "etc/kubernetes/pki/apiserver-etcd-client.crt",
+            "etc/kubernetes/pki/apiserver-etcd-client.key",
             "etc/kubernetes/pki/etcd/peer.crt",
             "etc/kubernetes/pki/etcd/peer.key",
             "etc/kubernetes/pki/etcd/server.crt",

@@ -24,11 +24,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 0065a104",
-            "n2 b5d440af",
-            "n3 6b82deb1",
-            "controller-0 703108b8",
-            "controller-1 2de6c103"
+            "n1 27b51062",
+            "n2 32cc003f",
+            "n3 cc060682",
+            "controller-0 30d784cc",
+            "controller-1 a78f0def"
         ],
         "this changes every node's layer"
     );

@@ -12,6 +12,7 @@ use imgbuild_cluster::admin;
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
 use imgbuild_operate::advice::{ExpectedCluster, Urgency, advice};
+use imgbuild_operate::flaws;
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
 use imgbuild_operate::node::NodeState;
 use imgbuild_operate::protection;
@@ -115,7 +116,9 @@ fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messag
         let Some(Ok(state)) = nodes.get(node.name.as_str()) else {
             continue;
         };
-        let all = protection::advice(recipe, node, &state.protection).into_iter();
+        let all = protection::advice(recipe, node, &state.protection)
+            .into_iter()
+            .chain(flaws::advice(recipe, node, &state.protection));
         status.to_do.extend(all.map(|advice| messages::ToDo {
             urgent: advice.urgency == Urgency::Now,
             finding: advice.finding,

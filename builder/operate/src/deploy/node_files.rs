@@ -1,6 +1,7 @@
 //! The files of a node's own layer: which differ, and which may change under running programs.
 
 use imgbuild_base::{Kind, Tree};
+use imgbuild_cluster::access::HOST_KEY;
 use imgbuild_cluster::{CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,8 +36,11 @@ pub(super) fn is_live(path: &str, own: &Tree) -> bool {
 }
 
 /// Whether a file is a certificate, a key, or a stamp of those. Programs read them whole, and each
-/// time that they are needed.
+/// time that they are needed; the agent restarts the ssh server.
 pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
     let is_pem = |bytes: &bytes::Bytes| bytes.starts_with(b"-----BEGIN ");
-    is_stamp(path) || own.file(path).is_some_and(is_pem) && !path.starts_with("etc/ssh/")
+    let is_host_key = matches!(path.strip_prefix(HOST_KEY), Some("" | ".pub"));
+    is_stamp(path)
+        || is_host_key && own.file(path).is_some()
+        || own.file(path).is_some_and(is_pem) && !path.starts_with("etc/ssh/")
 }

@@ -11,9 +11,11 @@ use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
+use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_recipe::Recipe;
 use imgbuild_recipe::values::EtcdVersion;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,6 +26,7 @@ const SOON: Duration = Duration::from_secs(30);
 /// Nodes that are about to be changed, and how they are reached.
 #[derive(Clone, Copy)]
 pub(super) struct DeployPlanner<'a> {
+    pub(super) recipe: &'a Recipe,
     pub(super) addresses: &'a Addresses,
     pub(super) keys: &'a SshKeys,
     pub(super) survey: &'a Survey,
@@ -43,6 +46,7 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.look_at(system.node.as_str())?;
         self.check_membership(&node, &state, system)?;
         boot_chain::check(system, &state.protection, self.signer_change)?;
+        self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
         let mut plan = planned(node, state, DeploySource::Built(system), system)?;
         // A generation on trial is settled first.
         if plan.changes.effect != Effect::Judge {
@@ -55,6 +59,36 @@ impl<'a> DeployPlanner<'a> {
             plan.changes.what.push(change);
         }
         Ok(plan)
+    }
+
+    /// Warns if the node has an API server's certificate that it no longer gets, and returns those files.
+    fn warn_of_withheld(
+        &self,
+        node: &RemoteNode<'_>,
+        state: &NodeState,
+        system: &NodeSystem,
+        consequence: &str,
+    ) -> Result<Vec<String>, AnyError> {
+        let name = &system.node;
+        let in_recipe = self.recipe.nodes.iter().find(|node| node.name == *name);
+        let (Some([certificate, key]), Some(running)) = (
+            in_recipe.and_then(withheld_files),
+            state.generations.get(&state.running),
+        ) else {
+            return Ok(Vec::new());
+        };
+        // The recipe may put a [[pki.client]] there.
+        if system.own.at(&certificate).is_some()
+            || !node.own_files(running)?.contains_key(&certificate)
+        {
+            return Ok(Vec::new());
+        }
+        self.events.warn(format!(
+            "{name}: {consequence} /{certificate} and its key, which give a Kubernetes API server full access \
+             to etcd. If a program on {name} uses them, add this line to its [[node]] and deploy: \
+             pki.apiserver_client = true"
+        ));
+        Ok(vec![certificate, key])
     }
 
     /// Refuses systems that would end a node's part in the cluster, or begin one: the others have to know.
@@ -112,13 +146,14 @@ impl<'a> DeployPlanner<'a> {
     ) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.look_at(system.node.as_str())?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
+        let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
         match planned(node, state.clone(), DeploySource::Built(system), system) {
             Ok(planned) if planned.changes.effect != Effect::Restart => return Ok(planned),
             Err(error) if error.downcast_ref::<NodeError>().is_some() => return Err(error),
             // Another version or another recipe has made what runs.
             _ => {}
         }
-        let renewal = Renewal::new(&node, &state, system)?;
+        let renewal = Renewal::new(&node, &state, system, &withheld)?;
         planned(node, state, DeploySource::Renewed(system, renewal), system)
     }
 

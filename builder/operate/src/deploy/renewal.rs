@@ -50,10 +50,12 @@ fn only_whole(why: String) -> AnyError {
 }
 
 impl Renewal {
+    /// `withheld` are files that the node may still have, and that are no longer renewed.
     pub(super) fn new(
         node: &RemoteNode<'_>,
         state: &NodeState,
         system: &NodeSystem,
+        withheld: &[String],
     ) -> Result<Self, AnyError> {
         let name = &system.node;
         let own = &system.own;
@@ -92,7 +94,7 @@ impl Renewal {
             let is_named_so = [".crt", ".key", ".pem"]
                 .iter()
                 .any(|end| path.ends_with(end));
-            is_named_so && own.at(path).is_none()
+            is_named_so && own.at(path).is_none() && !withheld.contains(path)
         });
         if let Some(path) = gone {
             // What is there would still expire.

@@ -112,6 +112,7 @@ pub(crate) fn change_nodes(
     };
     let nodes = request.nodes();
     let planner = DeployPlanner {
+        recipe: &request.project.recipe,
         addresses: &addresses,
         keys: &keys,
         survey: &survey,

@@ -5,7 +5,8 @@ use super::held::Held;
 use super::signer::{SigningSocket, remove_abandoned};
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Failure, with_causes};
-use imgbuild_cluster::access::{deploy_key, host_key};
+use imgbuild_cluster::HostKeyGenerations;
+use imgbuild_cluster::access::{deploy_key, known_hosts};
 use imgbuild_engine::output::partial::Partial;
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
@@ -29,12 +30,16 @@ pub struct SshKeys {
 
 impl SshKeys {
     /// Those of a cluster.
-    pub fn new(secret: &ClusterSecret, recipe: &Recipe) -> Result<Self, AnyError> {
+    pub fn new(
+        secret: &ClusterSecret,
+        recipe: &Recipe,
+        hosts: HostKeyGenerations,
+    ) -> Result<Self, AnyError> {
         remove_abandoned(&std::env::temp_dir(), PREFIX);
         let key = deploy_key(secret)?;
         let mut known = String::new();
         for node in &recipe.nodes {
-            known.push_str(&host_key(secret, node)?.known_hosts_line(&[node.name.as_str()]));
+            known.push_str(&known_hosts(secret, node, hosts, &[node.name.to_string()])?);
         }
         let agent = SshAgent::new(&key);
         let agent = agent.map_err(|error| Failure::Other.error(with_causes(&error)))?;

@@ -90,7 +90,8 @@ impl NodeError {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
             Self::Unreachable { said, .. } if said.contains(STRANGER) => {
-                "another machine has this address, or this is the secret of another cluster"
+                "another machine has this address, this is the secret of another cluster, or the node's keys are \
+                 not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
             }
             Self::Unreachable { .. } => {
                 "check that it is switched on, has started, and can be reached at port 22. Where its disk was \
@@ -119,6 +120,10 @@ impl NodeError {
             return false;
         };
         UNKNOWN.iter().any(|unknown| said.contains(unknown))
+    }
+
+    pub(crate) fn is_unknown_host_key(&self) -> bool {
+        matches!(self, Self::Unreachable { said, .. } if said.contains(STRANGER))
     }
 
     /// What was wrong, without the node's name.

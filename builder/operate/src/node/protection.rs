@@ -22,6 +22,10 @@ pub struct Protection {
     pub runs_changed_files: bool,
     /// Reported by signed and encrypted nodes while they keep generation 0; not by older agents.
     pub(super) factory: Option<FactoryCommandLine>,
+    /// The permissions that the boot partition and the directory above it both grant; an older agent does not report them.
+    pub boot_mode: Option<u32>,
+    /// The number of security fixes in the node's layer; 0 in those of 2e30602 and older.
+    pub layer_revision: u32,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
     /// What the firmware trusts.
@@ -52,6 +56,8 @@ impl Protection {
             ["signer", digest] => self.signer = Some(digest.parse().ok()?),
             ["encrypted", "tpm2"] => self.encryption = Encryption::Tpm2,
             ["encrypted", _] => self.encryption = Encryption::Key,
+            ["boot-mode", mode] => self.boot_mode = u32::from_str_radix(mode, 8).ok(),
+            ["layer-revision", number] => self.layer_revision = number.parse().ok()?,
             ["resealing"] => self.is_resealing = true,
             ["factory", kept, found] => {
                 self.factory = Some(FactoryCommandLine {

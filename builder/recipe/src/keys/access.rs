@@ -41,7 +41,8 @@ pub(crate) static DEPLOY: Key<bool, Required> = Key::default(
     &Flag,
     "false",
     "Whether `imgbuild deploy` and `imgbuild renew` can change the running node. They use its ssh \
-     server, with a key that is derived from the cluster's secret and can do nothing else.",
+     server, with a key that is derived from the cluster's secret. That key gets no shell, but it can \
+     install any system, so it is as powerful as root.",
 )
 .aka(&["update", "updates", "agent"]);
 

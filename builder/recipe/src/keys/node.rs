@@ -69,7 +69,7 @@ pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
     &Flag,
     "true, unless `cluster.etcd` is false",
     "Whether the node is a member of the etcd cluster. With `false`, it only uses the cluster: it has \
-     etcdctl, which queries all members, and client certificates.",
+     etcdctl, which queries all members, and a client certificate.",
 )
 .aka(&["is_member", "role", "type", "kind"]);
 

@@ -7,7 +7,7 @@ pub(crate) mod server;
 use super::forms::{BESIDE, DAYS, PATH, SAN};
 use super::words::LayoutKind;
 use crate::checker::{
-    Between, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
+    Between, Flag, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
 };
 use crate::keys::texts::AbsolutePath;
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
@@ -43,7 +43,7 @@ pub(crate) static NODE_PKI: Section = Section {
           `layout = \"shared\"` hold one and the same certificate, with the names of these nodes, \
           so its `key`, `leaf_days` and `generation` are those of `[pki]`.",
     overrides: Some(&PKI),
-    own: &[&NODE_FILES.spec],
+    own: &[&APISERVER_CLIENT.spec, &NODE_FILES.spec],
 };
 
 /// Why nodes have no CA of their own.
@@ -132,6 +132,14 @@ pub(crate) static CA_KEY: Key<BesidePath, Optional> = Key::optional(
     "The PEM file with its private key: P-256, RSA or Ed25519, without a passphrase.",
 )
 .never_of_nodes(ONE_CA);
+
+pub(crate) static APISERVER_CLIENT: Key<bool, Optional> = Key::optional(
+    "apiserver_client",
+    &Flag,
+    "true for members, false for other nodes",
+    "Whether the node holds the client certificate of a Kubernetes API server, which has full access \
+     to etcd. Needs `layout = \"kubeadm\"`.",
+);
 
 pub(crate) static FILES: TableKey = TableKey::new(
     "files",

@@ -61,7 +61,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         }
         places::check(&one);
         if let Some(member) = &member {
-            certificates::check(member);
+            certificates::check(member, &mut warnings);
             advertised::check(member, &mut warnings);
             environment::check(member, &mut warnings);
         }

@@ -182,7 +182,7 @@ fn read_node(
     });
     let pki = table
         .section(&keys::PKI)
-        .and_then(|own| pki::read_node(&own, shared.pki));
+        .and_then(|own| pki::read_node(&own, shared.pki, is_member, shared.has_etcd));
     let system = shared.system.node(table, image_table);
     let gateway = network
         .as_ref()

@@ -134,7 +134,10 @@ fn most_days(authority: &Result<PkiAuthority, Reported>) -> Option<u32> {
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterPki, Reported>,
+    is_member: Result<bool, Reported>,
+    has_etcd: bool,
 ) -> Result<NodePki, Reported> {
+    let apiserver_client = table.given(&keys::APISERVER_CLIENT);
     let key = table.given(&keys::KEY);
     let days = table.given(&keys::LEAF_DAYS);
     let generation = table.given(&keys::GENERATION);
@@ -166,10 +169,27 @@ pub(super) fn read_node(
             .help("set it in [pki], or use layout = \"kubeadm\""),
         ));
     }
+    let is_available = has_etcd && files.apiserver.is_some();
+    let apiserver_client = match apiserver_client? {
+        Some(found) if found.value && !is_available => {
+            let path = table.path(&keys::APISERVER_CLIENT);
+            return Err(table.checker().report(
+                mistake(
+                    found.span,
+                    format!("`{path}`: there is no such certificate"),
+                )
+                .label("needs etcd, and layout = \"kubeadm\"")
+                .help("remove it; a [[pki.client]] can put any client certificate on a node"),
+            ));
+        }
+        Some(found) => found.value,
+        None => is_available && is_member?,
+    };
     let leaf = cluster.pki.leaf;
     Ok(NodePki {
         layout,
         files,
+        apiserver_client,
         leaf: LeafPki {
             key: key.map_or(leaf.key, |found| found.value),
             days: days.map_or(leaf.days, |found| found.value),

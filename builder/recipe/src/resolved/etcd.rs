@@ -45,6 +45,17 @@ impl Etcd {
         }
     }
 
+    /// Whether the recipe asks for a configuration file in which this version cannot filter peers. etcd 3.5.13 and
+    /// older ignore `allowed-hostname` there, and 3.5.14 takes no list (`securityConfig` in server/embed/config.go).
+    pub fn needs_flags(&self) -> bool {
+        const FIRST: EtcdVersion = EtcdVersion {
+            major: 3,
+            minor: 5,
+            patch: 15,
+        };
+        self.config == ConfigStyle::File && self.version().is_some_and(|version| version < FIRST)
+    }
+
     /// The name of the container image in which etcd runs, if it does; with its tag.
     #[must_use]
     pub fn container_image(&self) -> Option<String> {

@@ -91,11 +91,11 @@ impl Node {
             (_, PkiLayout::Shared { .. }) => vec![&files.server],
             (ClusterRole::Member(_), PkiLayout::Kubeadm { .. }) => {
                 let own = [&files.server, &files.peer, &files.healthcheck];
-                own.into_iter().chain(&files.apiserver).collect()
+                own.into_iter().chain(self.pki.apiserver_files()).collect()
             }
             (ClusterRole::Client { .. }, PkiLayout::Kubeadm { .. }) => {
                 let own = std::iter::once(&files.healthcheck);
-                own.chain(&files.apiserver).collect()
+                own.chain(self.pki.apiserver_files()).collect()
             }
         }
     }

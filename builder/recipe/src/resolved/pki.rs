@@ -37,8 +37,18 @@ pub struct NodePki {
     /// Which files there are, and where.
     pub layout: PkiLayout,
     pub files: PkiFiles,
+    /// Whether the node holds `files.apiserver`.
+    pub apiserver_client: bool,
     /// What they are issued with; the cluster's where the layout is the shared one.
     pub leaf: LeafPki,
+}
+
+impl NodePki {
+    /// The files of a Kubernetes API server's certificate, if the node holds one.
+    pub fn apiserver_files(&self) -> Option<&FilePair> {
+        let files = self.files.apiserver.as_ref();
+        files.filter(|_| self.apiserver_client)
+    }
 }
 
 /// What a certificate is issued with.

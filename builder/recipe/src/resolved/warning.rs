@@ -32,6 +32,16 @@ pub enum Warning {
          version until all members are upgraded"
     )]
     MixedSeries { oldest: String, newest: String },
+    #[error(
+        "{node}: peer-cert-allowed-cn is ignored, because it would accept the client {client} as a member; \
+         the peer port accepts only members without this option"
+    )]
+    ClientAsPeer { node: NodeName, client: String },
+    #[error(
+        "{node}: etcd gets flags instead of a configuration file, in which versions before 3.5.15 cannot \
+         close the peer port to clients: upgrade etcd, or set config = \"flags\""
+    )]
+    ConfigFileTooOld { node: NodeName },
     #[error("{node}: with unsafe-no-fsync a power cut may lose or damage etcd's data")]
     NoFsync { node: NodeName },
     /// An interface of a name that neither the kernel nor the builder gives.

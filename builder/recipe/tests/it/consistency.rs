@@ -69,6 +69,7 @@ refused! {
     configuration_in_a_builders_file:
         "[etcd]\nconfig = \"file\"\nconfig_path = \"/etc/passwd\"", "";
     peer_names: "[etcd.options]\npeer-cert-allowed-cn = [\"etcd\"]", "";
+    apiserver_client_in_shared_layout: "[pki]\nlayout = \"shared\"", "pki.apiserver_client = true";
     peer_hosts: "[etcd.options]\npeer-cert-allowed-hostname = [\"a\"]", "";
     peer_names_and_hosts:
         "[etcd.options]\npeer-cert-allowed-cn = [\"a\", \"b\"]\n\

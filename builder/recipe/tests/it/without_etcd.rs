@@ -51,10 +51,9 @@ fn a_client_has_programs_and_no_settings() {
         .iter()
         .map(|pair| pair.cert.to_string())
         .collect();
-    assert_eq!(
-        files,
-        ["etcd/healthcheck-client.crt", "apiserver-etcd-client.crt"]
-    );
+    assert_eq!(files, ["etcd/healthcheck-client.crt"]);
+    let asking = read(&with_second("member = false\npki.apiserver_client = true"));
+    assert_eq!(asking.nodes[1].certificates().len(), 2);
     // One member: the other node does not make the number even.
     assert_eq!(recipe.warned(), Vec::<String>::new());
     let all = read(&with_second(""));

@@ -242,12 +242,12 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     pub(crate) nodes: NodesArgs,
 
-    /// Also replace the private keys of members and clients.
+    /// Also replace the private keys of members and clients, and the ssh host keys. The old ones stay valid.
     #[arg(long = "keys")]
     pub(crate) exchange_keys: bool,
 
-    /// Also replace the CA. This first step makes all members trust both CAs and writes client files of the
-    /// new one to admin/. Continue with --switch or --finish.
+    /// Also replace all keys and the CA, as after a leak. This first step makes all members trust both CAs and
+    /// writes client files of the new one to admin/. Continue with --switch or --finish.
     #[arg(long, group = "restarts")]
     pub(crate) ca: bool,
 

@@ -4,12 +4,10 @@
 use super::one_node::OneMember;
 use crate::checker::mistake;
 use crate::etcd_options::OptionValue;
-use crate::resolved::{Node, PkiLayout, Recipe};
+use crate::resolved::{Node, PEER_HOSTS, PEER_NAMES, PeerFilter, PkiLayout, Recipe, Warning};
 use crate::values::San;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-const PEER_NAMES: &str = "peer-cert-allowed-cn";
-const PEER_HOSTS: &str = "peer-cert-allowed-hostname";
 const CLIENT_HOSTS: &str = "client-cert-allowed-hostname";
 
 fn list<'a>(at: &'a OneMember<'_>, name: &str) -> Option<&'a [String]> {
@@ -19,7 +17,18 @@ fn list<'a>(at: &'a OneMember<'_>, name: &str) -> Option<&'a [String]> {
     }
 }
 
-pub(super) fn check(at: &OneMember<'_>) {
+pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+    if let PeerFilter::Overridden { client } = at.recipe().peer_filter(at.node) {
+        warnings.push(Warning::ClientAsPeer {
+            node: at.node.name.clone(),
+            client: client.to_owned(),
+        });
+    }
+    if at.node.etcd.needs_flags() {
+        warnings.push(Warning::ConfigFileTooOld {
+            node: at.node.name.clone(),
+        });
+    }
     let refuse = |name: &str, why: String, label: String, help: &str| {
         let (span, path) = at.option(name);
         at.report(
@@ -47,8 +56,8 @@ pub(super) fn check(at: &OneMember<'_>) {
                 PEER_NAMES,
                 format!("{} would reject {}", at.node.name, other.name),
                 format!("the common name of its certificate is {own}"),
-                "allow the common names of all members, or remove the option: the cluster's CA signs \
-                 only for this cluster",
+                "allow the common names of all members, or remove the option: the peer port accepts \
+                 only members without it",
             );
         }
         if let Some(hosts) = hosts

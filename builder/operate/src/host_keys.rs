@@ -1,0 +1,34 @@
+//! Revokes replaced ssh host keys.
+
+use crate::cluster_access::ClusterAccess;
+use crate::node::{RemoteNode, STARTS, SshKeys};
+use imgbuild_base::AnyError;
+use imgbuild_cluster::HostKeyGenerations;
+use imgbuild_engine::project::request::Request;
+
+/// Returns the host keys to accept from now on: only the current ones, unless that would lock a node out. The agents
+/// of released versions copy a new key, but do not make the ssh server load it.
+pub(crate) fn revoke_old(request: &Request) -> Result<HostKeyGenerations, AnyError> {
+    let accepted = request.lock.keys().ssh;
+    let current = accepted.current_only();
+    let cluster = ClusterAccess::find(request)?;
+    let keys = SshKeys::new(&cluster.secret, &request.project.recipe, current)?;
+    let mut outdated = Vec::new();
+    for node in request.nodes() {
+        let remote = RemoteNode::find(node.name.as_str(), &cluster.addresses, &keys)?;
+        match remote.wait(STARTS, &request.events) {
+            Ok(_) => {}
+            Err(error) if error.is_unknown_host_key() => outdated.push(remote.name),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    if outdated.is_empty() {
+        return Ok(current);
+    }
+    request.events.warn(format!(
+        "{}: the old ssh host key is still in use, so old host keys are still accepted. After a leak, run \
+         `imgbuild deploy`, then replace the CA again",
+        outdated.join(", ")
+    ));
+    Ok(accepted)
+}

@@ -1,0 +1,109 @@
+//! A running cluster of 2e30602 loses its security flaws, as the changelog describes it.
+
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::released_version::Older;
+use crate::support::nodes::key_holders::Holder;
+use crate::support::nodes::namespaces::Machines;
+use crate::support::nodes::writing_client::Writer;
+use crate::support::{must, run, scratch};
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+
+const NODES: [(&str, &str); 4] = [
+    ("etcd-0", "10.40.0.10"),
+    ("etcd-1", "10.40.0.11"),
+    ("etcd-2", "10.40.0.12"),
+    ("backup", "10.40.0.20"),
+];
+const API_SERVER_KEY: &str = "etc/kubernetes/pki/apiserver-etcd-client.key";
+
+/// Runs imgbuild, and returns its warnings.
+#[track_caller]
+fn warnings(nodes: &Machines, line: &str) -> String {
+    let output = run(&mut nodes.imgbuild(line));
+    let warnings = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{warnings}");
+    warnings
+}
+
+/// Kills a deploy when it begins to restart the second member.
+fn interrupt_deploy(nodes: &Machines) {
+    let mut deploy = nodes.imgbuild("deploy --json");
+    let deploy = deploy.stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut deploy = deploy.spawn().unwrap();
+    let mut events = BufReader::new(deploy.stderr.take().unwrap()).lines();
+    let mut restarts = events
+        .by_ref()
+        .filter(|line| line.as_ref().unwrap().contains("restarting etcd-"));
+    assert!(restarts.nth(1).is_some(), "the deploy ended early");
+    deploy.kill().unwrap();
+    deploy.wait().unwrap();
+}
+
+#[test]
+fn a_cluster_of_2e30602_is_repaired_while_it_serves() {
+    let older = Older::compile("2e30602");
+    let dir = scratch();
+    let recipe = older.recipe_copy(&dir.path().join("recipe"), "backup-4node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let user = "[[etcd.user]]\nname = \"kube-etcd-healthcheck-client\"\n";
+    fs_err::write(&recipe, format!("{text}\n{user}")).unwrap();
+    let out = dir.path().join("out");
+    must(
+        older
+            .imgbuild()
+            .arg("build")
+            .arg(&recipe)
+            .arg("--out")
+            .arg(&out),
+    );
+    let nodes = Machines::start_nodes(&recipe, &out, &NODES);
+    let client = Holder::of("backup", nodes.admin().join("client.key"));
+    let open_ports = || {
+        let members = NODES[..3].iter();
+        members
+            .filter(|(_, address)| client.passes_as_peer(&nodes, address))
+            .count()
+    };
+    let flaws = [
+        "every user on etcd-0 can read its keys",
+        "etcd-2 accepts every client certificate on its peer port",
+        "backup holds /etc/kubernetes/pki/apiserver-etcd-client.crt",
+    ];
+    assert_eq!(open_ports(), 3);
+    assert_says(&must(&mut nodes.imgbuild("status")), &flaws);
+
+    // The old system takes new keys, but not the new host key: imgbuild must not lock itself out.
+    let keep = "pki.apiserver_client = true";
+    assert_says(
+        &warnings(&nodes, "renew --ca"),
+        &["backup: `renew` does not renew", keep],
+    );
+    assert_says(
+        &warnings(&nodes, "renew --ca --finish"),
+        &["old ssh host key is still in use"],
+    );
+    assert_says(&must(&mut nodes.imgbuild("status")), &flaws);
+
+    let writer = Writer::start(&nodes, &[0, 1, 2], "repair/");
+    assert_says(
+        &warnings(&nodes, "deploy --dry-run"),
+        &["backup: this deploy removes", keep],
+    );
+    interrupt_deploy(&nodes);
+    // Old and new members form one cluster.
+    nodes.wait();
+    assert_eq!(open_ports(), 1);
+    must(&mut nodes.imgbuild("deploy"));
+    writer.end().assert_kept(&nodes);
+    assert_eq!(open_ports(), 0);
+    assert!(!nodes.root("backup").join(API_SERVER_KEY).exists());
+    let status = must(&mut nodes.imgbuild("status"));
+    assert!(!status.contains("imgbuild deploy"), "{status}");
+
+    // A member that rolls back is still accepted.
+    must(&mut nodes.imgbuild("deploy --rollback --node etcd-2"));
+    nodes.wait();
+    assert_eq!(open_ports(), 1);
+    assert_says(&must(&mut nodes.imgbuild("status")), &flaws[1..2]);
+}

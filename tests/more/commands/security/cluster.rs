@@ -1,0 +1,183 @@
+//! A running cluster with one of every kind of node, key and account.
+
+use crate::support::fixtures::inputs::{files_below, new_ssh_key, recipe_copy};
+use crate::support::nodes::key_holders::Holder;
+use crate::support::nodes::namespaces::Machines;
+use crate::support::{build, imgbuild, must, scratch, tool};
+use std::path::{Path, PathBuf};
+
+/// One member of each layout.
+pub(super) const MEMBERS: [&str; 2] = ["10.40.0.10", "10.40.0.11"];
+
+pub(super) const NODES: [(&str, &str); 5] = [
+    ("etcd-0", MEMBERS[0]),
+    ("etcd-1", MEMBERS[1]),
+    ("backup", "10.40.0.20"),
+    ("probe", "10.40.0.21"),
+    ("control", "10.40.0.22"),
+];
+
+/// Follows `[access]`. Every certificate on a node has a user with the role `app`.
+const RECIPE: &str = r#"
+ssh_keys = ["OWNER"]
+
+[[user]]
+name = "alice"
+ssh_keys = ["ALICE"]
+
+# The tests are refused many times in a row.
+[[file]]
+path = "/etc/ssh/sshd_config.d/tests.conf"
+content = "PerSourcePenalties no\n"
+
+[snapshots]
+every = "daily"
+
+[[pki.client]]
+name = "app"
+dir = "/etc/app"
+nodes = ["backup"]
+owner = "alice"
+admin = true
+
+[[pki.server]]
+name = "web"
+dir = "/etc/web"
+nodes = ["etcd-0"]
+owner = "alice"
+
+[[etcd.role]]
+name = "app"
+read_write = ["/app/*"]
+
+[[etcd.user]]
+name = "app"
+roles = ["app"]
+
+[[etcd.user]]
+name = "etcd-0"
+roles = ["app"]
+
+[[etcd.user]]
+name = "kubernetes"
+roles = ["app"]
+
+[[etcd.user]]
+name = "kube-etcd-healthcheck-client"
+roles = ["app"]
+
+[[node]]
+name = "etcd-0"
+address = "10.40.0.10"
+
+[[node]]
+name = "etcd-1"
+address = "10.40.0.11"
+pki.layout = "shared"
+
+[[node]]
+name = "backup"
+address = "10.40.0.20"
+member = false
+
+[[node]]
+name = "probe"
+address = "10.40.0.21"
+member = false
+pki.layout = "shared"
+
+[[node]]
+name = "control"
+address = "10.40.0.22"
+member = false
+pki.apiserver_client = true
+"#;
+
+pub(super) struct Cluster {
+    pub(super) nodes: Machines,
+    pub(super) recipe: PathBuf,
+    pub(super) dir: tempfile::TempDir,
+}
+
+impl Cluster {
+    /// Starts the nodes. etcd has no users yet.
+    pub(super) fn start() -> Self {
+        let dir = scratch();
+        let recipe = recipe_copy(&dir.path().join("recipe"), "backup-4node");
+        let text = fs_err::read_to_string(&recipe).unwrap();
+        let (head, _) = text.split_once("[[node]]").unwrap();
+        let mut text = format!("{head}{RECIPE}");
+        for name in ["owner", "alice"] {
+            let public = fs_err::read_to_string(new_ssh_key(dir.path(), name) + ".pub").unwrap();
+            text = text.replace(&name.to_uppercase(), public.trim());
+        }
+        fs_err::write(&recipe, text).unwrap();
+        let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+        Self {
+            nodes: Machines::start_nodes(&recipe, &out, &NODES),
+            recipe,
+            dir,
+        }
+    }
+
+    /// Runs `etcd-users.service`, as systemd would have.
+    pub(super) fn enable_users(&self) {
+        let program = "/usr/local/lib/imgbuild/etcd-users";
+        let script = format!("{program} {program}.txt /var/users-applied");
+        must(&mut self.nodes.shell("etcd-0", "root", &script));
+    }
+
+    /// Copies the nodes' /etc and `admin/` into a new directory, with a certificate from `imgbuild pki client`.
+    pub(super) fn copy_keys(&self, name: &str) -> Keys {
+        let dir = self.dir.path().join(name);
+        let copy = |from: &Path, to: &Path| {
+            fs_err::create_dir_all(to).unwrap();
+            tool("cp", &["-a", from.to_str().unwrap(), to.to_str().unwrap()]);
+        };
+        for (node, _) in NODES {
+            copy(&self.nodes.root(node).join("etc"), &dir.join(node));
+        }
+        copy(&self.nodes.admin(), &dir);
+        let mut issue = imgbuild();
+        issue.arg("pki").arg(&self.recipe).args(["client", "guest"]);
+        must(issue.arg("--out").arg(dir.join("issued")));
+        Keys { dir }
+    }
+}
+
+/// Copies of a cluster's files at one time.
+pub(super) struct Keys {
+    pub(super) dir: PathBuf,
+}
+
+impl Keys {
+    /// The paths of all private keys, relative to `dir`.
+    pub(super) fn paths(&self) -> Vec<String> {
+        let is_key = |file: &PathBuf| {
+            !file.is_symlink()
+                && fs_err::read_to_string(file).is_ok_and(|text| text.contains("PRIVATE KEY-----"))
+        };
+        let mut paths: Vec<String> = files_below(&self.dir)
+            .into_iter()
+            .filter(is_key)
+            .map(|file| file.strip_prefix(&self.dir).unwrap().display().to_string())
+            .collect();
+        paths.sort();
+        paths
+    }
+
+    /// A key connects from its own node, or else from a member: etcd accepts the most from there.
+    pub(super) fn holder(&self, path: &str) -> Holder {
+        let node = node_of(path).unwrap_or(NODES[0].0);
+        Holder::of(node, self.dir.join(path))
+    }
+}
+
+/// The node that a path of [`Keys`] was copied from.
+pub(super) fn node_of(path: &str) -> Option<&'static str> {
+    let (first, _) = path.split_once('/')?;
+    NODES
+        .iter()
+        .map(|(node, _)| *node)
+        .find(|node| *node == first)
+}

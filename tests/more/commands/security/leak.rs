@@ -1,0 +1,54 @@
+//! The remedy of docs/security.md, "After a leak".
+
+use super::cluster::{Cluster, MEMBERS, NODES};
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::{must, must_fail};
+
+const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
+
+#[test]
+fn nothing_from_an_old_disk_opens_anything() {
+    let cluster = Cluster::start();
+    let nodes = &cluster.nodes;
+    let old = cluster.copy_keys("old");
+    let health = format!("https://{}:2379/health", MEMBERS[0]);
+    let peer = old.holder("etcd-0/etc/kubernetes/pki/etcd/peer.key");
+
+    must(&mut nodes.imgbuild("renew --ca --yes"));
+    assert!(peer.gets(nodes, &health) && peer.passes_as_peer(nodes, MEMBERS[1]));
+    // A node that rolls back has its old host key again, and must still be reached.
+    must(&mut nodes.imgbuild("deploy --rollback --node backup"));
+    must(&mut nodes.imgbuild("renew --ca --finish --yes"));
+
+    let new = cluster.copy_keys("new");
+    assert_eq!(old.paths(), new.paths());
+    for path in old.paths() {
+        // With the same key, its holder could use the new certificate, which is no secret.
+        let [before, after] = [&old, &new].map(|keys| fs_err::read(keys.dir.join(&path)).unwrap());
+        assert!(before != after, "{path} was not replaced");
+        let holder = old.holder(&path);
+        assert!(!holder.gets(nodes, &health), "{path}");
+        assert!(!holder.passes_as_peer(nodes, MEMBERS[1]), "{path}");
+    }
+    assert!(new.holder("admin/client.key").gets(nodes, &health));
+
+    let known = fs_err::read_to_string(nodes.admin().join("ssh_known_hosts")).unwrap();
+    assert_eq!(known.lines().count(), NODES.len(), "{known}");
+    for (node, address) in NODES {
+        let public =
+            fs_err::read_to_string(old.dir.join(format!("{node}/{HOST_KEY}.pub"))).unwrap();
+        assert!(!known.contains(public.split(' ').nth(1).unwrap()), "{node}");
+        let login = new.holder("../owner").logs_in(nodes, "root", address);
+        assert_eq!(login.as_deref(), Some("root\n"));
+    }
+
+    // imgbuild sends nothing to a machine with an old host key.
+    for file in [HOST_KEY.to_owned(), format!("{HOST_KEY}.pub")] {
+        let from = old.dir.join("backup").join(&file);
+        fs_err::copy(from, nodes.root("backup").join(&file)).unwrap();
+    }
+    let restart = "systemctl try-restart ssh.service";
+    must(&mut nodes.shell("backup", "root", restart));
+    let error = must_fail(&mut nodes.imgbuild("deploy --node backup"), 9);
+    assert_says(&error, &["Host key verification failed"]);
+}
