@@ -21,7 +21,7 @@ pub struct Protection {
     /// Whether it runs generation 0, but the boot partition has other files under that generation's names.
     pub runs_changed_files: bool,
     /// Reported by signed and encrypted nodes while they keep generation 0; not by older agents.
-    pub(super) factory: Option<FactoryCommandLine>,
+    pub(crate) factory: Option<FactoryCommandLine>,
     /// The permissions that the boot partition and the directory above it both grant; an older agent does not report them.
     pub boot_mode: Option<u32>,
     /// The number of security fixes in the node's layer; 0 in those of 2e30602 and older.
@@ -34,7 +34,7 @@ pub struct Protection {
 
 /// Digests of the signed command line of generation 0, which identifies that whole system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct FactoryCommandLine {
+pub(crate) struct FactoryCommandLine {
     /// As the encrypted state records it.
     pub(super) kept: Digest,
     /// As the boot partition has it.
