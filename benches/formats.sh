@@ -71,5 +71,5 @@ measure_boot() { # RECIPE
     --out "$dir/boot" --until healthy
   report "built, booted, healthy"
   grep -iE 'accelerat|kvm|tcg' "$dir/log" | head -n1 | sed 's/^/  /' || true
-  rm -rf "$dir/boot"
+  rm -rf "${dir:?}/boot"
 }

@@ -40,17 +40,24 @@ fn crates_depend_on_lower_ones_only() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// The Rust files below a directory.
-fn sources(dir: &Path) -> Vec<PathBuf> {
+/// All files below a directory.
+fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs_err::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            found.extend(files(&path));
+        } else {
             found.push(path);
         }
     }
+    found
+}
+
+/// The Rust files below a directory.
+fn sources(dir: &Path) -> Vec<PathBuf> {
+    let mut found = files(dir);
+    found.retain(|path| path.extension().is_some_and(|extension| extension == "rs"));
     found
 }
 
@@ -70,4 +77,26 @@ fn source_files_have_less_than_500_lines_before_their_tests() {
     }
     long.sort();
     assert!(long.is_empty(), "\n{}", long.join("\n"));
+}
+
+fn is_shell(text: &str) -> bool {
+    text.starts_with("#!") || text.starts_with("# shellcheck shell=")
+}
+
+/// The limit is that of docs/contributing/style.md.
+#[test]
+fn node_scripts_have_at_most_300_lines() {
+    let mut problems = Vec::new();
+    for file in files(&workspace().join("overlays")) {
+        let text = fs_err::read_to_string(&file).unwrap();
+        if !is_shell(&text) {
+            continue;
+        }
+        let lines = text.lines().count();
+        if lines > 300 {
+            problems.push(format!("{}: {lines} lines", file.display()));
+        }
+    }
+    problems.sort();
+    assert!(problems.is_empty(), "\n{}", problems.join("\n"));
 }

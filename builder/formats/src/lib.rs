@@ -1,6 +1,7 @@
 //! On-disk formats: bytes in, bytes out; no clock, no network, no file system.
 
 pub mod bmap;
+pub mod boot_partition;
 pub mod compress;
 pub mod cpio;
 mod deflate;

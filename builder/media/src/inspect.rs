@@ -1,13 +1,14 @@
 //! What an image or a card is: told from the bytes alone, without recipe, lock or secret.
 
 use crate::medium::Medium;
-use crate::opened::{ENCRYPTED_NODE, FoundLayer, LAYERS, Opened};
+use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
 use crate::signatures::Signatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, Failure, Tree, TreePath, quoted, with_causes,
 };
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_etcd::NOTE;
+use imgbuild_formats::boot_partition::{LAYERS, is_node_layer};
 use imgbuild_formats::source::Source;
 use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_recipe::resolved::Board;
@@ -141,8 +142,8 @@ impl Inspection {
             found.node = serde_json::from_str(&text).ok();
             found.exposed_layers = disk
                 .files()
-                .filter_map(|(path, _)| path.as_str().strip_prefix(LAYERS))
-                .filter(|name| name.starts_with("20-"))
+                .filter_map(|(path, _)| path.as_str().strip_prefix(LAYERS)?.strip_prefix('/'))
+                .filter(|name| is_node_layer(name))
                 .map(str::to_owned)
                 .collect();
         }

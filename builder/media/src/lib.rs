@@ -10,7 +10,6 @@
 pub mod boards;
 pub mod description;
 pub mod flash;
-mod generation;
 pub mod inspect;
 mod luks;
 pub mod medium;

@@ -3,21 +3,19 @@
 //! Nothing that is read is trusted: every structure is checked by its own reader in
 //! `imgbuild-formats`, and a file is read only as far as the caller allows.
 
-use crate::generation::{self, GenerationLayers};
 use imgbuild_base::{Classified, Digest, ErrorClass, Failure, Hasher, TreePath};
+use imgbuild_formats::boot_partition::{
+    FileRole, GenerationList, LAYERS, PRIVATE, confirmed_generation, grub, is_node_layer,
+    list_path, raspberry_pi,
+};
 use imgbuild_formats::fat::{self, Listed, ListedKind, Stretches};
 use imgbuild_formats::partitions::{Partitions, PartitionsError};
 use imgbuild_formats::source::{Source, SourceRange};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
-/// The directory of the layers on the boot partition.
-pub const LAYERS: &str = "layers/";
-
 /// Names the node, once its own layer has moved into the encrypted state.
 pub(crate) const ENCRYPTED_NODE: &str = "node.json";
-/// What the paths of layers in the encrypted state begin with.
-const PRIVATE: &str = "private";
 
 /// The longest text that is read, in bytes.
 const LONGEST_TEXT: u64 = 64 << 10;
@@ -66,6 +64,30 @@ pub struct Opened<S> {
     files: BTreeMap<TreePath, Listed>,
     /// What the node starts, where it was changed while it ran.
     later: Option<GenerationLayers>,
+}
+
+/// The files of a generation other than 0.
+#[derive(Debug)]
+struct GenerationLayers {
+    number: u32,
+    kernel: Option<String>,
+    /// Lowest first.
+    layers: Vec<(TreePath, Digest)>,
+}
+
+impl GenerationLayers {
+    /// Returns `None` if the list is damaged.
+    fn of_list(number: u32, list: &str) -> Option<Self> {
+        let list = GenerationList::parse(list)?;
+        Some(Self {
+            number,
+            kernel: list.path_of(FileRole::Kernel).map(str::to_owned),
+            layers: list
+                .files_of(FileRole::Layer)
+                .map(|(digest, path)| Some((TreePath::new(path).ok()?, digest)))
+                .collect::<Option<_>>()?,
+        })
+    }
 }
 
 /// A layer that was found.
@@ -151,12 +173,12 @@ impl<S: Source> Opened<S> {
     /// The layers that the image came with.
     fn first_layers(&self) -> Vec<FoundLayer<'_>> {
         let layers = self.files().filter_map(|(path, content)| {
-            let name = path.as_str().strip_prefix(LAYERS)?;
+            let name = path.as_str().strip_prefix(LAYERS)?.strip_prefix('/')?;
             let is_layer = name.ends_with(".squashfs") && !name.contains('/');
             is_layer.then_some(FoundLayer {
                 name,
                 content,
-                is_own: name.starts_with("20-"),
+                is_own: is_node_layer(name),
                 listed: None,
             })
         });
@@ -179,14 +201,14 @@ impl<S: Source> Opened<S> {
 
     /// What the node starts, unless that is what the image came with.
     fn later_generation(&self) -> Result<Option<GenerationLayers>, OpenDiskError> {
-        let chosen = self.text(generation::CHOSEN)?;
-        let environment = self.text(generation::ENVIRONMENT)?;
-        let number =
-            generation::started(chosen.as_deref(), environment.as_deref(), self.files.keys());
+        let chosen = self.text(raspberry_pi::CHOSEN)?;
+        let environment = self.text(grub::ENVIRONMENT)?;
+        let paths = self.files.keys().map(TreePath::as_str);
+        let number = confirmed_generation(chosen.as_deref(), environment.as_deref(), paths);
         let Some(number) = number.filter(|number| *number > 0) else {
             return Ok(None);
         };
-        let list = self.text(&generation::list(number))?;
+        let list = self.text(&list_path(number))?;
         let later = list.and_then(|list| GenerationLayers::of_list(number, &list));
         let later = later.ok_or(OpenDiskError::NoList(number))?;
         let mut layers = later.layers.iter();

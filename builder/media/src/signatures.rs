@@ -5,17 +5,17 @@
 
 use crate::opened::Opened;
 use imgbuild_base::Digest;
+use imgbuild_formats::boot_partition::systemd_boot::ENTRIES;
+use imgbuild_formats::boot_partition::{UNIFIED_KERNEL, VM_COMMAND_LINE};
 use imgbuild_formats::efi_variable::SignatureList;
 use imgbuild_formats::fat::Stretches;
 use imgbuild_formats::pe::EfiProgram;
 use imgbuild_formats::source::Source;
 use imgbuild_formats::verity::Trailer;
 use imgbuild_pki::{Certificate, is_signed_by, program_signer};
-use imgbuild_system::boot::VM_COMMAND_LINE;
-use imgbuild_system::boot::signed::{ENROLLED_DB, LAYER_WORD, LOADERS, UNIFIED_KERNEL};
+use imgbuild_system::boot::signed::{ENROLLED_DB, LAYER_WORD, LOADERS};
 use std::io;
 
-const ENTRIES: &str = "loader/entries/";
 const ENROLLED_KEYS: &str = "loader/keys/";
 const ENROLLED_PLATFORM_KEYS: [&str; 2] = ["loader/keys/auto/PK.auth", "loader/keys/auto/KEK.auth"];
 

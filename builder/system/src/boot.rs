@@ -9,17 +9,17 @@ mod raspberry_pi;
 pub mod signed;
 mod uefi;
 
-pub use bios::{BiosError, CORE_SECTOR, start as bios_start};
+pub use bios::{BiosError, CORE_SECTOR};
 pub use error::BootError;
 pub use options::BootOptions;
-pub use partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE};
-pub use raspberry_pi::{
-    PiBoards, start as raspberry_pi_start, start_with_prefix as raspberry_pi_start_with_prefix,
-};
-pub use uefi::{KernelFiles, entry as loader_entry};
+pub use raspberry_pi::PiBoards;
 
 use crate::{BaseSystem, Board, initramfs};
 use imgbuild_base::{Arch, Tree};
+use imgbuild_formats::boot_partition::systemd_boot::KernelFiles;
+use imgbuild_formats::boot_partition::{
+    Choice, FIRST_START, INITRAMFS, KERNEL, VM_COMMAND_LINE, grub,
+};
 use imgbuild_formats::grub::GrubLoader;
 use options::command_line;
 use partition::BootPartition;
@@ -64,11 +64,19 @@ fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Resul
     if options.bios {
         loader = Some(bios::loader(&base.grub)?);
         files.put(bios::SCRIPT, options.overlays.bytes("vm/grub.cfg")?.clone());
-        files.put(bios::ENVIRONMENT, bios::first_environment());
-        files.put(FIRST_START, bios::start(KERNEL, INITRAMFS, &command_line)?);
+        let environment = grub::environment(&Choice::confirmed(0), FIRST_START, FIRST_START);
+        files.put(grub::ENVIRONMENT, environment);
+        files.put(
+            FIRST_START,
+            grub::start_file(KERNEL, INITRAMFS, &command_line)?,
+        );
     }
     uefi::put_programs(&mut files, base, options.arch)?;
-    files.put(uefi::FIRST_ENTRY, uefi::first_entry(&command_line));
+    let kernel = KernelFiles::Separate {
+        kernel: KERNEL,
+        initramfs: INITRAMFS,
+    };
+    uefi::put_first_entry(&mut files, kernel, &command_line);
     files.put(VM_COMMAND_LINE, format!("{command_line}\n"));
     files.put(KERNEL, base.kernel.image.clone());
     files.put(INITRAMFS, initramfs);
@@ -84,6 +92,7 @@ mod tests {
     use crate::{EfiPrograms, Overlays, testing};
     use bytes::Bytes;
     use imgbuild_base::{Epoch, TreePath};
+    use imgbuild_formats::boot_partition::raspberry_pi::start_file;
     use std::collections::BTreeMap;
 
     static NO_TREES: BTreeMap<String, Bytes> = BTreeMap::new();
@@ -127,7 +136,7 @@ mod tests {
         let start = text(FIRST_START);
         assert!(config.starts_with(&start) && start.ends_with("#\n"));
         let name = |ending| format!("store/{}.{ending}", "0".repeat(20));
-        let later = raspberry_pi_start(&name("img"), &name("img"), &name("txt"));
+        let later = start_file(&name("img"), &name("img"), &name("txt"));
         assert_eq!((start.len(), later.len()), (256, 256));
         assert!(text("cmdline.txt").ends_with(" imgbuild.wait=9\n"));
         assert_eq!(text("vmlinuz"), "kernel");

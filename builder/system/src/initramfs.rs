@@ -55,7 +55,7 @@ const COMMON_PARTS: [&str; 8] = [
 ];
 
 /// The parts of the script that only some images have, and the further commands that these use.
-const PARTS: [(Feature, &str, &[&str]); 2] = [
+const PARTS: [(Feature, &str, &[&str]); 3] = [
     (
         Feature::Verified,
         "verified",
@@ -64,8 +64,9 @@ const PARTS: [(Feature, &str, &[&str]); 2] = [
     (
         Feature::Encrypted,
         "encrypted",
-        &["cp", "head", "losetup", "stat", "stty"],
+        &["cp", "head", "losetup", "stat"],
     ),
+    (Feature::Encrypted, "unlock", &["stty"]),
 ];
 
 /// A single thread compresses it, and higher levels save less than 1 % of an image.

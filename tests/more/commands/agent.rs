@@ -1,12 +1,14 @@
-//! What a node's agent is told over a broken line, where there is no space, or by somebody who has got
-//! hold of the cluster's key and wants more than a deploy.
+//! A node's agent, without a boot.
+
+mod format;
+mod interrupted;
+mod machine;
+mod protocol;
 
 use crate::released::kept;
 use crate::support::nodes::systems::Node;
-use crate::support::{must, repository, scratch};
 use imgbuild_base::Digest;
 use imgbuild_operate::node::NodeState;
-use std::process::Command;
 
 /// None of it leaves anything on the boot partition.
 pub(crate) fn takes_only_what_is_right(node: &Node<'_>) {
@@ -73,28 +75,4 @@ pub(crate) fn released_agents_are_understood(node: &Node<'_>) {
         ask("keep 0", b"");
         assert_eq!(node.stored(), before);
     }
-}
-
-/// Whatever ends a call, and whenever: the next one finds nothing in its way and does all of it.
-#[test]
-fn a_call_may_end_at_any_moment() {
-    let dir = scratch();
-    let support = repository().join("tests/support/nodes/agent.sh");
-    let agent = repository().join("overlays/base/usr/lib/imgbuild/agent");
-    let mut unshare = Command::new("unshare");
-    unshare.args([
-        "--mount",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "--mount-proc",
-        "sh",
-    ]);
-    let said = must(unshare.arg(support).arg(dir.path()).arg(agent));
-    let wrong: Vec<&str> = said
-        .lines()
-        .filter(|line| !line.starts_with("done: "))
-        .collect();
-    assert!(wrong.is_empty(), "{wrong:#?}");
-    assert_eq!(said.lines().count(), 9, "{said}");
 }

@@ -4,8 +4,8 @@ use crate::support::nodes::systems::Node;
 
 /// A node whose peers are on or off sees which.
 pub(crate) fn names_the_members_that_do_not_answer(nodes: &mut [Node<'_>; 5]) {
-    let script = ". /usr/lib/imgbuild/page; members=$(other_members etcd-0); find_missing; \
-                  echo \"$total:$(and $connected):$(and $missing):$(addresses)\"";
+    let script = ". /usr/lib/imgbuild/network; find_missing \"$(other_members etcd-0)\"; \
+                  echo \"$total:$(join_with_and $connected):$(join_with_and $missing):$(addresses)\"";
     let await_page = |node: &Node<'_>, expected: &str| {
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
         loop {

@@ -189,10 +189,9 @@ fn copies_its_snapshots(site: &Site, node: &Node<'_>) {
         "for key in 1 2 3; do head -c 1000000 /dev/zero | tr '\\0' $key | etcdctl put $key; done";
     must_run(node, &["sh", "-c", put]);
     let script = fs_err::read_to_string(repository().join("overlays/etcd/snapshot")).unwrap();
-    let smaller =
-        script
-            .replacen("\nmost=4096\n", "\nmost=0\n", 1)
-            .replacen("\npart=64\n", "\npart=1\n", 1);
+    let smaller = script
+        .replacen("\nmax_single_mib=4096\n", "\nmax_single_mib=0\n", 1)
+        .replacen("\npart_mib=64\n", "\npart_mib=1\n", 1);
     let save = node.program_of("etcd-snapshot.service");
     std::thread::sleep(Duration::from_secs(1));
     let words: Vec<&str> = save.split(' ').collect();

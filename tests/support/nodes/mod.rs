@@ -4,5 +4,6 @@ pub mod first_year;
 pub mod key_holders;
 pub mod loopback;
 pub mod namespaces;
+pub mod sandbox;
 pub mod systems;
 pub mod writing_client;

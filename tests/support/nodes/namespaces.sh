@@ -1,3 +1,4 @@
+#!/bin/sh
 # Runs nodes without machines, so that they start within seconds: each one's real system, from its image, in
 # namespaces of this machine, with its own etcd, ssh server and agent. Arguments: an empty directory, the
 # router's address, and NAME=ADDRESS=DIR for each node, where DIR has the files of its boot partition.

@@ -31,6 +31,7 @@ if [ -s "$work/errors" ] || [ ! -s "$work/whole" ]; then
     echo "the undamaged image cannot be read: $(head -3 "$work/errors")"
     exit 1
 fi
+whole='' found=''
 slurp whole "$work/whole"
 
 unmountable=0 errors=0 right=0 wrong=0

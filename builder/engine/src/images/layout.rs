@@ -14,6 +14,7 @@ use imgbuild_base::{
     AnyError, ByteSize, ClusterName, Digest, Entry, Epoch, Failure, Hasher, Kind, Meta, Tree,
     TreePath,
 };
+use imgbuild_formats::boot_partition::LAYERS;
 use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::Guid;
 use imgbuild_formats::grub::GrubLoader;
@@ -81,9 +82,6 @@ pub struct Disk {
 /// What is free beside the space for a second system: for nodes' layers and lists of what belongs
 /// together.
 const SPARE: ByteSize = ByteSize::mib(16);
-
-/// The directory of the layers on the boot partition.
-const LAYERS: &str = "layers";
 
 /// What decides how a disk is arranged, besides what is on it.
 #[derive(Clone, Debug)]

@@ -10,6 +10,7 @@ use crate::realise::StepError;
 use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Hasher, NodeName, Tree};
 use imgbuild_cluster::{Composer, config};
 use imgbuild_formats::bmap;
+use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
 use imgbuild_recipe::resolved::{DiskSize, Encryption, Format, Node};
@@ -62,7 +63,7 @@ impl<'a> NodeDisk<'a> {
     ) -> Result<Self, NodeLayerError> {
         let tree = node_layer::compose(project, composer, node, &shared.outline, &shared.below)?;
         let seal = composer.seal(&tree);
-        let name = format!("20-{}-{}.squashfs", node.name, seal.short());
+        let name = format!("{NODE_LAYER_PREFIX}{}-{}.squashfs", node.name, seal.short());
         let mut key = Hasher::new();
         key.field(shared.key.as_bytes())
             .field(node.name.as_str())

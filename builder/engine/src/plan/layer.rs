@@ -10,6 +10,7 @@ use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StoredStep};
 use crate::steps::squash::LAYER;
 use imgbuild_base::{Arch, Digest};
+use imgbuild_formats::boot_partition::{BASE_LAYER, ETCD_LAYER, MODULES_LAYER};
 use imgbuild_store::{StepKey, VerifiedObject};
 use std::borrow::Cow;
 use std::fmt::Debug;
@@ -26,9 +27,9 @@ pub struct LayerName {
 
 impl LayerName {
     /// Must be the lowest: the initramfs of a signed or encrypted node runs programs from it.
-    pub const BASE: Self = Self::builtin("00-base", "operating system");
-    pub const MODULES: Self = Self::builtin("05-modules", "kernel modules");
-    pub const ETCD: Self = Self::builtin("10-etcd", "etcd");
+    pub const BASE: Self = Self::builtin(BASE_LAYER, "operating system");
+    pub const MODULES: Self = Self::builtin(MODULES_LAYER, "kernel modules");
+    pub const ETCD: Self = Self::builtin(ETCD_LAYER, "etcd");
 
     const fn builtin(prefix: &'static str, label: &'static str) -> Self {
         Self {

@@ -23,7 +23,7 @@ use content::DiskContent;
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, quoted, with_causes};
-use imgbuild_system::boot::{PI_COMMAND_LINE, VM_COMMAND_LINE};
+use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
 use preparation::{Preparation, unreadable_image};
 use std::io;

@@ -8,10 +8,11 @@
 //! directory, which they cannot create. And the trees are listed as further files of the kernel, because released
 //! versions drop unknown roles when they derive one generation from another.
 
-use super::new_generation::{GenerationFile, SHARED};
+use super::new_generation::GenerationFile;
 use crate::node::{FileRole, Loader, NodeState};
 use imgbuild_base::{Body, Digest, Hasher, Kind, Tree};
-use imgbuild_system::boot::{INITRAMFS, KERNEL, PI_COMMAND_LINE, raspberry_pi_start_with_prefix};
+use imgbuild_formats::boot_partition::raspberry_pi::start_file_with_prefix;
+use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE};
 
 /// Whether the node is a Raspberry Pi whose card was written with the trees of a different kernel.
 pub(super) fn are_needed(boot: &Tree, state: &NodeState) -> bool {
@@ -33,7 +34,7 @@ pub(super) fn boot_files(boot: &Tree, state: &NodeState) -> Vec<GenerationFile> 
         hasher.field(name).field(body.digest().as_bytes());
     }
     // Short, because the firmware's buffers for paths are (raspberrypi/firmware#1720).
-    let prefix = format!("{SHARED}/{:.8}-", hasher.finish().to_string());
+    let prefix = format!("{STORE}/{:.8}-", hasher.finish().to_string());
 
     let named = |body: Body, ending: &str| {
         let name = format!("{:.20}.{ending}", body.digest().to_string());
@@ -43,8 +44,7 @@ pub(super) fn boot_files(boot: &Tree, state: &NodeState) -> Vec<GenerationFile> 
     let kernel = named(built(KERNEL), "img");
     let initramfs = named(built(INITRAMFS), "img");
     let command_line = named(built(PI_COMMAND_LINE), "txt");
-    let start =
-        raspberry_pi_start_with_prefix(Some(&prefix), &kernel.0, &initramfs.0, &command_line.0);
+    let start = start_file_with_prefix(Some(&prefix), &kernel.0, &initramfs.0, &command_line.0);
     let start = named(Body::new(start), "cfg");
 
     let file = |role, name: &str, body: &Body| {
@@ -75,7 +75,7 @@ pub(super) fn boot_files(boot: &Tree, state: &NodeState) -> Vec<GenerationFile> 
 mod tests {
     use super::*;
     use imgbuild_base::{Epoch, Meta, TreePath};
-    use imgbuild_system::boot::raspberry_pi_start;
+    use imgbuild_formats::boot_partition::raspberry_pi::start_file;
     use std::collections::BTreeMap;
 
     const TREE: &str = "bcm2837-rpi-3-b-plus.dtb";
@@ -121,7 +121,7 @@ mod tests {
         let stored: BTreeMap<&str, String> =
             files.iter().map(|file| (&*file.path, text(file))).collect();
         let start = text(files.last().unwrap());
-        let factory = raspberry_pi_start(KERNEL, INITRAMFS, PI_COMMAND_LINE);
+        let factory = start_file(KERNEL, INITRAMFS, PI_COMMAND_LINE);
         assert_eq!(start.len(), factory.len());
         assert_eq!(start.lines().next(), factory.lines().next());
         let value = |key| {

@@ -19,6 +19,7 @@ pub(crate) mod run;
 mod versions;
 
 pub use changes::Effect;
+pub use new_generation::NewGeneration;
 pub use run::run;
 pub use versions::VersionChangeError;
 
@@ -30,7 +31,6 @@ use changes::Changes;
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::resolved;
-use new_generation::NewGeneration;
 use renewal::Renewal;
 use std::time::Duration;
 

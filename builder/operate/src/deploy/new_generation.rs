@@ -2,18 +2,15 @@
 
 use super::device_trees;
 use super::renewal::Renewal;
-use crate::node::{
-    BACK, CERTIFICATES, FileRole, Generation, Loader, NodeState, own_directory, own_layers,
-};
+use crate::node::{FileRole, Generation, Loader, NodeState, own_directory, own_layers};
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
 use imgbuild_engine::images::node_disk::NodeSystem;
-use imgbuild_system::boot::signed::UNIFIED_KERNEL;
-use imgbuild_system::boot::{
-    FIRST_START, INITRAMFS, KERNEL, KernelFiles, PI_COMMAND_LINE, VM_COMMAND_LINE, bios_start,
-    loader_entry, raspberry_pi_start,
+use imgbuild_formats::boot_partition::systemd_boot::{self, KernelFiles};
+use imgbuild_formats::boot_partition::{
+    CERTIFICATES_EXTENSION, FIRST_START, GenerationList, INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE,
+    UNIFIED_KERNEL, VM_COMMAND_LINE, grub, raspberry_pi, stored_path,
 };
-use std::fmt::Write as _;
 use std::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -27,7 +24,7 @@ pub(super) struct GenerationFile {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct NewGeneration {
+pub struct NewGeneration {
     /// The kernel and what belongs to it, where the node takes any, and the layers, lowest first.
     pub(super) parts: Vec<GenerationFile>,
     words: String,
@@ -39,7 +36,7 @@ pub(super) struct NewGeneration {
 
 impl NewGeneration {
     /// What was built, for a node that has some of it already.
-    pub(super) fn of_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
+    pub fn of_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
         let node = &system.node;
         for (user, &new) in &system.users {
             if let Some(&old) = state.users.get(user).filter(|old| **old != new) {
@@ -57,7 +54,7 @@ impl NewGeneration {
         let mut parts = Vec::new();
         let mut words = String::new();
         let mut add = |role, bytes: Bytes, ending| -> String {
-            let part = part(role, &Body::new(bytes), (SHARED, ending), state);
+            let part = part(role, &Body::new(bytes), (STORE, ending), state);
             parts.push(part.clone());
             part.path
         };
@@ -89,14 +86,16 @@ impl NewGeneration {
             words = String::from_utf8_lossy(&line).trim_end().to_owned();
             let command_line = add(FileRole::CommandLine, line, "txt");
             let start = match state.loader {
-                Loader::Firmware => Some(raspberry_pi_start(&kernel, &initramfs, &command_line)),
+                Loader::Firmware => {
+                    Some(raspberry_pi::start_file(&kernel, &initramfs, &command_line))
+                }
                 Loader::Grub => {
-                    let start = bios_start(&kernel, &initramfs, &words);
+                    let start = grub::start_file(&kernel, &initramfs, &words);
                     Some(start.map_err(|error| Failure::Other.error(with_causes(&error)))?)
                 }
                 // The disk may be moved to a machine with a BIOS.
                 Loader::SystemdBoot if state.files.contains_key(FIRST_START) => {
-                    bios_start(&kernel, &initramfs, &words).ok()
+                    grub::start_file(&kernel, &initramfs, &words).ok()
                 }
                 Loader::SystemdBoot | Loader::None => None,
             };
@@ -107,7 +106,7 @@ impl NewGeneration {
         if let Some((own, shared)) = system.layers.split_last() {
             let shared = shared.iter();
             parts.extend(
-                shared.map(|layer| part(FileRole::Layer, &layer.body, (SHARED, "squashfs"), state)),
+                shared.map(|layer| part(FileRole::Layer, &layer.body, (STORE, "squashfs"), state)),
             );
             parts.push(own_part(&own.body, "squashfs", state));
         }
@@ -130,11 +129,9 @@ impl NewGeneration {
                 path: path.clone(),
                 missing: None,
             });
-        let words = generation.words.split(' ');
-        let words = words.filter(|word| !is_own(word));
         Self {
             parts: parts.collect(),
-            words: words.collect::<Vec<_>>().join(" "),
+            words: systemd_boot::without_generation_options(&generation.words),
             is_back: true,
             is_renewal: false,
         }
@@ -147,7 +144,7 @@ impl NewGeneration {
         // A layer with all of the node's files replaces its own; one with certificates alone lies above it.
         let (kept, ending) = match renewal.is_whole {
             true => (shared.len(), "squashfs"),
-            false => (shared.len() + 1, CERTIFICATES),
+            false => (shared.len() + 1, CERTIFICATES_EXTENSION),
         };
         target.parts.truncate(kept);
         // Where no boot loader takes any kernel, it is none of the generation's parts.
@@ -195,7 +192,7 @@ impl NewGeneration {
     }
 
     /// What has to be sent.
-    pub(super) fn missing(&self) -> impl Iterator<Item = (&str, &Body)> {
+    pub fn missing(&self) -> impl Iterator<Item = (&str, &Body)> {
         let parts = self.parts.iter();
         parts.filter_map(|part| Some((part.path.as_str(), part.missing.as_ref()?)))
     }
@@ -211,25 +208,22 @@ impl NewGeneration {
         ByteSize::bytes(sizes.sum())
     }
 
-    /// The list of its files, which ends with its own digest.
-    pub(super) fn list(&self) -> String {
-        let mut text = String::new();
-        for GenerationFile {
-            role, digest, path, ..
-        } in &self.parts
-        {
-            // Writing to a string does not fail.
-            let _ = writeln!(text, "{} {digest} {path}", role.name());
-        }
-        if self.is_back {
-            text.push_str(&format!("{BACK} - -\n"));
-        }
-        let digest = Digest::of(text.as_bytes());
-        text + &format!("end {digest}\n")
+    /// The content of its list on the boot partition.
+    pub fn list(&self) -> String {
+        let list = GenerationList {
+            files: self
+                .parts
+                .iter()
+                .map(|part| (part.role, part.digest, part.path.clone()))
+                .collect(),
+            is_rollback: self.is_back,
+            release: None,
+        };
+        list.to_string()
     }
 
     /// The boot loader's entry for it.
-    pub(super) fn entry(&self, number: u32, trial: Duration) -> String {
+    pub fn entry(&self, number: u32, trial: Duration) -> String {
         let path = |role| {
             let part = self.parts.iter().find(|part| part.role == role);
             part.map(|part| part.path.as_str())
@@ -239,22 +233,10 @@ impl NewGeneration {
             Some(initramfs) => KernelFiles::Separate { kernel, initramfs },
             None => KernelFiles::Unified(kernel),
         };
-        let words = format!(
-            "{} imgbuild.generation={number} imgbuild.trial={}",
-            self.words,
-            trial.as_secs()
-        );
-        loader_entry(number, kernel, &words)
+        let options = systemd_boot::with_generation_options(&self.words, number, trial);
+        systemd_boot::entry(number, kernel, &options)
     }
 }
-
-/// Words that each generation gets again.
-fn is_own(word: &str) -> bool {
-    word.starts_with("imgbuild.generation=") || word.starts_with("imgbuild.trial=")
-}
-
-/// The directory of files that hold no keys.
-pub(super) const SHARED: &str = "store";
 
 fn own_part(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
     let directory = own_directory(state.protection.encryption);
@@ -271,13 +253,12 @@ fn part(
     let digest = body.digest();
     let mut files = state.files.iter();
     let there = files.find(|(_, file)| file.digest == digest);
-    let name = digest.to_string();
     GenerationFile {
         role,
         digest,
         path: match there {
             Some((path, _)) => path.clone(),
-            None => format!("{directory}/{}.{ending}", &name[..20]),
+            None => stored_path(directory, digest, ending),
         },
         missing: there.is_none().then(|| body.clone()),
     }
@@ -320,19 +301,6 @@ impl NewGeneration {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// The initramfs compares the last line with what `sha256sum` says of the others.
-    #[test]
-    fn a_list_ends_with_its_own_digest() {
-        let target = NewGeneration::for_tests(vec![GenerationFile::for_tests(
-            FileRole::Layer,
-            Digest::of(b"x"),
-        )]);
-        let list = target.list();
-        let (body, end) = list.split_at(list.find("end ").unwrap());
-        assert_eq!(body, format!("layer {} layer\n", Digest::of(b"x")));
-        assert_eq!(end, format!("end {}\n", Digest::of(body.as_bytes())));
-    }
 
     #[test]
     fn an_older_generation_gets_a_number_of_its_own() {

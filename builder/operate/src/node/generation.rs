@@ -1,6 +1,9 @@
 //! Generations as they lie on a node's boot partition, and what chooses between them.
 
 use imgbuild_base::Digest;
+use imgbuild_formats::boot_partition::{
+    BootAttempts, CERTIFICATES_EXTENSION, FileRole, ListedFile,
+};
 
 /// What chooses a generation when the node starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,77 +32,6 @@ impl Loader {
     }
 }
 
-/// What a file is in a generation. They are listed in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FileRole {
-    /// The kernel; in a unified kernel image, with its initramfs. A Raspberry Pi's device trees follow it.
-    Kernel,
-    /// Its initramfs, where that is its own file.
-    Initramfs,
-    /// Its command line, where that is its own file.
-    CommandLine,
-    /// What a loader without entries of its own is told to start all that.
-    Start,
-    /// A layer of the root file system; the lowest comes first.
-    Layer,
-}
-
-impl FileRole {
-    const ALL: [Self; 5] = [
-        Self::Kernel,
-        Self::Initramfs,
-        Self::CommandLine,
-        Self::Start,
-        Self::Layer,
-    ];
-
-    /// Its name in a generation's list.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Kernel => "kernel",
-            Self::Initramfs => "initramfs",
-            Self::CommandLine => "command-line",
-            Self::Start => "start",
-            Self::Layer => "layer",
-        }
-    }
-
-    /// Other lines of a list are none of its files.
-    pub(super) fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|role| role.name() == name)
-    }
-
-    /// What a file is that came with the image.
-    pub(super) fn of_first(path: &str) -> Option<Self> {
-        use imgbuild_system::boot::{
-            FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE,
-        };
-        match path {
-            KERNEL => Some(Self::Kernel),
-            INITRAMFS => Some(Self::Initramfs),
-            PI_COMMAND_LINE | VM_COMMAND_LINE => Some(Self::CommandLine),
-            FIRST_START => Some(Self::Start),
-            _ => match path.split_once('/')? {
-                ("layers", _) => Some(Self::Layer),
-                ("private", name) if name.starts_with("20-") => Some(Self::Layer),
-                ("EFI", _) => Some(Self::Kernel),
-                _ => None,
-            },
-        }
-    }
-}
-
-/// How often a generation may still be started before the one before it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BootAttempts {
-    /// It was confirmed as healthy.
-    Unlimited,
-    Some(u32),
-}
-
-/// Role, digest and path of a file.
-pub(crate) type ListedFile = (FileRole, Digest, String);
-
 /// A generation on a node's boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Generation {
@@ -113,13 +45,9 @@ pub struct Generation {
     pub is_back: bool,
 }
 
-/// How the path of a layer ends that has nothing but renewed certificates. It lies above the node's own
-/// layer, which an older imgbuild has made.
-pub(crate) const CERTIFICATES: &str = "certificates.squashfs";
-
 /// How many layers are the node's own, where `highest` is the path of the highest.
 pub(crate) fn own_layers(highest: &str) -> usize {
-    match highest.ends_with(CERTIFICATES) {
+    match highest.ends_with(CERTIFICATES_EXTENSION) {
         true => 2,
         false => 1,
     }

@@ -5,15 +5,17 @@ mod generation;
 mod held;
 mod keys;
 mod protection;
+mod protocol;
 mod signer;
 mod state;
 
-pub use generation::{BootAttempts, FileRole, Generation, Loader};
-pub(crate) use generation::{CERTIFICATES, own_layers};
+pub(crate) use generation::own_layers;
+pub use generation::{Generation, Loader};
+pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
-pub(crate) use state::BACK;
+pub use protocol::{PROTOCOL_VERSION, Refusal};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::Addresses;
@@ -37,12 +39,8 @@ const NOT_REACHED: i32 = 255;
 /// How long a small board may take from its first start until ssh works.
 pub const STARTS: Duration = Duration::from_secs(300);
 
-/// What an agent says to an action that it does not know, as older ones do.
-const UNKNOWN: [&str; 2] = ["does not know", "unknown command"];
-/// What it prints where the node is healthy.
+/// The agent's output for a healthy node.
 const WELL: &str = "well";
-/// Its reply while another process holds the node's lock.
-const HELD: &str = "is changing this node";
 
 /// How many bytes are sent before progress is told.
 const PIECE: usize = 256 << 10;
@@ -63,7 +61,11 @@ pub enum NodeError {
         said: String,
     },
     #[error("{node}: {said}")]
-    Refused { node: String, said: String },
+    Refused {
+        node: String,
+        kind: Refusal,
+        said: String,
+    },
     #[error("{node}: {source}")]
     Answer { node: String, source: StateError },
 }
@@ -97,7 +99,10 @@ impl NodeError {
                 "check that it is switched on, has started, and can be reached at port 22. Where its disk was \
                  written without `deploy = true` in [access], nothing answers there"
             }
-            Self::Refused { said, .. } if said.contains(HELD) => {
+            Self::Refused {
+                kind: Refusal::Busy,
+                ..
+            } => {
                 "wait for the end of that one, and do the same again. If it has lost its connection, the node \
                  notices within a minute"
             }
@@ -116,10 +121,13 @@ const STRANGER: &str = "Host key verification failed";
 impl NodeError {
     /// Whether the node's agent is older than the action.
     fn is_unknown(&self) -> bool {
-        let Self::Refused { said, .. } = self else {
-            return false;
-        };
-        UNKNOWN.iter().any(|unknown| said.contains(unknown))
+        matches!(
+            self,
+            Self::Refused {
+                kind: Refusal::UnknownAction,
+                ..
+            }
+        )
     }
 
     pub(crate) fn is_unknown_host_key(&self) -> bool {
@@ -471,20 +479,21 @@ impl<'a> RemoteNode<'a> {
     }
 
     fn judge(&self, output: &Output) -> Result<String, NodeError> {
-        let said = || {
-            let said = String::from_utf8_lossy(&output.stderr);
-            let said = said.trim().lines().last().unwrap_or("no error message");
-            said.to_owned()
-        };
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let said = protocol::error_message(&stderr).to_owned();
         let node = self.name.to_owned();
         match output.status.code() {
             Some(0) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
             Some(NOT_REACHED) => Err(NodeError::Unreachable {
                 node,
                 address: self.address,
-                said: said(),
+                said,
             }),
-            _ => Err(NodeError::Refused { node, said: said() }),
+            status => Err(NodeError::Refused {
+                node,
+                kind: Refusal::classify(status, &stderr),
+                said,
+            }),
         }
     }
 }

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use imgbuild_base::Digest;
+use imgbuild_formats::boot_partition::{PRIVATE, STORE};
 use imgbuild_formats::efi_variable::SignatureList;
 use imgbuild_pki::Certificate;
 use imgbuild_recipe::resolved::Encryption;
@@ -103,7 +104,7 @@ impl Protection {
 /// The directory into which a layer with a node's keys is put.
 pub(crate) const fn own_directory(encryption: Encryption) -> &'static str {
     match encryption {
-        Encryption::No => "store",
-        Encryption::Key | Encryption::Tpm2 => "private",
+        Encryption::No => STORE,
+        Encryption::Key | Encryption::Tpm2 => PRIVATE,
     }
 }

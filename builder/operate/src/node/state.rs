@@ -1,8 +1,13 @@
 //! What a node's agent prints, read.
 
-use super::generation::{BootAttempts, CERTIFICATES, FileRole, Generation, Loader};
+use super::generation::{Generation, Loader};
 use super::protection::Protection;
 use imgbuild_base::{Digest, Epoch};
+use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
+use imgbuild_formats::boot_partition::{
+    BASE_LAYER, BootAttempts, CERTIFICATES_EXTENSION, Choice, FileRole, NODE_LAYER_PREFIX,
+    ROLLBACK_LINE, next_generation,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +29,8 @@ pub struct StoredFile {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeState {
+    /// The agent's protocol version; 0 if it does not state one.
+    pub protocol: u32,
     pub running: u32,
     /// Whether it restarts unless it is confirmed as healthy.
     pub on_trial: bool,
@@ -94,6 +101,7 @@ impl NodeState {
                 ["running", generation] => {
                     state.running = generation.parse().map_err(|_| wrong())?;
                 }
+                ["protocol", version] => state.protocol = version.parse().map_err(|_| wrong())?,
                 ["trial"] => state.on_trial = true,
                 ["applying", generation] => state.applying = generation.parse().ok(),
                 ["kernel", version] => version.clone_into(&mut state.kernel),
@@ -103,18 +111,19 @@ impl NodeState {
                     // An older agent does not name the loader; only this one has entries.
                     state.loader = Loader::SystemdBoot;
                     // Other people's entries are none of ours.
-                    if let Some((generation, tries)) = entry_name(name) {
+                    if let Some((generation, tries)) = parse_entry_name(name) {
                         entries.push((generation, tries, options.join(" ")));
                     }
                 }
                 ["chosen", good, next, tries] => {
                     let [good, next, tries] = [good, next, tries].map(|word| word.parse().ok());
                     let good = good.ok_or_else(wrong)?;
-                    entries.push((good, BootAttempts::Unlimited, String::new()));
-                    if let (Some(next), Some(tries)) = (next, tries)
-                        && next != good
-                    {
-                        entries.push((next, BootAttempts::Some(tries), String::new()));
+                    let mut choice = Choice::confirmed(good);
+                    if let (Some(next), Some(tries)) = (next, tries) {
+                        (choice.next, choice.tries) = (next, tries);
+                    }
+                    for (generation, attempts) in choice.attempts() {
+                        entries.push((generation, attempts, String::new()));
                     }
                 }
                 ["file", digest, size, path] => {
@@ -124,7 +133,7 @@ impl NodeState {
                     };
                     state.files.insert(path.to_owned(), file);
                 }
-                ["part", generation, BACK, ..] => {
+                ["part", generation, ROLLBACK_LINE, ..] => {
                     back.extend(generation.parse::<u32>());
                 }
                 ["part", generation, role, digest, path] => {
@@ -193,12 +202,11 @@ impl NodeState {
     /// The generation that the next start is of.
     #[must_use]
     pub fn next(&self) -> u32 {
-        let may_start = |generation: &Generation| {
-            !matches!(generation.tries, None | Some(BootAttempts::Some(0)))
-        };
-        let mut newest = self.generations.iter().rev();
-        let next = newest.find(|(_, generation)| may_start(generation));
-        next.map_or(self.running, |(number, _)| *number)
+        let attempts = self
+            .generations
+            .iter()
+            .filter_map(|(number, generation)| Some((*number, generation.tries?)));
+        next_generation(attempts).unwrap_or(self.running)
     }
 
     /// The generation to roll back to from a new one: the one that runs, if it was confirmed as healthy.
@@ -236,7 +244,9 @@ impl NodeState {
             generation
                 .parts
                 .iter()
-                .filter(|(role, _, path)| *role == FileRole::Layer && !path.ends_with(CERTIFICATES))
+                .filter(|(role, _, path)| {
+                    *role == FileRole::Layer && !path.ends_with(CERTIFICATES_EXTENSION)
+                })
                 .map(|(.., path)| path.clone())
                 .collect()
         };
@@ -247,8 +257,12 @@ impl NodeState {
                 .unwrap_or_default()
         };
         let factory = of(0);
-        let has = |prefix: &str| factory.iter().any(|path| path.contains(prefix));
-        if !has("/00-") || !has("/20-") {
+        let has = |prefix: &str| {
+            factory
+                .iter()
+                .any(|path| path.contains(&format!("/{prefix}")))
+        };
+        if !has(BASE_LAYER) || !has(NODE_LAYER_PREFIX) {
             return false;
         }
         let used_later: Vec<String> = self
@@ -284,22 +298,6 @@ impl NodeState {
         parts.sort_by_key(|(role, ..)| *role);
         parts
     }
-}
-
-/// The line in a generation's list that marks a rollback to it.
-pub(crate) const BACK: &str = "back";
-
-/// `3.conf`, `3+2.conf`, `3+2-1.conf` (systemd-boot(7), "Boot counting").
-fn entry_name(name: &str) -> Option<(u32, BootAttempts)> {
-    let name = name.strip_suffix(".conf")?;
-    let (generation, tries) = match name.split_once('+') {
-        None => (name, BootAttempts::Unlimited),
-        Some((generation, counts)) => {
-            let left = counts.split('-').next()?;
-            (generation, BootAttempts::Some(left.parse().ok()?))
-        }
-    };
-    Some((generation.parse().ok()?, tries))
 }
 
 /// Reads what `sums` prints: the files of a layer by path, with digests, and links with targets.

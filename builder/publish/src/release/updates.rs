@@ -22,8 +22,9 @@ use imgbuild_attest::FileRecord;
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::images::shared_disk::SharedDisk;
-use imgbuild_system::boot::signed::UNIFIED_KERNEL;
-use imgbuild_system::boot::{INITRAMFS, KERNEL, PI_COMMAND_LINE, VM_COMMAND_LINE};
+use imgbuild_formats::boot_partition::{
+    INITRAMFS, KERNEL, PI_COMMAND_LINE, UNIFIED_KERNEL, VM_COMMAND_LINE,
+};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 

@@ -8,6 +8,7 @@ use imgbuild_attest::sbom::{Bom, identity};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Material, PublicKey, ReleasePath};
 use imgbuild_base::Digest;
 use imgbuild_engine::lock::Lock;
+use imgbuild_formats::boot_partition::is_node_layer;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks them; gives the manifest, if it can be read.
@@ -214,7 +215,8 @@ fn layers(manifest: &Manifest, problems: &mut Problems) {
                 Some(_) => problems.add(format!(
                     "{MANIFEST}: {path} in {name} differs from the file in the release"
                 )),
-                None if image.secret && path.starts_with("layers/20-") => {}
+                None if image.secret && path.strip_prefix("layers/").is_some_and(is_node_layer) => {
+                }
                 None => problems.add(format!(
                     "{MANIFEST}: {path} of {name} is not in the release"
                 )),

@@ -2,6 +2,7 @@
 # The answers that postfix's own script, which is written in Perl, finds where nobody can be asked
 # and the machine has no name yet. An answer of the recipe stays.
 set -e
+# shellcheck source=/dev/null
 . /usr/share/debconf/confmodule
 
 answer() {

@@ -4,6 +4,7 @@ use super::bios::BiosError;
 use crate::OverlayError;
 use crate::initramfs::InitramfsError;
 use imgbuild_base::Arch;
+use imgbuild_formats::boot_partition::grub::OptionError;
 use imgbuild_recipe::values::ConfigLine;
 
 #[derive(Debug, thiserror::Error)]
@@ -14,6 +15,8 @@ pub enum BootError {
     Initramfs(#[from] InitramfsError),
     #[error(transparent)]
     Bios(#[from] BiosError),
+    #[error(transparent)]
+    GrubOption(#[from] OptionError),
     #[error("no package contains {what}: add {package}")]
     Missing {
         what: &'static str,
@@ -43,9 +46,7 @@ impl BootError {
     pub const fn is_recipe_error(&self) -> bool {
         matches!(
             self,
-            Self::Bios(BiosError::Word(_))
-                | Self::NoDeviceTree { .. }
-                | Self::NoFirmwareFile { .. }
+            Self::GrubOption(_) | Self::NoDeviceTree { .. } | Self::NoFirmwareFile { .. }
         )
     }
 }

@@ -4,16 +4,17 @@
 //! The firmware verifies systemd-boot and the unified kernel image. The command line in that image has the root
 //! hashes of the shared layers, and the digest of the certificate that signs nodes' own layers.
 
-use super::partition::{BootPartition, INITRAMFS, KERNEL, STUB, VM_COMMAND_LINE};
-use super::uefi::{FIRST_ENTRY, KernelFiles, entry};
+use super::partition::{BootPartition, STUB};
+use super::uefi::put_first_entry;
 use imgbuild_base::{AnyError, Epoch, Failure, Hasher, Tree};
+use imgbuild_formats::boot_partition::systemd_boot::KernelFiles;
+use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, UNIFIED_KERNEL, VM_COMMAND_LINE};
 use imgbuild_formats::efi_variable::{KeyVariable, SignatureList, VariableUpdate};
 use imgbuild_formats::pe::EfiProgram;
 use imgbuild_formats::verity::{self, LayerSignature, Trailer};
 use imgbuild_pki::BootKeys;
 use std::error::Error;
 
-pub const UNIFIED_KERNEL: &str = "EFI/imgbuild/linux.efi";
 /// Where firmware looks for the boot loader, on amd64 and on arm64.
 pub const LOADERS: [&str; 2] = ["EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/BOOTAA64.EFI"];
 /// The db that systemd-boot enrols on a machine in setup mode.
@@ -68,10 +69,7 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
             files.put(path, program(loader, keys)?);
         }
     }
-    files.put(
-        FIRST_ENTRY,
-        entry(0, KernelFiles::Unified(UNIFIED_KERNEL), &words),
-    );
+    put_first_entry(&mut files, KernelFiles::Unified(UNIFIED_KERNEL), &words);
     files.put(VM_COMMAND_LINE, format!("{words}\n"));
     files.put("loader/loader.conf", LOADER_CONF);
     for (name, bytes) in enrolment(keys)? {

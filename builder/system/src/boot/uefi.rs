@@ -6,47 +6,20 @@
 //! vouches for the initramfs and the layers.
 
 use super::error::BootError;
-use super::partition::{BootPartition, INITRAMFS, KERNEL, STUB};
+use super::partition::{BootPartition, STUB};
 use crate::BaseSystem;
 use imgbuild_base::Arch;
+use imgbuild_formats::boot_partition::BootAttempts;
+use imgbuild_formats::boot_partition::systemd_boot::{KernelFiles, entry, entry_path};
 
-/// The entry of what the image came with.
-pub(super) const FIRST_ENTRY: &str = "loader/entries/0.conf";
-
-/// Where on the boot partition a kernel and its initramfs are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KernelFiles<'a> {
-    Separate {
-        kernel: &'a str,
-        initramfs: &'a str,
-    },
-    /// In one: with the cluster's own keys, and in images from before there was Secure Boot.
-    Unified(&'a str),
-}
-
-/// How systemd-boot starts a generation (UAPI.1 Boot Loader Specification, "Type #1"): the newest of
-/// those that still may be tried.
-#[must_use]
-pub fn entry(generation: u32, kernel: KernelFiles<'_>, command_line: &str) -> String {
-    let files = match kernel {
-        KernelFiles::Separate { kernel, initramfs } => {
-            format!("linux /{kernel}\ninitrd /{initramfs}")
-        }
-        KernelFiles::Unified(image) => format!("efi /{image}"),
-    };
-    format!(
-        "title Generation {generation}\nsort-key imgbuild\nversion {generation}\n{files}\n\
-         options {command_line}\n"
-    )
-}
-
-/// The entry of what the image comes with.
-pub(super) fn first_entry(command_line: &str) -> String {
-    let kernel = KernelFiles::Separate {
-        kernel: KERNEL,
-        initramfs: INITRAMFS,
-    };
-    entry(0, kernel, command_line)
+/// Adds the entry of generation 0.
+pub(super) fn put_first_entry(
+    files: &mut BootPartition,
+    kernel: KernelFiles<'_>,
+    command_line: &str,
+) {
+    let path = entry_path(0, BootAttempts::Unlimited);
+    files.put(&path, entry(0, kernel, command_line));
 }
 
 /// Puts the boot loader where firmware looks for it (UEFI 3.5.1.1).
@@ -76,29 +49,4 @@ pub(super) fn put_programs(
         None => files.put(first, programs.loader.clone()),
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_entry_names_what_there_is() {
-        let kernel = KernelFiles::Separate {
-            kernel: "store/a.img",
-            initramfs: "store/b.img",
-        };
-        let text = entry(3, kernel, "quiet a=b");
-        assert!(
-            text.ends_with(
-                "version 3\nlinux /store/a.img\ninitrd /store/b.img\noptions quiet a=b\n"
-            ),
-            "{text}"
-        );
-        let text = entry(4, KernelFiles::Unified("EFI/imgbuild/linux.efi"), "quiet");
-        assert!(
-            text.ends_with("\nefi /EFI/imgbuild/linux.efi\noptions quiet\n"),
-            "{text}"
-        );
-    }
 }

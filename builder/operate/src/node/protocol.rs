@@ -1,0 +1,80 @@
+//! The agent's protocol version, and the kinds of errors that it reports. See `docs/boot-partition.md`.
+
+/// The version that today's agent states. Agents that state none have version 0.
+pub const PROTOCOL_VERSION: u32 = 1;
+
+/// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
+const EXIT_UNKNOWN_ACTION: i32 = 64;
+const EXIT_BUSY: i32 = 75;
+
+/// Agents of version 0 exit with 1 for every error, so only their messages distinguish the kinds.
+const LEGACY_UNKNOWN_ACTION: [&str; 2] = ["does not know", "unknown command"];
+const LEGACY_BUSY: &str = "is changing this node";
+
+/// The reason why an agent failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The agent is older than the action.
+    UnknownAction,
+    /// Another process holds the node.
+    Busy,
+    Other,
+}
+
+impl Refusal {
+    /// Classifies a failed call by its exit status and standard error.
+    pub fn classify(status: Option<i32>, stderr: &str) -> Self {
+        if stderr.lines().any(is_version_line) {
+            return match status {
+                Some(EXIT_UNKNOWN_ACTION) => Self::UnknownAction,
+                Some(EXIT_BUSY) => Self::Busy,
+                _ => Self::Other,
+            };
+        }
+        let message = error_message(stderr);
+        if LEGACY_UNKNOWN_ACTION
+            .iter()
+            .any(|words| message.contains(words))
+        {
+            Self::UnknownAction
+        } else if message.contains(LEGACY_BUSY) {
+            Self::Busy
+        } else {
+            Self::Other
+        }
+    }
+}
+
+fn is_version_line(line: &str) -> bool {
+    line.strip_prefix("protocol ")
+        .is_some_and(|version| version.parse::<u32>().is_ok())
+}
+
+/// The last message on the standard error of ssh or the agent.
+pub(super) fn error_message(stderr: &str) -> &str {
+    stderr
+        .lines()
+        .map(str::trim)
+        .rfind(|line| !line.is_empty() && !is_version_line(line))
+        .unwrap_or("no error message")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_of_a_versioned_agent_are_not_interpreted() {
+        let classify = |status, text| Refusal::classify(Some(status), text);
+        let from_etcdutl = "protocol 1\nError: unknown command \"restore\"\n";
+        assert_eq!(classify(1, from_etcdutl), Refusal::Other);
+        assert_eq!(classify(64, "protocol 2\nno\n"), Refusal::UnknownAction);
+        assert_eq!(classify(75, "protocol 2\nno\n"), Refusal::Busy);
+    }
+
+    #[test]
+    fn version_line_is_not_an_error_message() {
+        assert_eq!(error_message("protocol 1\nfirst\nlast\n\n"), "last");
+        assert_eq!(error_message("protocol 1\n"), "no error message");
+    }
+}

@@ -1,0 +1,146 @@
+//! A node's agent and boot partition without the rest of a node. See `sandbox.sh`.
+
+use crate::support::fixtures::inputs::files_below;
+use crate::support::{must, repository, scratch};
+use imgbuild_operate::node::NodeState;
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::PathBuf;
+use std::process::{Child, Command, Output, Stdio};
+
+pub const AGENT: &str = "/usr/lib/imgbuild/agent";
+pub const BOOT: &str = "/run/initramfs/boot";
+
+/// File contents by relative path.
+pub type Files = BTreeMap<String, Vec<u8>>;
+
+pub struct Sandbox {
+    /// Keeps the mount namespace alive.
+    holder: Child,
+    dir: tempfile::TempDir,
+    /// The command that [`Self::call`] runs.
+    pub agent: String,
+}
+
+impl Sandbox {
+    pub fn new(boot: &Files) -> Self {
+        let dir = scratch();
+        for (path, content) in boot {
+            let path = dir.path().join("boot").join(path);
+            fs_err::create_dir_all(path.parent().unwrap()).unwrap();
+            fs_err::write(path, content).unwrap();
+        }
+        let mut holder = Command::new("unshare")
+            .args(["--mount", "sh"])
+            .arg(repository().join("tests/support/nodes/sandbox.sh"))
+            .arg(dir.path())
+            .arg(repository().join("overlays"))
+            .arg(repository().join("tests/released"))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut line = String::new();
+        let mut stdout = BufReader::new(holder.stdout.take().unwrap());
+        stdout.read_line(&mut line).unwrap();
+        assert_eq!(line, "ready\n");
+        let agent = AGENT.to_owned();
+        Self { holder, dir, agent }
+    }
+
+    fn root(&self) -> PathBuf {
+        self.dir.path().join("node/root")
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args(["--mount", "--target", &self.holder.id().to_string()]);
+        command.arg("chroot").arg(self.root());
+        command
+    }
+
+    /// The path by which this process reaches an absolute path in the sandbox.
+    pub fn path(&self, path: &str) -> PathBuf {
+        format!(
+            "/proc/{}/root{}{path}",
+            self.holder.id(),
+            self.root().display()
+        )
+        .into()
+    }
+
+    pub fn read(&self, path: &str) -> String {
+        fs_err::read_to_string(self.path(path)).unwrap()
+    }
+
+    pub fn write(&self, path: &str, content: &str) {
+        let path = self.path(path);
+        fs_err::create_dir_all(path.parent().unwrap()).unwrap();
+        fs_err::write(path, content).unwrap();
+    }
+
+    /// Reads a text file of the boot partition.
+    pub fn boot_file(&self, path: &str) -> String {
+        self.read(&format!("{BOOT}/{path}"))
+    }
+
+    pub fn files(&self, dir: &str) -> Files {
+        let dir = self.path(dir);
+        files_below(&dir)
+            .into_iter()
+            .map(|file| {
+                let name = file.strip_prefix(&dir).unwrap().display().to_string();
+                (name, fs_err::read(file).unwrap())
+            })
+            .collect()
+    }
+
+    /// Runs a script, which must succeed.
+    pub fn sh(&self, script: &str) -> String {
+        must(self.command().args(["sh", "-c", script]))
+    }
+
+    /// Runs a script in the boot partition's directory, with the partition writable.
+    pub fn edit_boot(&self, script: &str) {
+        self.sh(&format!(
+            "set -e; mount -o remount,rw {BOOT}; cd {BOOT}; {script}; mount -o remount,ro {BOOT}"
+        ));
+    }
+
+    /// Calls the agent as sshd does, through the command `wrapper`.
+    pub fn try_call(&self, wrapper: &[&str], action: &str, input: &[u8]) -> Output {
+        let mut child = self
+            .command()
+            .args(wrapper)
+            .arg(&self.agent)
+            .env("SSH_ORIGINAL_COMMAND", action)
+            .env("SSH_CONNECTION", "127.0.0.1 50000 127.0.0.1 22")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        // The agent may exit without reading.
+        let _ = child.stdin.take().unwrap().write_all(input);
+        child.wait_with_output().unwrap()
+    }
+
+    /// Calls the agent, which must succeed.
+    pub fn call(&self, action: &str, input: impl AsRef<[u8]>) -> String {
+        let output = self.try_call(&[], action, input.as_ref());
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{} {action}: {stderr}", self.agent);
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    pub fn state(&self) -> NodeState {
+        NodeState::parse(&self.call("state", "")).unwrap()
+    }
+}
+
+impl Drop for Sandbox {
+    fn drop(&mut self) {
+        // This closes its standard input first.
+        let _ = self.holder.wait();
+    }
+}
