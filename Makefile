@@ -1,5 +1,5 @@
-# make                          build imgbuild (release) as target/release/imgbuild
-# make images RECIPE=pi-2node   build the program and all images of a recipe
+# make                          build imgbuild, optimised, as target/release/imgbuild
+# make images RECIPE=pi-2node   compile the program quickly, and build all images of a recipe
 # make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
 # make test-more                all other tests that a change has to pass
 # make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all
@@ -15,6 +15,7 @@
 RECIPE ?= pi-2node
 CARGO ?= cargo
 IMGBUILD = target/release/imgbuild
+QUICK = target/debug/imgbuild
 
 # Debian and Ubuntu packages that the tests use. Building needs none of them.
 TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debian-archive-keyring dosfstools dpkg e2fsprogs fdisk file \
@@ -30,7 +31,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler efito
 LONG_PACKAGES = buildah containerd containernetworking-plugins runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs bench dist dist-test docs book recording clean
 
 all: build
 
@@ -47,8 +48,12 @@ install: $(if $(wildcard $(IMGBUILD)),,build)
 	  file="$(DESTDIR)$(PREFIX)/share/$${shell#*:}"; mkdir -p "$${file%/*}"; \
 	  $(IMGBUILD) completions "$${shell%%:*}" >"$$file" || exit 1; done
 
-images: build
-	$(IMGBUILD) --recipe $(RECIPE)
+# Optimising the whole program takes minutes, and saves seconds in a build of images.
+quick:
+	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-0} $(CARGO) build --locked --bin imgbuild
+
+images: quick
+	$(QUICK) --recipe $(RECIPE)
 
 # One thread more than there are processors, because tests often wait for a disk or a machine.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(nproc) + 1)))
@@ -113,24 +118,22 @@ check-docs:
 	  fresh docs/output.md --output; \
 	  fresh docs/output.schema.json "--output --schema"
 
-# Of the program as releases optimise it.
-bench:
-	$(CARGO) build --profile dist --locked --bin imgbuild
-	bash benches/run target/dist/imgbuild
+bench: build
+	bash benches/run $(IMGBUILD)
 
 dist:
 	CARGO=$(CARGO) packaging/dist
 
 dist-test: dist test-packages
 	IMGBUILD_DIST_BINARY=$$(realpath dist/imgbuild-*-$$(uname -m)) \
-	  $(CARGO) test --workspace --locked --test commands dist::
+	  $(CARGO) test --workspace --locked --test more_commands dist::
 
 # The committed copies of what the program says of itself, which a test compares; then the book.
-docs: build
-	$(IMGBUILD) reference > docs/recipe-reference.md
-	$(IMGBUILD) reference --schema > docs/recipe.schema.json
-	$(IMGBUILD) reference --output > docs/output.md
-	$(IMGBUILD) reference --output --schema > docs/output.schema.json
+docs: quick
+	$(QUICK) reference > docs/recipe-reference.md
+	$(QUICK) reference --schema > docs/recipe.schema.json
+	$(QUICK) reference --output > docs/output.md
+	$(QUICK) reference --output --schema > docs/output.schema.json
 	@$(MAKE) --no-print-directory book
 
 # The book alone, which needs no Rust.

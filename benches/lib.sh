@@ -96,13 +96,37 @@ best_build() { # PREPARE RECIPE OUT
 allocated() { du -B1 -c --apparent-size "$@" | tail -n1 | cut -f1; } # FILE...
 on_disk() { du -B1 -c "$@" | tail -n1 | cut -f1; }                   # FILE...
 
+# Runs a measurement with the processor's SHA instructions, if it has them, and then without. The floor
+# needs no such switch: neither liblzma nor mksquashfs uses these instructions.
+with_and_without_sha() { # COMMAND...
+  if grep -qwE 'sha_ni|sha2' /proc/cpuinfo; then
+    echo " with SHA instructions"
+    IMGBUILD_SHA_INSTRUCTIONS=on "$@"
+    echo " with SHA instructions switched off"
+    IMGBUILD_SHA_INSTRUCTIONS=off "$@"
+  else
+    echo " this processor has no SHA instructions"
+    "$@"
+  fi
+}
+
+measure_first_builds() { # RECIPE
+  prepare "$1"
+  # The floor takes its trees from a store with this recipe alone.
+  cold_store
+  build "$1" "$dir/out"
+  sizes "$1"
+  measure_floor "$1"
+  with_and_without_sha measure_cold "$1"
+}
+
 measure_cold() { # RECIPE
   cold_store
   local before
   before=$(on_disk "$dir/store/objects")
   best_build cold_store "$1" "$dir/out"
   report "first build"
-  cold=$wall
+  ratio "first build / floor" "$wall" "$floor_sum"
   local kept images
   kept=$(($(on_disk "$dir/store/objects") - before))
   images=$(on_disk "$dir"/out/*.img)
@@ -158,7 +182,7 @@ sizes() { # RECIPE
 
 # One address is changed back and forth, beside a copy of the lock.
 change_address() {
-  turn=$((turn + 1))
+  turn=$((${turn:-0} % 100 + 1))
   sed "0,/10\.40\.0\.10/! s/10\.40\.0\.12/10.40.0.$((100 + turn))/" \
     "$dir/recipes/vm-3node.toml" >"$dir/recipes/changed.toml"
   cp "$dir/recipes/vm-3node.lock" "$dir/recipes/changed.lock"
@@ -170,7 +194,9 @@ measure_warm() {
   build vm-3node "$dir/out"
   best_build nothing vm-3node "$dir/out"
   report "nothing changed"
-  turn=0
+}
+
+measure_changed() {
   change_address
   build changed "$dir/out-changed"
   best_build change_address changed "$dir/out-changed"

@@ -1,13 +1,14 @@
 use imgbuild_base::Digest;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::str::FromStr;
 
 /// Where a file is in a release: a name, or a directory and a name, joined by a slash.
 ///
 /// Each part is 1 to 200 of `A-Z a-z 0-9 . _ + -`, the first neither a dot nor a minus. So a
 /// path never leaves the release, is not hidden, and stands in sums, URLs and shells as it is.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(try_from = "String", into = "String")]
 pub struct ReleasePath(String);
 
@@ -69,12 +70,6 @@ impl TryFrom<String> for ReleasePath {
 impl From<ReleasePath> for String {
     fn from(path: ReleasePath) -> Self {
         path.0
-    }
-}
-
-impl fmt::Display for ReleasePath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,8 +1,10 @@
 //! The words every other crate speaks.
 //!
-//! - [`Digest`]: a SHA-256; [`Hasher`] and [`Hashed`] compute one while bytes stream by.
+//! - [`Digest`]: a SHA-256; [`Hasher`] and [`Hashed`] compute one while bytes stream by, and
+//!   [`SparseHasher`] computes that of a disk.
 //! - [`Arch`]: the machine architectures an image can be built for.
-//! - [`HostName`], [`NodeName`], [`ClusterName`]: checked names.
+//! - [`HostName`], [`NodeName`], [`ClusterName`], [`PackageName`]: checked names.
+//! - [`EtcdVersion`], [`KeyKind`]: values that recipes pass on to other crates.
 //! - [`TreePath`]: a normalised path inside an image; [`Tree`]: files with owners, modes and
 //!   [`FileCapabilities`].
 //! - [`ByteSize`], [`Epoch`]: sizes and the one instant that stands for "now" in every output.
@@ -21,31 +23,37 @@ mod count;
 mod date;
 mod digest;
 mod epoch;
+mod etcd;
 pub mod event;
 mod failure;
 mod hashed;
+mod key_kind;
 mod name;
+mod package;
 mod path;
 mod shell;
 mod size;
 pub mod tree;
 mod untrusted;
-mod zeroed;
 
 pub use arch::{Arch, ArchError};
 pub use bounded::{Bounded, TooLarge};
 pub use capabilities::FileCapabilities;
 pub use count::counted;
 pub use date::date;
-pub use digest::{Digest, DigestError, Hasher, SavedHasher};
+pub use digest::{
+    Digest, DigestError, Hasher, SavedHasher, SparseHasher, disable_sha_instructions,
+};
 pub use epoch::{Epoch, EpochError};
+pub use etcd::{EtcdNote, EtcdVersion, EtcdVersionError};
 pub use event::{Event, Events};
 pub use failure::{AnyError, Classified, ErrorClass, Failure, is_full, with_causes};
 pub use hashed::Hashed;
+pub use key_kind::KeyKind;
 pub use name::{ClusterName, HostName, NameError, NodeName};
+pub use package::{PackageName, PackageNameError, PackageOrigin, Pocket};
 pub use path::{PathError, TreePath};
 pub use shell::quoted;
 pub use size::{ByteSize, SizeError};
 pub use tree::{Body, Entry, Kind, Meta, Tree};
 pub use untrusted::{Untrusted, visible_in_place, visible_json};
-pub use zeroed::resize_zeroed;

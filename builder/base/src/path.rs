@@ -8,7 +8,7 @@ use std::str::FromStr;
 ///
 /// The order is by component, so that everything below a directory follows it at once and
 /// siblings stand in the order of their bytes.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct TreePath(String);
 
 /// Why a text is not a path inside an image.
@@ -125,12 +125,6 @@ impl Ord for TreePath {
 impl PartialOrd for TreePath {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
-    }
-}
-
-impl fmt::Display for TreePath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

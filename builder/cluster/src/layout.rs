@@ -25,7 +25,7 @@ use imgbuild_pki::{
 };
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
-    API_SERVER, ClusterRole, FilePair, HEALTHCHECK, KeyKind, LeafPki, Node, NodePki, PkiAuthority,
+    API_SERVER, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki, PkiAuthority,
     PkiClient, PkiLayout, PkiServer, ROOT,
 };
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
@@ -107,21 +107,11 @@ pub(crate) fn authority(
     let spec = AuthoritySpec {
         label: KeyLabel::new(["ca", "etcd"]),
         common_name: (*common_name).to_owned(),
-        kind: kind(*key),
+        kind: *key,
         generation,
         validity: Validity::starting(epoch, *days)?,
     };
     Ok(Authority::derive(secret, &spec)?)
-}
-
-/// A recipe's kind of key as the crate that makes it names it.
-const fn kind(key: KeyKind) -> imgbuild_pki::KeyKind {
-    match key {
-        KeyKind::P256 => imgbuild_pki::KeyKind::P256,
-        KeyKind::Rsa2048 => imgbuild_pki::KeyKind::Rsa2048,
-        KeyKind::Rsa4096 => imgbuild_pki::KeyKind::Rsa4096,
-        KeyKind::Ed25519 => imgbuild_pki::KeyKind::Ed25519,
-    }
 }
 
 /// What every certificate of a cluster is issued with.
@@ -167,7 +157,7 @@ impl IssueContext<'_> {
             organisation: subject.organisation.map(str::to_owned),
             names: subject.names,
             usage: subject.usage,
-            kind: kind(leaf.key),
+            kind: leaf.key,
             generation: leaf.generation + self.issuance.keys.exchanged,
             validity: self.validity(leaf)?,
         };

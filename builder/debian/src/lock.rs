@@ -3,7 +3,7 @@
 
 use crate::relation::PackageName;
 use crate::version::Version;
-use imgbuild_base::{Arch, ByteSize, Digest, TreePath};
+use imgbuild_base::{Arch, ByteSize, Digest, PackageOrigin, TreePath};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -19,7 +19,7 @@ pub struct LockNameError {
 macro_rules! archive_name {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
-        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
         #[serde(try_from = "String", into = "String")]
         pub struct $name(String);
 
@@ -53,12 +53,6 @@ macro_rules! archive_name {
         impl From<$name> for String {
             fn from(name: $name) -> Self {
                 name.0
-            }
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(&self.0)
             }
         }
     };
@@ -145,6 +139,12 @@ pub struct LockedPackage {
     /// The size of the .deb in bytes.
     pub size: ByteSize,
     pub sha256: Digest,
+}
+
+impl LockedPackage {
+    pub fn origin(&self) -> PackageOrigin<'_> {
+        PackageOrigin::of_suite(self.suite.as_str())
+    }
 }
 
 #[cfg(test)]

@@ -4,23 +4,11 @@
 //! separated by `|`. Fields are kept as they stand in an index and parsed when asked for.
 
 use crate::version::{Version, VersionError};
-use imgbuild_base::Arch;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use imgbuild_base::{Arch, PackageNameError};
 use std::fmt;
 use std::str::FromStr;
 
-/// The name of a package: at least two of `a-z 0-9 + - .`, beginning with a letter or digit
-/// (Debian Policy 5.6.1).
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PackageName(String);
-
-impl PackageName {
-    /// The name as text.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
+pub use imgbuild_base::PackageName;
 
 impl From<&PackageName> for Dependency {
     /// Any version of the package.
@@ -34,53 +22,10 @@ impl From<&PackageName> for Dependency {
     }
 }
 
-impl FromStr for PackageName {
-    type Err = RelationError;
-
-    fn from_str(text: &str) -> Result<Self, RelationError> {
-        let plain = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-        let bytes = text.as_bytes();
-        let fine = bytes.len() >= 2
-            && plain(&bytes[0])
-            && bytes
-                .iter()
-                .all(|byte| plain(byte) || b"+-.".contains(byte));
-        if fine {
-            return Ok(Self(text.to_owned()));
-        }
-        Err(RelationError::Name(text.to_owned()))
-    }
-}
-
-impl fmt::Display for PackageName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
-
-impl fmt::Debug for PackageName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&self.0, f)
-    }
-}
-
-impl Serialize for PackageName {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for PackageName {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(from)?;
-        text.parse().map_err(serde::de::Error::custom)
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RelationError {
-    #[error("{0:?} is not the name of a package: expected two or more of a-z 0-9 + - .")]
-    Name(String),
+    #[error(transparent)]
+    Name(#[from] PackageNameError),
     #[error("in the relation {relation:?}: {source}")]
     Version {
         relation: String,

@@ -1,7 +1,8 @@
 use crate::elf::{self, ElfError};
-use crate::version::EtcdVersion;
 use bytes::Bytes;
-use imgbuild_base::{Arch, Body, Digest, Entry, Epoch, Kind, Meta, PathError, Tree, TreePath};
+use imgbuild_base::{
+    Arch, Body, Digest, Entry, Epoch, EtcdNote, EtcdVersion, Kind, Meta, PathError, Tree, TreePath,
+};
 use imgbuild_golang::{BuildInfo, GoVersion, H1};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -11,9 +12,6 @@ pub const PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 
 /// The time of programs that name none: that of the files in Go's modules, 1980-01-01.
 const UNDATED: Epoch = Epoch::from_u32(315_532_800);
-
-/// Where the note of their origin is in a layer.
-pub const NOTE: &str = "usr/share/doc/imgbuild/etcd-origin.json";
 
 /// What binaries were made from. It holds nothing that differs between two builds of one lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,7 +161,7 @@ impl EtcdBinaries {
         serde_json::to_string_pretty(&note).map_or_else(|error| error.to_string(), |t| t + "\n")
     }
 
-    /// The programs in `dir` (0755) and the note at [`NOTE`], all of root's and of time `epoch`.
+    /// The programs in `dir` (0755) and the note at [`EtcdNote::PATH`], all of root's and of time `epoch`.
     ///
     /// # Errors
     /// [`PathError`] never in practice: it needs a `dir` whose name is too long.
@@ -177,7 +175,7 @@ impl EtcdBinaries {
             tree.put(dir.join(name)?, entry);
         }
         let meta = Meta::root(0o644, epoch);
-        tree.put_file(TreePath::new(NOTE)?, meta, self.note());
+        tree.put_file(TreePath::new(EtcdNote::PATH)?, meta, self.note());
         Ok(tree)
     }
 }
@@ -189,7 +187,7 @@ mod tests {
 
     fn origin() -> BinaryOrigin {
         BinaryOrigin::Release {
-            version: EtcdVersion::DEFAULT,
+            version: EtcdVersion::new(3, 6, 16),
             archive: "etcd-v3.6.16-linux-arm64.tar.gz".to_owned(),
             sha256: Digest::of(b"archive"),
         }
@@ -212,7 +210,10 @@ mod tests {
             let entry = tree.at(&format!("usr/local/bin/{name}")).unwrap();
             assert_eq!(entry.meta, Meta::root(0o755, Epoch::from_u32(7)));
         }
-        let note: serde_json::Value = serde_json::from_slice(tree.file(NOTE).unwrap()).unwrap();
+        let noted: EtcdNote = serde_json::from_slice(tree.file(EtcdNote::PATH).unwrap()).unwrap();
+        assert_eq!(noted.upstream_version(), Some(EtcdVersion::new(3, 6, 16)));
+        let note: serde_json::Value =
+            serde_json::from_slice(tree.file(EtcdNote::PATH).unwrap()).unwrap();
         assert_eq!(note["origin"]["source"], "release");
         assert_eq!(note["origin"]["version"], "3.6.16");
         let digest = Digest::of(&program(Arch::Arm64, true)).to_string();

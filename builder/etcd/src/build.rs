@@ -7,8 +7,7 @@
 //! case.
 
 use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries};
-use crate::version::EtcdVersion;
-use imgbuild_base::Arch;
+use imgbuild_base::{Arch, EtcdVersion};
 use imgbuild_golang::{Compiled, GoLock, ResolveRequest};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -89,7 +88,7 @@ mod tests {
 
     #[test]
     fn the_request_names_every_program() {
-        let modules = modules(EtcdVersion::DEFAULT);
+        let modules = modules(EtcdVersion::new(3, 6, 16));
         let request = request(&modules);
         assert!(
             crate::PROGRAMS

@@ -5,9 +5,8 @@
 //! TLS; from then on only the digest in the lock counts, and any location will do.
 
 use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
-use crate::version::EtcdVersion;
 use bytes::Bytes;
-use imgbuild_base::{Arch, Digest, TreePath, with_causes};
+use imgbuild_base::{Arch, Digest, EtcdVersion, TreePath, with_causes};
 use imgbuild_golang::Fetch;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -307,7 +306,7 @@ mod tests {
 
     fn lock(bytes: &[u8]) -> ReleaseLock {
         ReleaseLock {
-            version: EtcdVersion::DEFAULT,
+            version: EtcdVersion::new(3, 6, 16),
             archives: [(Arch::Arm64, Digest::of(bytes))].into(),
         }
     }
@@ -378,7 +377,7 @@ mod tests {
             let text = format!("{digest}  {TOP}.tar.gz\n{digest}  other.zip\n");
             Ok(fs_err::write(to, text)?)
         };
-        let version = EtcdVersion::DEFAULT;
+        let version = EtcdVersion::new(3, 6, 16);
         let upstream = Locations::upstream();
         let get = |arches: &[Arch], locations: &Locations| {
             resolve(version, arches, locations, &fetch, dir.path())
@@ -400,14 +399,14 @@ mod tests {
 
     #[test]
     fn locations_are_laid_out_as_upstreams() {
-        let urls = Locations::at(["http://mirror/etcd/"]).urls(EtcdVersion::DEFAULT, "x");
+        let urls = Locations::at(["http://mirror/etcd/"]).urls(EtcdVersion::new(3, 6, 16), "x");
         assert_eq!(urls, ["http://mirror/etcd/v3.6.16/x"]);
     }
 
     proptest! {
         #[test]
         fn any_sums_are_read_or_refused(text in "([0-9a-f]{62,65}[ *]{1,3}[a-z./]{0,5}\n){0,3}.{0,20}") {
-            let _ = parse_sums(EtcdVersion::DEFAULT, &text);
+            let _ = parse_sums(EtcdVersion::new(3, 6, 16), &text);
         }
 
         #[test]

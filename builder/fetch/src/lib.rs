@@ -6,7 +6,7 @@
 //!
 //! - A [`Location`] is one place: an `http`, `https` or `file` URL, or an absolute path.
 //! - [`mirrors`] makes the ordered list of Debian's mirrors.
-//! - An [`FetchItem`] is one file wanted: its digest, its length, its places.
+//! - A [`FetchItem`] is one file wanted: its digest, its length, its places.
 //! - A [`Fetcher`] fetches many items side by side into a [`Sink`], which the caller plugs into
 //!   its store; [`Fetcher::fetch_bytes`] keeps small ones in memory.
 //! - [`Fetcher::get_unpinned`] is for the one kind of file that no digest is known of, a signed

@@ -12,36 +12,62 @@ pub use check::{MapError, check};
 use crate::disk::{DiskImage, DiskWindow};
 use imgbuild_base::Digest;
 use rayon::prelude::*;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::num::NonZeroU32;
 
 /// Bytes in a block, as in every map that bmap-tools makes.
 const BLOCK: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not zero");
 
-/// The block map of each image. What several images hold is hashed once.
-#[must_use]
+/// The checksums of the long ranges in earlier maps, by a key of their content.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RangeDigests(BTreeMap<Digest, Digest>);
+
+/// Shorter ranges are not worth remembering.
+const LONG_RANGE: u64 = 1 << 20;
+
+/// The block map of each image. Ranges that several images share are hashed once.
 pub fn maps(images: &[&DiskImage]) -> Vec<String> {
+    maps_reusing(images, &RangeDigests::default()).0
+}
+
+/// Like [`maps`], but does not hash the ranges in `known` again. Also returns those to keep for the next call.
+pub fn maps_reusing(images: &[&DiskImage], known: &RangeDigests) -> (Vec<String>, RangeDigests) {
     let block = u64::from(BLOCK.get());
     let ranges: Vec<_> = images
         .iter()
         .map(|image| image.mapped_blocks(BLOCK))
         .collect();
-    let mut distinct: Vec<DiskWindow<'_>> = Vec::new();
+    let mut distinct: Vec<(DiskWindow<'_>, Option<Digest>)> = Vec::new();
     let mut places = Vec::with_capacity(images.len());
     for (image, ranges) in images.iter().zip(&ranges) {
         let windows = ranges.iter().map(|range| {
-            let window = image.window(range.start * block..range.end * block);
-            let known = distinct.iter().position(|other| *other == window);
-            known.unwrap_or_else(|| {
-                distinct.push(window);
+            let bytes = range.start * block..(range.end * block).min(image.size().get());
+            let window = image.window(bytes.clone());
+            let place = distinct.iter().position(|(other, _)| *other == window);
+            place.unwrap_or_else(|| {
+                let key = (window.length() >= LONG_RANGE).then(|| image.key(bytes));
+                distinct.push((window, key));
                 distinct.len() - 1
             })
         });
         places.push(windows.collect::<Vec<usize>>());
     }
-    let digests: Vec<Digest> = distinct.par_iter().map(DiskWindow::digest).collect();
+    let digests: Vec<Digest> = distinct
+        .par_iter()
+        .map(|(window, key)| {
+            let known = key.and_then(|key| known.0.get(&key).copied());
+            known.unwrap_or_else(|| window.digest())
+        })
+        .collect();
+    let long = distinct
+        .iter()
+        .zip(&digests)
+        .filter_map(|((_, key), digest)| Some(((*key)?, *digest)))
+        .collect();
     let each = images.iter().zip(ranges).zip(places);
-    each.map(|((image, ranges), places)| {
+    let maps = each.map(|((image, ranges), places)| {
         let mut list = String::new();
         for (range, place) in ranges.iter().zip(places) {
             let blocks = match range.end - 1 {
@@ -57,8 +83,8 @@ pub fn maps(images: &[&DiskImage]) -> Vec<String> {
         }
         let mapped = ranges.iter().map(|range| range.end - range.start).sum();
         text(image.size().get(), mapped, &list)
-    })
-    .collect()
+    });
+    (maps.collect(), RangeDigests(long))
 }
 
 /// A map of a disk of `size` bytes, `mapped` blocks of which are in the list.
@@ -96,6 +122,30 @@ mod tests {
             Extent::new(49_990, end),
         ];
         DiskImage::new(ByteSize::bytes(50_000), extents).unwrap()
+    }
+
+    #[test]
+    fn long_ranges_are_only_hashed_again_when_they_change() {
+        let image = |shared: u8, own: &'static str| {
+            let extents = [
+                Extent::new(0, vec![shared; 1 << 20]),
+                Extent::new(2 << 20, own),
+            ];
+            DiskImage::new(ByteSize::mib(3), extents).unwrap()
+        };
+        let (_, mut known) = maps_reusing(&[&image(1, "a")], &RangeDigests::default());
+        assert_eq!(known.0.len(), 1);
+        let same = image(1, "b");
+        assert_eq!(
+            maps_reusing(&[&same], &known),
+            (maps(&[&same]), known.clone())
+        );
+        // A wrong checksum shows where the remembered one is used.
+        let wrong = Digest::of(b"wrong");
+        known.0.values_mut().for_each(|digest| *digest = wrong);
+        assert!(maps_reusing(&[&same], &known).0[0].contains(&wrong.to_string()));
+        let changed = image(2, "a");
+        assert_eq!(maps_reusing(&[&changed], &known).0, maps(&[&changed]));
     }
 
     #[test]

@@ -20,6 +20,7 @@ pub use digest::{PrefixDigest, digests};
 pub(crate) use ranges::joined;
 pub use reader::DiskReader;
 pub use window::DiskWindow;
+pub(crate) use window::pad;
 
 use bytes::Bytes;
 use imgbuild_base::{Body, ByteSize, Digest};

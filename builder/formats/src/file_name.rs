@@ -1,4 +1,3 @@
-use std::fmt;
 use std::str::FromStr;
 
 /// The name of a file next to others: what an image calls the file it builds upon, or a member of
@@ -7,7 +6,7 @@ use std::str::FromStr;
 /// 1 to 100 of `A-Z a-z 0-9 . _ + -`, the first a letter or a digit. So a name needs no
 /// escaping in XML, a quoted string or a shell, fits the name field of a tar header, and
 /// cannot be taken for an option, a path, or QEMU's `protocol:file`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct FileName(String);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -57,12 +56,6 @@ impl FromStr for FileName {
             return Err(FileNameError::TooLong(text.to_owned(), text.len()));
         }
         Ok(Self(text.to_owned()))
-    }
-}
-
-impl fmt::Display for FileName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

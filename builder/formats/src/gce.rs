@@ -9,9 +9,9 @@
 //! Sources: Google's "Manually import virtual disks" and "Image management best practices"; GNU tar's manual,
 //! "Basic Tar Format" (`struct sparse`, `struct oldgnu_header`).
 
-use crate::disk::DiskImage;
+use crate::disk::{DiskImage, pad};
 use flate2::{Compression, GzBuilder};
-use imgbuild_base::{ByteSize, Epoch, resize_zeroed};
+use imgbuild_base::{ByteSize, Epoch};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::ops::Range;
@@ -52,10 +52,7 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
             let end = part.end.min(at + piece);
             image.window(at..end).read_into(&mut buffer);
             // The disk may end before the image does.
-            resize_zeroed(
-                &mut buffer,
-                usize::try_from(end - at).map_err(io::Error::other)?,
-            );
+            pad(&mut buffer, end - at);
             gzip.write_all(&buffer)?;
             at = end;
         }

@@ -130,7 +130,7 @@ impl<'a> EfiProgram<'a> {
         hasher.update(&self.bytes[..checksum]);
         hasher.update(&self.bytes[checksum + 4..entry]);
         hasher.update(&self.bytes[entry + 8..self.end]);
-        hasher.zeros((self.end.next_multiple_of(8) - self.end) as u64);
+        hasher.update(&[0; 8][..self.end.next_multiple_of(8) - self.end]);
         hasher.finish()
     }
 

@@ -8,6 +8,12 @@ use std::path::Path;
 
 const CHUNK: usize = 1 << 20;
 
+/// The size of a medium for an image that leaves no space for the state partition. QEMU's SD cards
+/// must be a power of two.
+pub(crate) fn medium_for(image: u64) -> u64 {
+    (image + (256 << 20)).next_power_of_two().max(1 << 30)
+}
+
 /// Copies an image sparsely and grows the copy to at least `size` bytes.
 ///
 /// # Errors
@@ -53,6 +59,12 @@ fn copy_data(from: &File, to: &File, length: u64) -> io::Result<()> {
 mod tests {
     use super::*;
     use std::os::unix::fs::MetadataExt;
+
+    #[test]
+    fn a_medium_leaves_space_after_the_image() {
+        let sizes = [150, 768, 769, 1024, 2000].map(|mib| medium_for(mib << 20) >> 20);
+        assert_eq!(sizes, [1024, 1024, 2048, 2048, 4096]);
+    }
 
     #[test]
     fn copies_content_keeps_holes_and_grows() {

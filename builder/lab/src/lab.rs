@@ -1,7 +1,7 @@
 //! The lab itself: nodes, switch and gateway together.
 
 use crate::accel::{self, Accelerator};
-use crate::disk::working_copy;
+use crate::disk::{medium_for, working_copy};
 use crate::gateway::{Forward, Gateway, Host, Ports};
 use crate::hardware::Screen;
 use crate::health::Probe;
@@ -148,8 +148,14 @@ impl Lab {
                 unlock: node.unlock.clone(),
             };
             journal::prepare(&machine.journal)?;
-            let size = spec.disk_size.unwrap_or(node.machine.disk_size());
             if !machine.disk.exists() {
+                let image = fs_err::metadata(&node.image)?.len();
+                let usual = if node.needs_larger_disk {
+                    medium_for(image)
+                } else {
+                    image
+                };
+                let size = spec.disk_size.unwrap_or(usual);
                 working_copy(&node.image, &machine.disk, size)?;
             }
             nodes.push(Running {

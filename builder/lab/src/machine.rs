@@ -101,13 +101,6 @@ impl MachineKind {
             Self::Raspi2b | Self::Raspi3b => 1024,
         }
     }
-
-    /// The size of the disk a first boot is given at least, in bytes. SD cards in QEMU have a
-    /// size that is a power of two.
-    #[must_use]
-    pub const fn disk_size(self) -> u64 {
-        1 << 30
-    }
 }
 
 /// One machine, ready to be started.

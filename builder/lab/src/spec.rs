@@ -25,6 +25,8 @@ pub struct LabNode {
     pub client: Option<IpAddr>,
     /// Its image; never written to.
     pub image: PathBuf,
+    /// Whether the image is made for a larger medium, as a Pi's is, and needs more space to start.
+    pub needs_larger_disk: bool,
     /// The machine that it runs in.
     pub machine: MachineKind,
     pub machine_name: &'static str,
@@ -84,7 +86,7 @@ pub struct LabSpec {
     pub accelerator: Option<Accelerator>,
     /// What the clocks say at power-on, when not the host's time.
     pub clock: Option<String>,
-    /// Size of each disk in bytes, when not the machine's default.
+    /// Size of each disk in bytes, when not the default for its image.
     pub disk_size: Option<u64>,
     /// The directory for disks, consoles and sockets. Its path must be short: unix sockets
     /// allow 107 bytes.

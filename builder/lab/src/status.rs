@@ -15,6 +15,8 @@ pub enum Phase {
     Kernel,
     /// Its encrypted state needs a key.
     Locked,
+    /// The initramfs or systemd has given up, for this reason.
+    CannotStart(String),
     System,
     /// etcd ends each time that it is started; what it said last.
     Failing(String),
@@ -76,6 +78,7 @@ pub(crate) fn phase_of_other(console: &ConsoleLog) -> Phase {
 pub(crate) struct ConsoleLog {
     kernel: bool,
     locked: bool,
+    cannot_start: Option<String>,
     system: bool,
     pub(crate) report: Option<String>,
     pub(crate) failed: Vec<String>,
@@ -88,6 +91,8 @@ impl ConsoleLog {
     /// (`overlays/base/usr/lib/imgbuild/report`).
     const REPORT: &str = "imgbuild: node=";
     const FAILED: &str = "imgbuild-failed: ";
+    /// Printed by `fail` in the initramfs, and by `overlays/base/usr/lib/imgbuild/emergency`.
+    const CANNOT_START: &str = "imgbuild: CANNOT START: ";
 
     /// Reads what was added to the file behind its first `before` bytes.
     pub(crate) fn read(path: &Path, before: u64) -> Self {
@@ -105,6 +110,12 @@ impl ConsoleLog {
                 .rsplit("imgbuild: ")
                 .next()
                 .is_some_and(|last| last.starts_with("waiting for the state key")),
+            cannot_start: text.rsplit_once(Self::CANNOT_START).and_then(|(_, rest)| {
+                // The line may not be complete yet, or the node may have recovered since.
+                let (reason, later) = rest.split_once('\n')?;
+                let recovered = later.contains("Linux version") || later.contains(" state=running");
+                (!recovered).then(|| reason.trim().to_owned())
+            }),
             system: report.is_some() || text.contains("systemd["),
             failed: failed.map(|(_, what)| what.trim().to_owned()).collect(),
             report,
@@ -118,7 +129,10 @@ impl ConsoleLog {
     }
 
     /// How far a node has come whose services are not known to work yet.
-    const fn stage(&self) -> Phase {
+    fn stage(&self) -> Phase {
+        if let Some(reason) = &self.cannot_start {
+            return Phase::CannotStart(reason.clone());
+        }
         match (self.system, self.kernel) {
             (true, _) => Phase::System,
             _ if self.locked => Phase::Locked,
@@ -156,6 +170,19 @@ mod tests {
         assert_eq!(before.failed, ["old"]);
         assert_eq!(phase(silent(), &before), Phase::System);
         assert_eq!(ConsoleLog::parse("").report, None);
+    }
+
+    #[test]
+    fn a_node_that_cannot_start_gives_its_reason() {
+        let text = "[ 1.0] x\r\nimgbuild: CANNOT START: no node layer\r\nimgbuild: rebooting in 120 seconds\r\n";
+        let console = ConsoleLog::parse(text);
+        let expected = Phase::CannotStart("no node layer".to_owned());
+        assert_eq!(phase(Health::Silent(String::new()), &console), expected);
+        assert_eq!(phase_of_other(&console), expected);
+        let incomplete = &text[..text.find(" layer").unwrap()];
+        assert_eq!(ConsoleLog::parse(incomplete).stage(), Phase::Kernel);
+        let rebooted = format!("{text}[ 0.0] Linux version 6.12\n");
+        assert_eq!(ConsoleLog::parse(&rebooted).stage(), Phase::Kernel);
     }
 
     #[test]

@@ -4,10 +4,9 @@ use crate::medium::Medium;
 use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
 use crate::signatures::Signatures;
 use imgbuild_base::{
-    AnyError, Arch, ByteSize, Digest, Epoch, Failure, Tree, TreePath, quoted, with_causes,
+    AnyError, Arch, ByteSize, Digest, Epoch, EtcdNote, Failure, Tree, TreePath, quoted, with_causes,
 };
 use imgbuild_cluster::identity::NODE_IDENTITY;
-use imgbuild_etcd::NOTE;
 use imgbuild_formats::boot_partition::{LAYERS, is_node_layer};
 use imgbuild_formats::source::Source;
 use imgbuild_formats::squashfs::{self, ReadLimits};
@@ -190,7 +189,7 @@ impl Inspection {
             return Ok(());
         }
         let wanted = |path: &TreePath| {
-            layer.is_own || [NODE_IDENTITY, NOTE, DEBIAN].contains(&path.as_str())
+            layer.is_own || [NODE_IDENTITY, EtcdNote::PATH, DEBIAN].contains(&path.as_str())
         };
         let source = disk.source(layer.content);
         let tree =
@@ -205,7 +204,7 @@ impl Inspection {
         if let Some(version) = text(DEBIAN) {
             self.debian = Some(version);
         }
-        if let Some(version) = text(NOTE).as_deref().and_then(etcd) {
+        if let Some(version) = text(EtcdNote::PATH).as_deref().and_then(etcd) {
             self.etcd = Some(version);
         }
         Ok(())
@@ -287,16 +286,9 @@ fn arch(layer: &str) -> Option<String> {
 
 /// The version in the note of the programs' origin: upstream's, or that of Debian's package.
 fn etcd(note: &str) -> Option<String> {
-    let note: serde_json::Value = serde_json::from_str(note).ok()?;
-    let origin = note.get("origin")?;
-    if let Some(version) = origin.get("version").and_then(|version| version.as_str()) {
-        return Some(version.to_owned());
-    }
-    let packages = origin.get("packages")?.as_object()?;
-    let server = packages
-        .keys()
-        .find_map(|name| name.strip_prefix("etcd-server="));
-    server.map(str::to_owned)
+    let note: EtcdNote = serde_json::from_str(note).ok()?;
+    let upstream = note.upstream_version().map(|version| version.to_string());
+    upstream.or_else(|| note.debian_version().map(str::to_owned))
 }
 
 #[cfg(test)]

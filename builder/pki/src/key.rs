@@ -2,6 +2,7 @@ mod parse;
 mod primes;
 
 use crate::{ClusterSecret, KeyLabel, PrivateText};
+use imgbuild_base::KeyKind;
 use p256::SecretKey;
 use p256::ecdsa::signature::Signer as _;
 use p256::ecdsa::{Signature, SigningKey};
@@ -10,27 +11,6 @@ use rcgen::{PublicKeyData, SignatureAlgorithm};
 use rsa::pkcs1::EncodeRsaPublicKey as _;
 use rsa::{BigUint, Pkcs1v15Sign, RsaPrivateKey};
 use zeroize::Zeroizing;
-
-/// A kind of key pair.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum KeyKind {
-    /// ECDSA on the curve P-256 (FIPS 186-5), with SHA-256: small, quick, known everywhere.
-    P256,
-    /// RSA with 2048 bits, PKCS #1 v1.5 signatures with SHA-256 (RFC 8017).
-    Rsa2048,
-    /// RSA with 4096 bits, likewise.
-    Rsa4096,
-    /// Ed25519 (RFC 8032, in certificates by RFC 8410).
-    Ed25519,
-}
-
-impl KeyKind {
-    /// Whether a key of this kind can encipher another key: TLS 1.2 without forward secrecy
-    /// does so, and kubeadm's certificates allow it (RFC 5280 4.2.1.3).
-    pub(crate) const fn enciphers(self) -> bool {
-        matches!(self, Self::Rsa2048 | Self::Rsa4096)
-    }
-}
 
 /// Why a private key cannot be used. The key itself is never repeated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

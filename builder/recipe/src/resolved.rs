@@ -34,6 +34,7 @@ pub use firewall::Firewall;
 pub use image::{
     ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
 };
+pub use imgbuild_base::KeyKind;
 pub use network::{
     Addressing, Extra, ExtraAddressing, Interface, Neighbours, Network, PassphraseSource, Route,
     Wifi, WifiSecurity,
@@ -42,8 +43,8 @@ pub use node::{MemberNode, Node};
 pub use part::{ClusterRole, MemberSettings, Programs};
 pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
 pub use pki::{
-    ClientPlace, FilePair, KeyKind, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient,
-    PkiFiles, PkiLayout, PkiServer,
+    ClientPlace, FilePair, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient, PkiFiles,
+    PkiLayout, PkiServer,
 };
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
 pub use repository::Repository;

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 /// What kind of step a result belongs to: "fetch", "squashfs". It becomes a directory's name,
 /// so it is one to 32 lower-case letters, digits and hyphens, beginning with a letter.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct StepKind(Cow<'static, str>);
 
 /// The text cannot name a kind of step, or is not a step's key.
@@ -64,12 +64,6 @@ const fn is_kind(name: &[u8]) -> bool {
         at += 1;
     }
     true
-}
-
-impl fmt::Display for StepKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
 }
 
 /// Names a step of a plan: its kind, and the SHA-256 of its canonical encoding (made with

@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use imgbuild_base::{Digest, Epoch, Hasher, Kind, Meta, Tree, TreePath};
+use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
 /// The files of `overlays/` this crate uses, under their paths there.
@@ -112,9 +112,10 @@ impl Overlays {
     }
 
     /// Lays the regular files of `tree` over these; its root stands for `overlays/`.
-    pub fn replace(&mut self, tree: Tree) {
+    #[cfg(test)]
+    pub(crate) fn replace(&mut self, tree: Tree) {
         for (path, entry) in tree {
-            if let Kind::File(body) = entry.kind {
+            if let imgbuild_base::Kind::File(body) = entry.kind {
                 self.files
                     .insert(path.as_str().to_owned(), body.bytes().clone());
             }

@@ -33,13 +33,18 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 11] = [
         Self::Ssh,
+        Self::StaticPod,
         Self::Wifi,
         Self::Firewall,
-        Self::StaticPod,
+        Self::Login,
+        Self::Bios,
+        Self::Updates,
+        Self::Upload,
         Self::Verified,
         Self::Encrypted,
+        Self::Tpm,
     ];
 
     /// The name in the overlays' files.

@@ -1,6 +1,5 @@
 //! Names of units.
 
-use std::fmt;
 use std::str::FromStr;
 
 /// A text is not the name of a unit.
@@ -10,7 +9,7 @@ pub struct UnitNameError(pub String);
 
 /// The name of a unit with its type (systemd.unit(5)). A name with `@` directly before the
 /// type is a template.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct UnitName(String);
 
 /// What a unit's name consists of.
@@ -97,12 +96,6 @@ impl UnitName {
     #[must_use]
     pub fn is_template(&self) -> bool {
         NameParts::of(&self.0).is_some_and(|parts| parts.is_template())
-    }
-}
-
-impl fmt::Display for UnitName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

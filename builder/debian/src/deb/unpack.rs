@@ -9,6 +9,7 @@ use imgbuild_base::{Digest, Epoch, Meta, TreePath};
 use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
+use std::ops::Range;
 use tar::{Archive, EntryType};
 
 /// Unpacks a package, keeping the entries for which `keep` holds.
@@ -100,6 +101,8 @@ struct UnpackedData {
     /// Entries by path; `None` for those that are not kept.
     seen: BTreeMap<TreePath, SeenEntry>,
     pack: Vec<u8>,
+    /// The places of the files' bodies in `pack`.
+    bodies: Vec<Range<usize>>,
     /// First names, not kept, of hard links that are.
     wanted: BTreeSet<TreePath>,
 }
@@ -111,7 +114,10 @@ struct SeenEntry {
 }
 
 enum SeenKind {
+    /// Anything but a file.
     Row(RowKind),
+    /// A file, with the index of its body.
+    File(usize),
     /// A file whose body was not read, and the name under which the tar holds it.
     DroppedFile(TreePath),
 }
@@ -126,6 +132,7 @@ impl UnpackedData {
         let mut data = Self {
             seen: BTreeMap::new(),
             pack: Vec::new(),
+            bodies: Vec::new(),
             wanted: BTreeSet::new(),
         };
         let mut archive = Archive::new(member.reader().map_err(failed)?);
@@ -166,12 +173,8 @@ impl UnpackedData {
                     let size = entry.size();
                     let offset = self.pack.len();
                     read_body(&mut entry, size, &mut self.pack, member, &name)?;
-                    let body = &self.pack[offset..];
-                    SeenKind::Row(RowKind::File(PackRange {
-                        offset,
-                        len: body.len(),
-                        digest: Digest::of(body),
-                    }))
+                    self.bodies.push(offset..self.pack.len());
+                    SeenKind::File(self.bodies.len() - 1)
                 } else {
                     SeenKind::DroppedFile(path.clone())
                 }
@@ -186,7 +189,7 @@ impl UnpackedData {
                 let first = self.seen.get(&target).ok_or_else(no_file)?;
                 meta = first.meta;
                 match &first.kind {
-                    SeenKind::Row(RowKind::File(window)) => SeenKind::Row(RowKind::File(*window)),
+                    SeenKind::File(body) => SeenKind::File(*body),
                     SeenKind::DroppedFile(first) => {
                         if kept {
                             self.wanted.insert(first.clone());
@@ -238,16 +241,26 @@ impl UnpackedData {
 
     /// The kept entries, in path order.
     fn rows(&mut self) -> Vec<PackEntry> {
+        let bodies: Vec<&[u8]> = self
+            .bodies
+            .iter()
+            .map(|body| &self.pack[body.clone()])
+            .collect();
+        let digests = Digest::of_each(&bodies);
         std::mem::take(&mut self.seen)
             .into_iter()
             .filter(|(_, seen)| seen.keep)
-            .filter_map(|(path, seen)| match seen.kind {
-                SeenKind::Row(kind) => Some(PackEntry {
-                    path,
-                    meta: seen.meta,
-                    kind,
-                }),
-                SeenKind::DroppedFile(_) => None,
+            .filter_map(|(path, SeenEntry { meta, kind, .. })| {
+                let kind = match kind {
+                    SeenKind::Row(kind) => kind,
+                    SeenKind::File(body) => RowKind::File(PackRange {
+                        offset: self.bodies[body].start,
+                        len: self.bodies[body].len(),
+                        digest: digests[body],
+                    }),
+                    SeenKind::DroppedFile(_) => return None,
+                };
+                Some(PackEntry { path, meta, kind })
             })
             .collect()
     }
@@ -257,7 +270,7 @@ impl SeenEntry {
     const fn describe(&self) -> &'static str {
         match &self.kind {
             SeenKind::Row(kind) => kind.describe(),
-            SeenKind::DroppedFile(_) => "a file",
+            SeenKind::File(_) | SeenKind::DroppedFile(_) => "a file",
         }
     }
 

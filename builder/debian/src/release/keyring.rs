@@ -40,7 +40,7 @@ const BUILTIN: [(&str, &str); 6] = [
 ];
 
 /// The fingerprint of an OpenPGP key, in lower-case hexadecimal.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct PgpFingerprint(String);
 
 impl PgpFingerprint {
@@ -52,12 +52,6 @@ impl PgpFingerprint {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for PgpFingerprint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

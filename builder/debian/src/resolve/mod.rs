@@ -145,7 +145,7 @@ fn lock(
         name: record
             .name
             .parse()
-            .map_err(|error: crate::relation::RelationError| bad(error.to_string()))?,
+            .map_err(|error: imgbuild_base::PackageNameError| bad(error.to_string()))?,
         version: package.version.clone(),
         arch,
         suite: index.suite.clone(),

@@ -14,9 +14,9 @@ use crate::steps::go::FetchToolchain;
 use crate::steps::reproduce::{
     AssembleRepository, CompileAsUpstream, DiscoverToolchain, UpstreamToolchain,
 };
-use imgbuild_base::{AnyError, Arch, Digest, Events, Failure};
+use imgbuild_base::{AnyError, Arch, Digest, EtcdVersion, Events, Failure};
 use imgbuild_etcd::reproduce::{BinaryComparison, Upstream};
-use imgbuild_etcd::{BuildLock, EtcdReleaseError, EtcdVersion, ReleaseLock, release};
+use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock, release};
 use imgbuild_golang::{GoVersion, HostPlatform};
 
 const ELSEWHERE: &str =

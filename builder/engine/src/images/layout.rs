@@ -19,7 +19,7 @@ use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::Guid;
 use imgbuild_formats::grub::GrubLoader;
 use imgbuild_formats::{fat, gpt, mbr};
-use imgbuild_recipe::resolved::{Board, DiskSize, NodeImage};
+use imgbuild_recipe::resolved::{Board, NodeImage};
 use imgbuild_system::boot::CORE_SECTOR;
 use std::error::Error;
 use std::ops::Range;
@@ -89,6 +89,8 @@ pub struct LayoutOptions {
     pub cluster: ClusterName,
     pub board: Board,
     pub image: NodeImage,
+    /// The space that the image must leave for the state partition.
+    pub least_state: ByteSize,
     pub epoch: Epoch,
 }
 
@@ -113,16 +115,7 @@ pub fn disk(
     let (volume_size, volume) = volume(options, shared, own).map_err(fault)?;
     let start = boot_start(options.board);
     let least = ByteSize::bytes(start.get() + volume_size.get() + tail(options.board).get());
-    let size = match options.image.size {
-        DiskSize::Fit => least,
-        DiskSize::Exactly(size) if size >= least => size,
-        DiskSize::Exactly(size) => {
-            let text = format!("image.size is {size}, but the boot partition needs {least}");
-            return Err(Failure::Recipe
-                .error(text)
-                .hint("set the image size to at least that; the state partition uses the rest"));
-        }
-    };
+    let size = super::size::choose(options.image.size, least, options.least_state)?;
     let table = table(options, shared, size, volume_size).map_err(fault)?;
     let own = start.get() + volume.last;
     let files = volume.extents.into_iter();

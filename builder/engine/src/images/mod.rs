@@ -7,4 +7,5 @@ pub mod layout;
 pub mod node_disk;
 pub(crate) mod node_layer;
 pub mod shared_disk;
+mod size;
 pub mod summary;

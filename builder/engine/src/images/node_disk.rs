@@ -9,11 +9,11 @@ use crate::project::Project;
 use crate::realise::StepError;
 use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Hasher, NodeName, Tree};
 use imgbuild_cluster::{Composer, config};
-use imgbuild_formats::bmap;
+use imgbuild_formats::bmap::{self, RangeDigests};
 use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
-use imgbuild_formats::disk::DiskImage;
+use imgbuild_formats::disk::{self, DiskImage, PrefixDigest};
 use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
-use imgbuild_recipe::resolved::{DiskSize, Encryption, Format, Node};
+use imgbuild_recipe::resolved::{Encryption, Format, Node};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -30,6 +30,7 @@ pub struct NodeDisk<'a> {
     shared: Arc<SharedDisk>,
     /// Once something was written from it.
     disk: OnceLock<Disk>,
+    digest: OnceLock<Digest>,
     block_map: OnceLock<String>,
 }
 
@@ -75,6 +76,7 @@ impl<'a> NodeDisk<'a> {
             key: secret.keyed_digest(&KeyLabel::new(["disk"]), key.finish().as_bytes()),
             shared: Arc::clone(shared),
             disk: OnceLock::new(),
+            digest: OnceLock::new(),
             block_map: OnceLock::new(),
         })
     }
@@ -91,6 +93,12 @@ impl<'a> NodeDisk<'a> {
         Ok(self.disk.get_or_init(|| disk))
     }
 
+    /// The SHA-256 of the raw disk. For several disks, call [`hash_disks`] first.
+    pub(super) fn digest(&self) -> Result<Digest, AnyError> {
+        let disk = self.disk()?;
+        Ok(*self.digest.get_or_init(|| disk.image.digest()))
+    }
+
     /// The disk, made larger to the size that `rounded` says.
     pub(crate) fn rounded(
         &self,
@@ -101,8 +109,7 @@ impl<'a> NodeDisk<'a> {
         if size == image.size() {
             return Ok(image.clone());
         }
-        let size = Some(DiskSize::Exactly(size));
-        Ok(self.shared.with_node(&self.layer, size)?.image)
+        Ok(self.shared.with_node(&self.layer, Some(size))?.image)
     }
 
     /// The files that its board starts from.
@@ -158,18 +165,47 @@ pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>
     disks.par_iter().map(|one| one.disk()).collect()
 }
 
+/// Hashes the disks that have not been hashed yet, together, because they share most of their content.
+/// Returns the state after that shared part, for the next build.
+pub(super) fn hash_disks(
+    disks: &[&NodeDisk<'_>],
+    head: Option<&PrefixDigest>,
+) -> Result<Option<PrefixDigest>, AnyError> {
+    let missing: Vec<_> = disks
+        .iter()
+        .copied()
+        .filter(|one| one.digest.get().is_none())
+        .collect();
+    let images: Vec<_> = read_disks(&missing)?
+        .into_iter()
+        .map(|disk| (&disk.image, disk.own))
+        .collect();
+    let (digests, head) = disk::digests(&images, head);
+    for (one, digest) in missing.iter().zip(digests) {
+        one.digest.get_or_init(|| digest);
+    }
+    Ok(head)
+}
+
 /// The block map of each disk. They are computed once, and together, because disks share most of their content.
-pub(super) fn block_maps<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a str>, AnyError> {
+/// If they had to be computed, also returns the checksums to keep for the next build.
+pub(super) fn block_maps<'a>(
+    disks: &[&'a NodeDisk<'_>],
+    ranges: &RangeDigests,
+) -> Result<(Vec<&'a str>, Option<RangeDigests>), AnyError> {
     let known = disks.iter().map(|one| Some(one.block_map.get()?.as_str()));
     if let Some(maps) = known.collect() {
-        return Ok(maps);
+        return Ok((maps, None));
     }
     let images: Vec<&DiskImage> = read_disks(disks)?
         .into_iter()
         .map(|disk| &disk.image)
         .collect();
-    let maps = disks.iter().zip(bmap::maps(&images));
-    Ok(maps
+    let (maps, ranges) = bmap::maps_reusing(&images, ranges);
+    let maps = disks
+        .iter()
+        .zip(maps)
         .map(|(one, map)| one.block_map.get_or_init(|| map).as_str())
-        .collect())
+        .collect();
+    Ok((maps, Some(ranges)))
 }

@@ -3,10 +3,11 @@
 //! It is known by its digests. Its content is read, and hashed, only when something is written from it.
 
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
+use crate::images::size::least_state;
 use crate::plan::{Plan, PlatformSteps, StepHandle};
 use crate::realise::{Realisation, SharedLayer, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
-use imgbuild_base::{AnyError, Digest, Hasher, NodeName, Tree};
+use imgbuild_base::{AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
 use imgbuild_cluster::LowerLayers;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
@@ -62,6 +63,7 @@ impl SharedDisk {
             cluster: recipe.cluster.name.clone(),
             board: recipe.image.board,
             image: steps.image,
+            least_state: least_state(recipe, steps.image, &steps.boot.work().args),
             epoch: plan.epoch,
         };
         let nodes = plan.platform_of.iter();
@@ -100,10 +102,13 @@ impl SharedDisk {
     pub(super) fn with_node(
         &self,
         own: &LayerFile,
-        size: Option<DiskSize>,
+        size: Option<ByteSize>,
     ) -> Result<Disk, AnyError> {
         let mut options = self.options.clone();
-        options.image.size = size.unwrap_or(options.image.size);
+        if let Some(size) = size {
+            options.image.size = DiskSize::Exactly(size);
+            options.least_state = ByteSize::bytes(0);
+        }
         layout::disk(&options, self.content()?, Some(own))
     }
 
@@ -175,6 +180,7 @@ fn key(
     let size = match image.size {
         DiskSize::Fit => "fit".to_owned(),
         DiskSize::Exactly(size) => size.get().to_string(),
+        DiskSize::AtLeast(size) => format!("{} or {} free", size.get(), options.least_state.get()),
     };
     let reserve = image.boot_reserve.map_or_else(
         || "as much again".to_owned(),

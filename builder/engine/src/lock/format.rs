@@ -176,7 +176,7 @@ impl EtcdLock {
             (Self::Build(lock), EtcdSource::Build { version }) => (version, lock.version),
             _ => return false,
         };
-        version.to_string() == pinned.to_string()
+        version == pinned
     }
 }
 

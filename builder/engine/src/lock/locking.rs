@@ -3,16 +3,17 @@
 use super::error::LockError;
 use crate::realise::StepError;
 use crate::realise::error::fetch_hint;
-use imgbuild_base::{AnyError, Classified, Epoch, ErrorClass, Failure, with_causes};
+use imgbuild_base::{
+    AnyError, Classified, Epoch, ErrorClass, EtcdVersion, Failure, PackageName, PackageNameError,
+    with_causes,
+};
 use imgbuild_debian::index::PackageIndexError;
 use imgbuild_debian::lock::{LockNameError as NameError, SuiteName};
-use imgbuild_debian::relation::RelationError;
 use imgbuild_debian::release::DebianReleaseError;
 use imgbuild_debian::resolve::ResolveError;
-use imgbuild_etcd::{EtcdVersion, EtcdVersionError, release};
+use imgbuild_etcd::release;
 use imgbuild_fetch::{FetchError, Location, LocationError};
 use imgbuild_recipe::resolved::ArchiveComponent;
-use imgbuild_recipe::values::PackageName;
 use imgbuild_store::StoreError;
 use imgbuild_system::packages::PackagesError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,9 +52,9 @@ pub enum LockingError {
     #[error(transparent)]
     Selection(PackagesError),
     #[error(transparent)]
-    Wanted(RelationError),
+    Wanted(PackageNameError),
     #[error(transparent)]
-    Excluded(RelationError),
+    Excluded(PackageNameError),
     #[error(transparent)]
     Resolve(#[from] ResolveError),
     #[error("there is a [[package]] section for {0}, but no image contains that package")]
@@ -67,8 +68,6 @@ pub enum LockingError {
         packages: BTreeMap<String, ArchiveComponent>,
         own: Vec<ArchiveComponent>,
     },
-    #[error(transparent)]
-    EtcdVersion(#[from] EtcdVersionError),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("pinning the modules of etcd {version}")]
@@ -111,7 +110,7 @@ impl Classified for LockingError {
                     all.join(", ")
                 ))
             }
-            Self::Wanted(_) | Self::Resolve(_) | Self::EtcdVersion(_) => Failure::Recipe.into(),
+            Self::Wanted(_) | Self::Resolve(_) => Failure::Recipe.into(),
             Self::NoRelease { tries, .. } => {
                 let mut kinds = tries.iter().map(|(_, error)| error.class().failure);
                 let failure = match kinds.any(|kind| kind == Failure::Verify) {

@@ -4,7 +4,7 @@
 use super::format::Lock;
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::{AnyError, ByteSize, Digest, Failure};
+use imgbuild_base::{AnyError, ByteSize, Digest, Failure, PackageOrigin};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb;
 use imgbuild_debian::index::VerifiedIndex;
@@ -14,9 +14,6 @@ use imgbuild_recipe::values::{PackageName, SourcePath};
 use imgbuild_store::ExpectedObject;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-
-/// What locks call their suite.
-pub(super) const OWN_SUITE: &str = "local";
 
 /// A file of the user's.
 struct OwnPackage<'a> {
@@ -66,7 +63,7 @@ pub(super) fn index(
     }
     let name = |error| Failure::Other.error(error);
     let index = IndexRef {
-        suite: OWN_SUITE.parse().map_err(name)?,
+        suite: PackageOrigin::LOCAL_SUITE.parse().map_err(name)?,
         component: "main".parse().map_err(name)?,
         path: "the packages next to the recipe".to_owned(),
         compression: Compression::Plain,
@@ -124,7 +121,7 @@ pub(crate) fn provide(
     for package in named(project) {
         let OwnPackage { name, source, file } = &package;
         let mut locked = lock.debian.packages.iter();
-        let Some(locked) = locked.find(|one| one.name.as_str() == name.as_str()) else {
+        let Some(locked) = locked.find(|one| one.name == **name) else {
             continue;
         };
         let what = source.to_string();

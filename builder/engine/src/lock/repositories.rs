@@ -7,7 +7,7 @@ use super::locking::LockingError;
 use crate::project::Project;
 use crate::resources::Resources;
 use imgbuild_base::{
-    AnyError, Arch, Classified as _, Epoch, Events, Failure, counted, with_causes,
+    AnyError, Arch, Classified as _, Epoch, Events, Failure, PackageOrigin, counted, with_causes,
 };
 use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::lock::{Component, SuiteName};
@@ -320,7 +320,8 @@ pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, 
             packages.any(|package| package.sha256 == digest)
         };
         let packages = new.debian.packages.iter();
-        let packages = packages.filter(|package| package.suite.as_str() == name.as_str());
+        let packages =
+            packages.filter(|package| package.origin() == PackageOrigin::Repository(name.as_str()));
         let packages = packages.filter(|package| !is_old(package.sha256));
         let names: Vec<&str> = packages.map(|package| package.name.as_str()).collect();
         if !names.is_empty() {

@@ -4,25 +4,23 @@ use super::format::{Debian, EtcdLock, Lock};
 use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
 use super::locking::LockingError;
-use super::own_packages;
 use super::sets::{BasePackages, combine};
 use crate::lock::selection::selection;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::resources::Resources;
 use crate::steps::go::store_modules;
 use imgbuild_base::event::Unit;
-use imgbuild_base::{Epoch, Events};
+use imgbuild_base::{Epoch, EtcdVersion, Events, PackageOrigin};
 use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
 use imgbuild_debian::lock::SuiteName;
 use imgbuild_debian::relation::{Dependency, PackageName};
 use imgbuild_debian::release::Keyring;
 use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
-use imgbuild_etcd::{BuildLock, EtcdVersion, build, debian, release};
+use imgbuild_etcd::{BuildLock, build, debian, release};
 use imgbuild_golang::HostGo;
 use imgbuild_golang::toolchain::ToolchainSources;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
-use imgbuild_recipe::values::PackageName as Named;
 use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -312,11 +310,7 @@ impl Resolver<'_> {
         let told = base.backports.iter().chain(&base.skipped_scripts);
         let told = told.chain(base.sources.keys());
         let mut told = told.chain(base.repositories.keys());
-        let is_there = |name: &&Named| {
-            packages
-                .iter()
-                .any(|one| one.name.as_str() == name.as_str())
-        };
+        let is_there = |name: &PackageName| packages.iter().any(|one| one.name == *name);
         if let Some(name) = told.find(|name| !is_there(name)) {
             return Err(LockingError::NotThere(name.clone()));
         }
@@ -348,23 +342,21 @@ impl Resolver<'_> {
         base: &BaseSpec,
     ) -> Result<BTreeMap<PackageName, Pin>, LockingError> {
         let suite: SuiteName = self.recipe.image.suite.backports().parse()?;
-        let backports = base.backports.iter().map(|name| {
-            let name = name.as_str().parse().map_err(LockingError::Wanted)?;
-            Ok((name, Pin::Suite(suite.clone())))
-        });
-        let local: SuiteName = own_packages::OWN_SUITE.parse()?;
-        let own = base.sources.keys().map(|name| {
-            let name = name.as_str().parse().map_err(LockingError::Wanted)?;
-            Ok((name, Pin::Suite(local.clone())))
-        });
-        let others = base.repositories.iter().map(|(name, repository)| {
-            let name = name.as_str().parse().map_err(LockingError::Wanted)?;
-            Ok((name, Pin::Suite(repository.as_str().parse()?)))
-        });
-        let backports = backports.chain(own).chain(others);
-        let backports: BTreeMap<_, _> = backports.collect::<Result<_, LockingError>>()?;
+        let mut chosen = BTreeMap::new();
+        for name in &base.backports {
+            chosen.insert(name.clone(), Pin::Suite(suite.clone()));
+        }
+        for name in base.sources.keys() {
+            chosen.insert(
+                name.clone(),
+                Pin::Suite(PackageOrigin::LOCAL_SUITE.parse()?),
+            );
+        }
+        for (name, repository) in &base.repositories {
+            chosen.insert(name.clone(), Pin::Suite(repository.as_str().parse()?));
+        }
         let Some(old) = self.old else {
-            return Ok(backports);
+            return Ok(chosen);
         };
         let available: BTreeSet<(&str, _)> = indexes
             .iter()
@@ -379,7 +371,7 @@ impl Resolver<'_> {
             .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
             .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))
             .collect();
-        pins.extend(backports);
+        pins.extend(chosen);
         Ok(pins)
     }
 
@@ -388,7 +380,6 @@ impl Resolver<'_> {
         let Some(version) = source.version() else {
             return Ok(None);
         };
-        let version: EtcdVersion = version.to_string().parse()?;
         let old = self
             .old
             .and_then(|lock| lock.etcds().find(|old| old.is(source)));
@@ -451,7 +442,7 @@ fn wishes<'i>(
     let essential = essential.filter(|_| base.essential);
     let essential: BTreeSet<&str> = essential.map(|record| record.name).collect();
     let names = named.iter().chain(essential.difference(&named));
-    let wishes = names.map(|name| name.parse());
+    let wishes = names.map(|name| name.parse().map(|name| Dependency::from(&name)));
     let wishes = wishes.collect::<Result<_, _>>();
     Ok((wishes.map_err(LockingError::Wanted)?, named.len()))
 }

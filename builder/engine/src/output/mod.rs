@@ -15,6 +15,7 @@ pub mod permissions;
 use crate::output::names::NameTemplate;
 use crate::output::partial::Partial;
 use imgbuild_base::{AnyError, Digest, Events, Failure, Kind, NodeName, Tree};
+use imgbuild_formats::bmap::RangeDigests;
 use imgbuild_formats::disk::PrefixDigest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -46,6 +47,9 @@ struct OutputState {
     /// SHA-256 after what the images last written have in common.
     #[serde(default)]
     head: Option<PrefixDigest>,
+    /// The checksums of the long ranges in the last block maps.
+    #[serde(default)]
+    ranges: RangeDigests,
     /// What nodes' files are called, if that was asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     names: Option<String>,
@@ -233,6 +237,16 @@ impl OutDir {
     /// The head of the images last written.
     pub const fn head(&self) -> Option<&PrefixDigest> {
         self.state.head.as_ref()
+    }
+
+    pub const fn ranges(&self) -> &RangeDigests {
+        &self.state.ranges
+    }
+
+    pub fn remember_ranges(&mut self, ranges: Option<RangeDigests>) {
+        if let Some(ranges) = ranges {
+            self.state.ranges = ranges;
+        }
     }
 
     /// Remembers the head of the images just written.

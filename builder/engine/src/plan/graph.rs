@@ -31,7 +31,7 @@ impl StepGraph {
     ) -> StepHandle<S> {
         let mut facts = Facts::default();
         work.describe(&mut facts);
-        let name = StepName::new(S::KIND, subject);
+        let name = StepName::new(work.kind(), subject);
         let (step, is_new) = self.named(name, cost, facts, work);
         if is_new {
             self.shared.push(Arc::new(step.clone()));

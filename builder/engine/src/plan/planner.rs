@@ -19,7 +19,7 @@ use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
-use imgbuild_base::{Digest, Epoch};
+use imgbuild_base::{Digest, Epoch, PackageOrigin, Pocket};
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
@@ -399,11 +399,15 @@ fn is_kernel(package: &str) -> bool {
 
 /// Whether a kernel is not that of the Debian release. Its drivers may depend on modules that prune.txt drops.
 fn has_foreign_kernel(input: &PlanInput<'_>) -> bool {
-    let release = input.recipe.image.suite;
-    let is_foreign =
-        |suite: &str| suite == release.backports() || !suite.starts_with(&release.to_string());
-    let mut packages = input.lock.debian.packages.iter();
-    packages.any(|package| is_kernel(package.name.as_str()) && is_foreign(package.suite.as_str()))
+    let packages = input.lock.debian.packages.iter();
+    packages
+        .filter(|package| is_kernel(package.name.as_str()))
+        .any(|package| match package.origin() {
+            PackageOrigin::Debian { release, pocket } => {
+                release != input.recipe.image.suite.as_str() || pocket == Pocket::Backports
+            }
+            PackageOrigin::Repository(_) | PackageOrigin::Local => true,
+        })
 }
 
 /// Whether a package is etcd itself, which has its own layer.

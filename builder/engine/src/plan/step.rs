@@ -16,6 +16,11 @@ pub trait Step: Debug + Send + Sync + Sized + 'static {
     /// What sort of work it is.
     const KIND: Kind;
 
+    /// [`Self::KIND`], with another label where that depends on the step.
+    fn kind(&self) -> Kind {
+        Self::KIND
+    }
+
     /// Says everything that decides the result, besides the kind: parameters and inputs.
     fn describe(&self, facts: &mut Facts);
 

@@ -139,7 +139,7 @@ impl Realisation {
             match fetching.join() {
                 Ok(fetched) => fetched.map(drop).map_err(|error| {
                     let packages = needed.iter().filter_map(|step| step.package());
-                    fetch::failed(error, packages, self)
+                    fetch::failed(error, packages)
                 }),
                 Err(panic) => std::panic::resume_unwind(panic),
             }

@@ -51,10 +51,20 @@ impl Step for ProvideEtcd {
     const KIND: Kind = Kind {
         name: "etcd",
         version: 1,
-        doing: ("fetching etcd", "getting etcd ({})"),
+        doing: ("unpacking etcd", "unpacking etcd ({})"),
         kept: ResultStorage::Store,
         is_shared: true,
     };
+
+    fn kind(&self) -> Kind {
+        match self {
+            Self::Build { .. } => Kind {
+                doing: ("compiling etcd", "compiling etcd ({})"),
+                ..Self::KIND
+            },
+            Self::Release { .. } | Self::Debian { .. } => Self::KIND,
+        }
+    }
 
     fn describe(&self, facts: &mut Facts) {
         facts.text("arch", self.arch());

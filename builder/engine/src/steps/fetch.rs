@@ -4,7 +4,7 @@ use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{LARGEST_ARCHIVE, fetch_one};
 use crate::realise::realisation::{FixedOutput, Realisation};
-use imgbuild_base::{Arch, Digest};
+use imgbuild_base::{Arch, Digest, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::ReleaseLock;
 use imgbuild_fetch::mirrors::Archive;
@@ -54,7 +54,7 @@ impl FixedOutput for FetchPackage {
     fn obtain(step: &StepHandle<Self>, run: &Realisation) -> Result<VerifiedObject, StepError> {
         let package = &step.work().package;
         let fetched = fetch_one(&run.resources.fetcher, run.store(), item(package, run)?);
-        fetched.map_err(|error| failed(error, std::iter::once(package), run))
+        fetched.map_err(|error| failed(error, std::iter::once(package)))
     }
 }
 
@@ -66,16 +66,13 @@ fn what(package: &LockedPackage) -> String {
 pub(crate) fn failed<'p>(
     error: FetchError,
     mut packages: impl Iterator<Item = &'p LockedPackage>,
-    run: &Realisation,
 ) -> StepError {
     let FetchError::Items(errors) = &error else {
         return error.into();
     };
     let missing = |package: &&LockedPackage| {
         let what = what(package);
-        run.resources
-            .repositories
-            .contains_key(package.suite.as_str())
+        matches!(package.origin(), PackageOrigin::Repository(_))
             && errors
                 .iter()
                 .any(|one| matches!(one, ItemError::Failed { what: failed, .. } if *failed == what))
@@ -92,14 +89,18 @@ pub(crate) fn failed<'p>(
 
 /// The download of a package.
 pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchItem, StepError> {
-    let archive = match package.suite.as_str().ends_with("-security") {
-        true => Archive::Security,
-        false => Archive::Main,
+    let (repository, archive) = match package.origin() {
+        PackageOrigin::Repository(name) => (run.resources.repositories.get(name), Archive::Main),
+        PackageOrigin::Debian {
+            pocket: Pocket::Security,
+            ..
+        } => (None, Archive::Security),
+        PackageOrigin::Debian { .. } | PackageOrigin::Local => (None, Archive::Main),
     };
     let path = package.path.as_str();
     Ok(FetchItem {
         what: what(package),
-        candidates: match run.resources.repositories.get(package.suite.as_str()) {
+        candidates: match repository {
             Some(base) => vec![base.join(path)?],
             None => {
                 if !run.resources.has_mirror(archive) {
@@ -123,7 +124,10 @@ pub struct FetchRelease {
 }
 
 impl Step for FetchRelease {
-    const KIND: Kind = FETCH;
+    const KIND: Kind = Kind {
+        doing: ("fetching etcd's release", "fetching {}"),
+        ..FETCH
+    };
 
     fn describe(&self, facts: &mut Facts) {
         facts.digest("sha256", self.sha256);

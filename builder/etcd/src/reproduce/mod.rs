@@ -13,8 +13,7 @@ mod place;
 pub use place::FirstDifference;
 
 use crate::binaries::EtcdBinaries;
-use crate::version::EtcdVersion;
-use imgbuild_base::Digest;
+use imgbuild_base::{Digest, EtcdVersion};
 use imgbuild_golang::repository::{Commit, CommitError, MainModule};
 use imgbuild_golang::{
     BuildDifference, BuildInfo, BuildInfoError, CompiledProgram, GoVersion, GoVersionError,

@@ -3,7 +3,7 @@
 use super::{BLOCK, text};
 use crate::disk::is_zero;
 use crate::source::Source;
-use imgbuild_base::{Digest, Hasher, resize_zeroed};
+use imgbuild_base::{Digest, Hasher};
 use std::fmt::Write as _;
 use std::io;
 use std::ops::Range;
@@ -91,17 +91,15 @@ fn read(
     mut take: impl FnMut(u64, &[u8]) -> Result<(), MapError>,
 ) -> Result<(), MapError> {
     let (block, length) = (u64::from(BLOCK.get()), disk.size().get());
-    let mut buffer = Vec::new();
+    let longest = blocks.end.saturating_sub(blocks.start).min(TOGETHER) * block;
+    let mut buffer = vec![0; usize::try_from(longest).map_err(io::Error::other)?];
     let mut first = blocks.start;
     while first < blocks.end {
         let end = blocks.end.min(first + TOGETHER);
         let bytes = (end * block).min(length) - first * block;
-        resize_zeroed(
-            &mut buffer,
-            usize::try_from(bytes).map_err(io::Error::other)?,
-        );
-        disk.read_at(first * block, &mut buffer)?;
-        take(first, &buffer)?;
+        let buffer = &mut buffer[..usize::try_from(bytes).map_err(io::Error::other)?];
+        disk.read_at(first * block, buffer)?;
+        take(first, buffer)?;
         first = end;
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! The disk in pieces of one size, as formats that store clusters or grains want it.
 
 use super::DiskImage;
-use imgbuild_base::resize_zeroed;
+use super::window::pad;
 use std::borrow::Cow;
 
 impl DiskImage {
@@ -17,7 +17,7 @@ impl DiskImage {
         }
         let mut cell = Vec::with_capacity(size);
         window.read_into(&mut cell);
-        resize_zeroed(&mut cell, size);
+        pad(&mut cell, size as u64);
         Cow::Owned(cell)
     }
 }

@@ -4,7 +4,7 @@
 //! node's own. SHA-256 over that part is computed once, and may be kept for the next build.
 
 use super::{DiskImage, Extent};
-use imgbuild_base::{Digest, Hasher, SavedHasher};
+use imgbuild_base::{Digest, Hasher, SavedHasher, SparseHasher};
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -38,7 +38,7 @@ pub fn digests(
         .par_iter()
         .map(|(image, common)| {
             let end = image.whole_extents(*common);
-            (image.key(end), end)
+            (image.key(0..end), end)
         })
         .collect();
     let different: BTreeMap<Digest, (&DiskImage, u64)> = images
@@ -46,22 +46,25 @@ pub fn digests(
         .zip(&starts)
         .map(|((image, _), &(key, end))| (key, (*image, end)))
         .collect();
-    let heads: BTreeMap<Digest, Hasher> = different
+    let heads: BTreeMap<Digest, SparseHasher> = different
         .into_par_iter()
         .map(|(key, (image, end))| {
             let known = known.filter(|head| head.key == key);
-            let hasher = known.and_then(|head| Hasher::restore(&head.state));
+            let hasher = known.and_then(|head| SparseHasher::restore(&head.state));
             let hasher = hasher.unwrap_or_else(|| {
-                let mut hasher = Hasher::new();
+                let mut hasher = SparseHasher::new();
                 add(&mut hasher, image, 0..end);
                 hasher
             });
             (key, hasher)
         })
         .collect();
-    // Two at a time take longer than one, and less than two one after the other: it is worth it
-    // where images would wait for a processor.
-    let together = 1 + usize::from(images.len() > rayon::current_num_threads());
+    // Side by side, images take longer than one alone: that only pays where they would wait for a processor.
+    let together = if images.len() > rayon::current_num_threads() {
+        SparseHasher::lanes()
+    } else {
+        1
+    };
     let asked: Vec<_> = images.iter().zip(&starts).collect();
     let digests = asked
         .par_chunks(together)
@@ -82,13 +85,13 @@ pub fn digests(
 
 /// What is still to be hashed of an image.
 struct PendingDigest<'a> {
-    hasher: Hasher,
+    hasher: SparseHasher,
     pieces: VecDeque<DiskPiece<'a>>,
 }
 
 impl PendingDigest<'_> {
     /// Hashes data up to the next hole; the hasher, and how much of the hole is left.
-    fn go_to_hole(&mut self) -> Option<(&mut Hasher, &mut u64)> {
+    fn go_to_hole(&mut self) -> Option<(&mut SparseHasher, &mut u64)> {
         while let Some(DiskPiece::Data(_) | DiskPiece::Hole(0)) = self.pieces.front() {
             if let Some(DiskPiece::Data(extent)) = self.pieces.pop_front() {
                 self.hasher.update(&extent.bytes);
@@ -109,7 +112,7 @@ fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
         let Some(common) = holes.iter().map(|left| **left).min() else {
             break;
         };
-        Hasher::zeros_each(&mut hashers, common);
+        SparseHasher::zeros_each(&mut hashers, common);
         for left in &mut holes {
             **left -= common;
         }
@@ -118,7 +121,7 @@ fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
 }
 
 /// Adds what lies on the disk from one place to another.
-fn add(hasher: &mut Hasher, image: &DiskImage, range: Range<u64>) {
+fn add(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
     for piece in image.pieces(range) {
         match piece {
             DiskPiece::Data(extent) => hasher.update(&extent.bytes),
@@ -131,7 +134,7 @@ impl DiskImage {
     /// The SHA-256 of the whole image, holes as zeros.
     #[must_use]
     pub fn digest(&self) -> Digest {
-        let mut hasher = Hasher::new();
+        let mut hasher = SparseHasher::new();
         add(&mut hasher, self, 0..self.size().get());
         hasher.finish()
     }
@@ -165,11 +168,16 @@ impl DiskImage {
             .map_or(limit, |extent| extent.offset)
     }
 
-    /// Names what lies before `end`: extents by place, length and digest.
-    fn key(&self, end: u64) -> Digest {
+    /// Identifies the content of a range by the place, length and digest of its extents, without reading
+    /// the files among them. No extent may reach across either end.
+    pub(crate) fn key(&self, range: Range<u64>) -> Digest {
         let mut hasher = Hasher::new();
-        hasher.field("imgbuild disk head").field(end.to_le_bytes());
-        for extent in self.extents().iter().filter(|extent| extent.offset < end) {
+        hasher
+            .field("imgbuild disk range")
+            .field(range.start.to_le_bytes())
+            .field(range.end.to_le_bytes());
+        let within = |extent: &&Extent| range.contains(&extent.offset);
+        for extent in self.extents().iter().filter(within) {
             hasher
                 .field(extent.offset.to_le_bytes())
                 .field(extent.length().to_le_bytes())
@@ -236,7 +244,7 @@ mod tests {
         let mut head = head.unwrap();
         assert_eq!(digests(&[(&two, 5000)], Some(&head)).0, [two.digest()]);
         // That it is used shows when it is wrong.
-        head.state = Hasher::new().save();
+        head.state = SparseHasher::new().save();
         assert_ne!(digests(&[(&one, 5000)], Some(&head)).0, [one.digest()]);
         assert_eq!(digests(&[(&two, 5000)], Some(&head)).0, [two.digest()]);
         assert_eq!(digests(&[], None), (vec![], None));

@@ -6,7 +6,6 @@
 //! that does not have them is written to as usual.
 
 use fs_err::File;
-use imgbuild_base::resize_zeroed;
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -94,7 +93,9 @@ impl AlignedBuffer {
         if piece.as_ptr().align_offset(PAGE) == 0 {
             return piece;
         }
-        resize_zeroed(&mut self.0, PIECE + PAGE);
+        if self.0.is_empty() {
+            self.0 = vec![0; PIECE + PAGE];
+        }
         let start = self.0.as_ptr().align_offset(PAGE);
         let copy = &mut self.0[start..start + piece.len()];
         copy.copy_from_slice(piece);

@@ -1,8 +1,10 @@
 //! A stretch of a [`DiskImage`], to be compared, hashed or copied as one.
 
 use super::DiskImage;
-use imgbuild_base::{Digest, Hasher, resize_zeroed};
+use imgbuild_base::{Digest, SparseHasher};
 use std::ops::Range;
+
+static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 
 /// The bytes of a disk from one place to another. Two windows are equal when a reader would
 /// see the same bytes in the same pieces; bytes that lie at the same place in memory, as those
@@ -72,16 +74,16 @@ impl<'a> DiskWindow<'a> {
     pub fn read_into(&self, to: &mut Vec<u8>) {
         to.clear();
         for WindowContent { at, bytes } in &self.parts {
-            resize_zeroed(to, usize::try_from(*at).unwrap_or(usize::MAX));
+            pad(to, *at);
             to.extend_from_slice(bytes);
         }
-        resize_zeroed(to, usize::try_from(self.length).unwrap_or(usize::MAX));
+        pad(to, self.length);
     }
 
     /// The SHA-256 of its bytes.
     #[must_use]
     pub fn digest(&self) -> Digest {
-        let mut hasher = Hasher::new();
+        let mut hasher = SparseHasher::new();
         let mut at = 0;
         for part in &self.parts {
             hasher.zeros(part.at - at);
@@ -90,6 +92,14 @@ impl<'a> DiskWindow<'a> {
         }
         hasher.zeros(self.length - at);
         hasher.finish()
+    }
+}
+
+/// Appends zeros until there are `length` bytes.
+pub(crate) fn pad(bytes: &mut Vec<u8>, length: u64) {
+    while let missing @ 1.. = length.saturating_sub(bytes.len() as u64) {
+        let step = usize::try_from(missing).map_or(ZEROS.len(), |n| n.min(ZEROS.len()));
+        bytes.extend_from_slice(&ZEROS[..step]);
     }
 }
 

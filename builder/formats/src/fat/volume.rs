@@ -2,7 +2,6 @@
 
 use crate::disk::Extent;
 use imgbuild_base::{ByteSize, Epoch, TreePath};
-use std::fmt;
 use std::str::FromStr;
 
 /// The smallest volume that is FAT32 beyond doubt: firmware takes fewer than 65525 clusters
@@ -10,7 +9,7 @@ use std::str::FromStr;
 pub const SMALLEST: ByteSize = ByteSize::mib(33);
 
 /// A volume's name: 1 to 11 characters out of `A-Z`, `0-9`, `-`, `_` and inner spaces.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct Label(String);
 
 /// The text cannot name a FAT volume.
@@ -28,12 +27,6 @@ impl FromStr for Label {
             return Ok(Self(text.to_owned()));
         }
         Err(LabelError(text.to_owned()))
-    }
-}
-
-impl fmt::Display for Label {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,4 +1,3 @@
-use std::fmt;
 use std::str::FromStr;
 
 /// An image's name with its tag, such as `localhost/etcd:3.6.16`.
@@ -6,7 +5,7 @@ use std::str::FromStr;
 /// The grammar is the distribution-spec's: a host, one or more parts of lower-case letters and
 /// digits joined by `.`, `_`, `__` or `-`, and a tag of at most 128 letters, digits, `_`, `.`
 /// and `-`. The host is never left out: a name without one is looked for in registries.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ImageReference(String);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -30,12 +29,6 @@ impl FromStr for ImageReference {
         let (host, path) = path.split_once('/').ok_or_else(wrong)?;
         let good = is_host(host) && path.split('/').all(is_part) && is_tag(tag);
         good.then(|| Self(text.to_owned())).ok_or_else(wrong)
-    }
-}
-
-impl fmt::Display for ImageReference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

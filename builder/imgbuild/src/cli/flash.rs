@@ -152,7 +152,7 @@ impl Session<'_> {
                 .nodes()
                 .into_iter()
                 .map(|node| match node.image.size {
-                    DiskSize::Exactly(size) => Some(size),
+                    DiskSize::Exactly(size) | DiskSize::AtLeast(size) => Some(size),
                     DiskSize::Fit => None,
                 });
             let largest = sizes.max().flatten();

@@ -50,6 +50,9 @@ pub(crate) fn main() -> ExitCode {
         Ok(read) => read,
         Err(code) => return code,
     };
+    if std::env::var_os("IMGBUILD_SHA_INSTRUCTIONS").is_some_and(|value| value == "off") {
+        imgbuild_base::disable_sha_instructions();
+    }
     // Before there is any thread.
     let caller = Caller::find();
     let owner = caller.as_ref().map_or(Ok(()), Caller::become_owner);

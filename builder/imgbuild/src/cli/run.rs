@@ -80,10 +80,9 @@ pub(super) fn run(
             if states::all_healthy(&status) {
                 return Ok(());
             }
-            if let Some((node, said)) = states::failing(&status) {
+            if let Some(reason) = states::failure(&status) {
                 let consoles = keep_consoles(&lab, &built.out)?;
-                let error =
-                    Failure::Cluster.error(format!("etcd does not start on {node}: {said}"));
+                let error = Failure::Cluster.error(reason);
                 let consoles = quoted(consoles);
                 return Err(error.hint(format!("the nodes' consoles are in {consoles}")));
             }

@@ -2,7 +2,7 @@
 //! plain reading and writing.
 
 use super::target::WriteTarget;
-use imgbuild_base::{AnyError, Failure, resize_zeroed};
+use imgbuild_base::{AnyError, Failure};
 use rustix::fs::{Advice, FallocateFlags, Mode, OFlags};
 use rustix::io::Errno;
 use std::fs::{File, TryLockError};
@@ -147,7 +147,9 @@ fn read_direct(file: &File, buffer: &mut Vec<u8>, at: u64, to: &mut [u8]) -> io:
     let lead = usize::try_from(at - start).map_err(io::Error::other)?;
     let needed = lead + to.len();
     let length = needed.next_multiple_of(ALIGNED);
-    resize_zeroed(buffer, length + ALIGNED);
+    if buffer.len() < length + ALIGNED {
+        *buffer = vec![0; length + ALIGNED];
+    }
     let shift = buffer.as_ptr().align_offset(ALIGNED);
     let blocks = &mut buffer[shift..shift + length];
     let mut done = 0;

@@ -14,7 +14,7 @@ use super::content::{DiskContent, PIECE};
 use super::preparation::Preparation;
 use super::target::WriteTarget;
 use imgbuild_base::event::Unit;
-use imgbuild_base::{ByteSize, Events, is_full, resize_zeroed};
+use imgbuild_base::{ByteSize, Events, is_full};
 use std::io;
 
 /// So much is under way at most: progress then says what the medium has, not what memory has.
@@ -281,7 +281,10 @@ fn same(
     start: u64,
     expected: &[u8],
 ) -> Result<(), CardWriteError> {
-    resize_zeroed(buffer, expected.len());
+    if buffer.len() < expected.len() {
+        *buffer = vec![0; expected.len()];
+    }
+    let buffer = &mut buffer[..expected.len()];
     target
         .read_back(start, buffer)
         .map_err(|source| CardWriteError::Read { at: start, source })?;

@@ -1,7 +1,7 @@
 //! etcd's answers.
 
-use super::message::{FieldValue, Malformed, MessageReader};
-use imgbuild_recipe::values::EtcdVersion;
+use super::proto;
+use imgbuild_base::EtcdVersion;
 use std::fmt;
 
 /// What a role may do with a key.
@@ -28,30 +28,11 @@ impl fmt::Display for MemberId {
     }
 }
 
-/// What every answer begins with.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct ResponseHeader {
-    pub(super) member_id: MemberId,
-    pub(super) cluster_id: u64,
-    pub(super) revision: u64,
-}
-
-impl MessageReader for ResponseHeader {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.cluster_id = value.number()?,
-            2 => self.member_id = MemberId(value.number()?),
-            3 => self.revision = value.number()?,
-            _ => {}
-        }
-        Ok(())
-    }
-}
-
 /// How a member is (`Maintenance/Status`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointStatus {
-    header: ResponseHeader,
+    id: MemberId,
+    cluster: u64,
     pub version: String,
     /// The version its files are in; etcd 3.6 and later.
     pub storage_version: Option<String>,
@@ -74,58 +55,38 @@ pub struct EndpointStatus {
     pub downgrades_to: Option<String>,
 }
 
-/// Whether the members are on their way to an older version, and to which.
-#[derive(Default)]
-struct DowngradeInfo {
-    is_on: bool,
-    target: String,
-}
-
-impl MessageReader for DowngradeInfo {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.is_on = value.is_on()?,
-            2 => self.target = value.text()?,
-            _ => {}
+impl From<proto::StatusResponse> for EndpointStatus {
+    fn from(status: proto::StatusResponse) -> Self {
+        let header = status.header.unwrap_or_default();
+        let downgrade = status.downgrade_info.filter(|info| info.enabled);
+        Self {
+            id: MemberId(header.member_id),
+            cluster: header.cluster_id,
+            version: status.version,
+            storage_version: status.storage_version,
+            leader: MemberId(status.leader),
+            term: status.raft_term,
+            index: status.raft_index,
+            size: status.db_size,
+            in_use: status.db_size_in_use,
+            quota: status.db_size_quota,
+            errors: status.errors,
+            is_learner: status.is_learner,
+            downgrades_to: downgrade.map(|info| info.target_version),
         }
-        Ok(())
-    }
-}
-
-impl MessageReader for EndpointStatus {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.header = value.message()?,
-            2 => self.version = value.text()?,
-            3 => self.size = value.number()?,
-            4 => self.leader = MemberId(value.number()?),
-            5 => self.index = value.number()?,
-            6 => self.term = value.number()?,
-            8 => self.errors.push(value.text()?),
-            9 => self.in_use = value.number()?,
-            10 => self.is_learner = value.is_on()?,
-            11 => self.storage_version = Some(value.text()?),
-            12 => self.quota = value.number()?,
-            13 => {
-                let DowngradeInfo { is_on, target } = value.message()?;
-                self.downgrades_to = is_on.then_some(target);
-            }
-            _ => {}
-        }
-        Ok(())
     }
 }
 
 impl EndpointStatus {
     #[must_use]
     pub const fn id(&self) -> MemberId {
-        self.header.member_id
+        self.id
     }
 
     /// The cluster it belongs to.
     #[must_use]
     pub const fn cluster(&self) -> u64 {
-        self.header.cluster_id
+        self.cluster
     }
 
     /// The version whose form its data have; nothing where that is not a release.
@@ -155,17 +116,15 @@ pub struct Member {
     pub is_learner: bool,
 }
 
-impl MessageReader for Member {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.id = MemberId(value.number()?),
-            2 => self.name = value.text()?,
-            3 => self.peer_urls.push(value.text()?),
-            4 => self.client_urls.push(value.text()?),
-            5 => self.is_learner = value.is_on()?,
-            _ => {}
+impl From<proto::Member> for Member {
+    fn from(member: proto::Member) -> Self {
+        Self {
+            id: MemberId(member.id),
+            name: member.name,
+            peer_urls: member.peer_urls,
+            client_urls: member.client_urls,
+            is_learner: member.is_learner,
         }
-        Ok(())
     }
 }
 
@@ -189,7 +148,7 @@ impl AlarmKind {
     }
 
     /// Its number; 0 is none.
-    pub(super) const fn number(self) -> u64 {
+    pub(super) const fn number(self) -> i32 {
         match self {
             Self::NoSpace => 1,
             Self::Corrupt => 2,
@@ -203,213 +162,41 @@ pub struct Alarm {
     pub kind: AlarmKind,
 }
 
-/// An alarm as it is read.
-#[derive(Default)]
-struct AlarmFields {
-    member: MemberId,
-    kind: u64,
-}
-
-impl MessageReader for AlarmFields {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.member = MemberId(value.number()?),
-            2 => self.kind = value.number()?,
-            _ => {}
-        }
-        Ok(())
-    }
-}
-
-#[derive(Default)]
-pub(super) struct MemberList(pub(super) Vec<Member>);
-
-impl MessageReader for MemberList {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            self.0.push(value.message()?);
-        }
-        Ok(())
-    }
-}
-
-#[derive(Default)]
-pub(super) struct Alarms(pub(super) Vec<Alarm>);
-
-impl MessageReader for Alarms {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            let AlarmFields { member, kind } = value.message()?;
-            let kinds = [AlarmKind::NoSpace, AlarmKind::Corrupt];
-            let kind = kinds.into_iter().find(|known| known.number() == kind);
-            self.0.push(Alarm {
-                member,
-                kind: kind.ok_or(Malformed)?,
-            });
-        }
-        Ok(())
-    }
-}
-
-/// An answer of which only the head counts.
-#[derive(Default)]
-pub(super) struct EmptyResponse {
-    pub(super) header: ResponseHeader,
-}
-
-impl MessageReader for EmptyResponse {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 1 {
-            self.header = value.message()?;
-        }
-        Ok(())
-    }
-}
-
-/// Keys with their values.
-#[derive(Default)]
-pub(super) struct KeyValues(pub(super) Vec<(String, String)>);
-
-impl MessageReader for KeyValues {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            let KeyValue { key, value } = value.message()?;
-            self.0.push((key, value));
-        }
-        Ok(())
-    }
-}
-
-#[derive(Default)]
-struct KeyValue {
-    key: String,
-    value: String,
-}
-
-impl MessageReader for KeyValue {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 => self.key = value.text()?,
-            5 => self.value = value.text()?,
-            _ => {}
-        }
-        Ok(())
-    }
-}
-
-/// What a role may do with which keys.
-#[derive(Default)]
-pub(super) struct Permissions(pub(super) Vec<(String, KeyAccess)>);
-
-impl MessageReader for Permissions {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            let RolePermission { key, access } = value.message()?;
-            self.0.push((key, access));
-        }
-        Ok(())
-    }
-}
-
-#[derive(Default)]
-struct RolePermission {
-    key: String,
-    access: KeyAccess,
-}
-
-impl MessageReader for RolePermission {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            1 if value.is_on()? => self.access = KeyAccess::Write,
-            2 => self.key = value.text()?,
-            _ => {}
-        }
-        Ok(())
-    }
-}
-
-/// Whether the conditions of a transaction held.
-#[derive(Default)]
-pub(super) struct Transaction(pub(super) bool);
-
-impl MessageReader for Transaction {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            self.0 = value.is_on()?;
-        }
-        Ok(())
-    }
-}
-
-/// The number of a lease that was granted.
-#[derive(Default)]
-pub(super) struct LeaseGranted(pub(super) u64);
-
-impl MessageReader for LeaseGranted {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 2 {
-            self.0 = value.number()?;
-        }
-        Ok(())
-    }
-}
-
-/// How many seconds a lease still lives: none when it has expired.
-#[derive(Default)]
-pub(super) struct Lives(pub(super) u64);
-
-impl MessageReader for Lives {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        if field == 3 {
-            self.0 = value.number()?;
-        }
-        Ok(())
-    }
-}
-
-/// A part of a snapshot.
-#[derive(Debug, Default)]
-pub struct SnapshotChunk {
-    /// How many bytes follow behind it.
-    pub remaining_bytes: u64,
-    /// Its bytes.
-    pub blob: Vec<u8>,
-}
-
-impl MessageReader for SnapshotChunk {
-    fn take(&mut self, field: u64, value: FieldValue<'_>) -> Result<(), Malformed> {
-        match field {
-            2 => self.remaining_bytes = value.number()?,
-            3 => self.blob = value.bytes()?.to_vec(),
-            _ => {}
-        }
-        Ok(())
+impl Alarm {
+    /// Returns `None` for an unknown kind of alarm.
+    pub(super) fn from_proto(alarm: &proto::AlarmMember) -> Option<Self> {
+        let kinds = [AlarmKind::NoSpace, AlarmKind::Corrupt];
+        Some(Self {
+            member: MemberId(alarm.member_id),
+            kind: kinds
+                .into_iter()
+                .find(|kind| kind.number() == alarm.alarm)?,
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::message::MessageWriter;
+    use prost::Message as _;
+
+    fn status(bytes: &[u8]) -> EndpointStatus {
+        proto::StatusResponse::decode(bytes).unwrap().into()
+    }
 
     #[test]
-    fn a_status_is_read() {
-        let head = MessageWriter::default()
-            .number(1, 7)
-            .number(2, 0x8e9e)
-            .number(3, 4);
-        let downgrade = MessageWriter::default().on(1).bytes(2, "3.5.0");
-        // A field of a version to come is passed over.
-        let status = MessageWriter::default()
-            .bytes(1, head.into_bytes())
-            .bytes(2, "3.6.16")
-            .number(3, 20_480)
-            .number(4, 0x8e9e)
-            .number(9, 16_384)
-            .bytes(11, "3.6.0")
-            .bytes(13, downgrade.into_bytes())
-            .bytes(99, "?");
-        let status = EndpointStatus::read(&status.into_bytes()).unwrap();
+    fn decodes_a_status() {
+        let fields: [&[u8]; 8] = [
+            b"\x0a\x08\x08\x07\x10\x9e\x9d\x02\x18\x04", // 1: cluster 7, member 0x8e9e, revision 4
+            b"\x12\x063.6.16",                           // 2
+            b"\x18\x80\xa0\x01",                         // 3: 20480
+            b"\x20\x9e\x9d\x02",                         // 4: 0x8e9e
+            b"\x48\x80\x80\x01",                         // 9: 16384
+            b"\x5a\x053.6.0",                            // 11
+            b"\x6a\x09\x08\x01\x12\x053.5.0",            // 13
+            b"\x9a\x06\x01?",                            // 99: unknown
+        ];
+        let status = status(&fields.concat());
         assert_eq!(status.id().to_string(), "8e9e");
         assert_eq!((status.cluster(), status.leader()), (7, Some(status.id())));
         assert_eq!((status.size, status.in_use), (20_480, 16_384));
@@ -419,25 +206,25 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_has_its_default() {
-        let status = MessageWriter::default().bytes(2, "3.5.16").into_bytes();
-        let status = EndpointStatus::read(&status).unwrap();
+    fn omitted_fields_have_their_defaults() {
+        let status = status(b"\x12\x063.5.16");
         assert_eq!((status.leader(), status.quota), (None, 0));
         assert_eq!(status.stored_as(), "3.5.16".parse().ok());
     }
 
     #[test]
-    fn an_alarm_has_a_kind() {
-        let alarms = |kind| {
-            let alarm = MessageWriter::default().number(1, 7).number(2, kind);
-            let alarms = MessageWriter::default().bytes(2, alarm.into_bytes());
-            Alarms::read(&alarms.into_bytes()).map(|alarms| alarms.0)
+    fn rejects_an_unknown_alarm() {
+        let alarm = |alarm| {
+            Alarm::from_proto(&proto::AlarmMember {
+                member_id: 7,
+                alarm,
+            })
         };
-        let alarm = Alarm {
+        let corrupt = Alarm {
             member: MemberId(7),
             kind: AlarmKind::Corrupt,
         };
-        assert_eq!(alarms(2), Ok(vec![alarm]));
-        assert_eq!(alarms(3), Err(Malformed));
+        assert_eq!(alarm(2), Some(corrupt));
+        assert_eq!(alarm(3), None);
     }
 }

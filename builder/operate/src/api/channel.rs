@@ -4,9 +4,10 @@
 
 use super::endpoint::Endpoint;
 use super::error::ApiError;
-use super::message::{MessageReader, MessageWriter};
 use bytes::{Buf, Bytes, BytesMut};
 use http_body_util::BodyExt;
+use percent_encoding::percent_decode;
+use prost::Message;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE};
 use reqwest::{Body, RequestBuilder, Response};
 
@@ -22,9 +23,9 @@ pub(super) fn url(at: &Endpoint, method: &str) -> String {
 pub(super) async fn ask(
     at: &Endpoint,
     call: RequestBuilder,
-    question: MessageWriter,
+    question: impl Message,
 ) -> Result<Response, ApiError> {
-    let question = question.into_bytes();
+    let question = question.encode_to_vec();
     let mut body = BytesMut::with_capacity(HEAD + question.len());
     // Questions are short.
     let length = u32::try_from(question.len()).unwrap_or(u32::MAX);
@@ -86,13 +87,13 @@ impl Messages {
     }
 
     /// The message of an answer that has one.
-    pub(super) async fn only<A: MessageReader>(mut self) -> Result<A, ApiError> {
+    pub(super) async fn only<A: Message + Default>(mut self) -> Result<A, ApiError> {
         let Some(message) = self.next().await? else {
             return Err(ApiError::invalid_response(&self.at, "an empty response"));
         };
         // What went wrong may be said behind it.
         while self.next().await?.is_some() {}
-        A::read(&message).map_err(|why| ApiError::invalid_response(&self.at, why))
+        A::decode(message).map_err(|why| ApiError::invalid_response(&self.at, why))
     }
 
     /// Takes a message that has arrived whole.
@@ -118,51 +119,10 @@ fn how_it_went(at: &Endpoint, headers: &HeaderMap) -> Result<(), ApiError> {
         Some(b"0") => Ok(()),
         Some(_) => Err(ApiError::Refused {
             at: at.clone(),
-            why: unescaped(said("grpc-message").unwrap_or_default()),
+            why: percent_decode(said("grpc-message").unwrap_or_default())
+                .decode_utf8_lossy()
+                .into_owned(),
         }),
         None => Err(ApiError::invalid_response(at, "a truncated response")),
-    }
-}
-
-/// A message in which `%` and two digits stand for a byte.
-fn unescaped(text: &[u8]) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let [first, behind @ ..] = rest {
-        let (byte, next) = match rest {
-            [b'%', digits @ ..] => escaped(digits).unwrap_or((b'%', digits)),
-            _ => (*first, behind),
-        };
-        bytes.push(byte);
-        rest = next;
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
-/// The byte that two digits stand for, and what is behind them.
-fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
-    let (digits, behind) = text.split_at_checked(2)?;
-    let digits = std::str::from_utf8(digits).ok()?;
-    Some((u8::from_str_radix(digits, 16).ok()?, behind))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn messages_are_unescaped() {
-        for (text, meant) in [
-            (
-                "etcdserver: permission denied",
-                "etcdserver: permission denied",
-            ),
-            ("100%25 of %C3%A4", "100% of ä"),
-            ("%", "%"),
-            ("%2", "%2"),
-            ("%zz", "%zz"),
-        ] {
-            assert_eq!(unescaped(text.as_bytes()), meant);
-        }
     }
 }

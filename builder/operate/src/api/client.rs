@@ -1,13 +1,12 @@
-use super::answers::{
-    Alarm, Alarms, EmptyResponse, EndpointStatus, Member, MemberId, MemberList, SnapshotChunk,
-};
+use super::answers::{Alarm, EndpointStatus, Member, MemberId};
 use super::channel::{self, Messages};
 use super::endpoint::Endpoint;
 use super::error::{ApiError, CredentialsError};
-use super::message::{MessageReader, MessageWriter};
+use super::proto::{self, SnapshotChunk};
 use crate::access::Credentials;
 use imgbuild_base::Epoch;
 use imgbuild_pki::Certificate;
+use prost::Message;
 use reqwest::header::DATE;
 use reqwest::tls::TlsInfo;
 use reqwest::{Client as Http, Response};
@@ -99,7 +98,9 @@ impl EtcdClient {
 
     /// How a member is, and what the connection tells.
     pub fn status(&self, at: &Endpoint) -> Result<(EndpointStatus, ConnectionInfo), ApiError> {
-        self.call(at, "Maintenance/Status", MessageWriter::default(), ANSWER)
+        let (status, connection) =
+            self.call::<proto::StatusResponse>(at, "Maintenance/Status", (), ANSWER)?;
+        Ok((status.into(), connection))
     }
 
     /// By how many seconds a member's clock is ahead of this machine's, if it tells: what answers calls
@@ -112,48 +113,49 @@ impl EtcdClient {
 
     /// The members that the one at `at` knows of; it does not ask the others.
     pub fn members(&self, at: &Endpoint) -> Result<Vec<Member>, ApiError> {
-        let MemberList(members) = self.ask(at, "Cluster/MemberList", MessageWriter::default())?;
-        Ok(members)
+        let proto::MemberListResponse { members } = self.ask(at, "Cluster/MemberList", ())?;
+        Ok(members.into_iter().map(Member::from).collect())
     }
 
     /// Has the cluster wait for a member at these URLs, which gets no vote before it is promoted.
     pub fn add_learner(&self, at: &Endpoint, peer_urls: &[String]) -> Result<(), ApiError> {
-        let urls = peer_urls.iter();
-        let question = urls.fold(MessageWriter::default(), |question, url| {
-            question.bytes(1, url)
-        });
-        self.ask::<EmptyResponse>(at, "Cluster/MemberAdd", question.on(2))?;
+        let request = proto::MemberAddRequest {
+            peer_urls: peer_urls.to_vec(),
+            is_learner: true,
+        };
+        self.ask::<()>(at, "Cluster/MemberAdd", request)?;
         Ok(())
     }
 
     /// Gives a learner that has caught up its vote.
     pub fn promote(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
-        let question = MessageWriter::default().number(1, member.0);
-        self.ask::<EmptyResponse>(at, "Cluster/MemberPromote", question)?;
+        let question = proto::IdRequest { id: member.0 };
+        self.ask::<()>(at, "Cluster/MemberPromote", question)?;
         Ok(())
     }
 
     /// Takes a member out of the cluster for good.
     pub fn remove(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
-        let question = MessageWriter::default().number(1, member.0);
-        self.ask::<EmptyResponse>(at, "Cluster/MemberRemove", question)?;
+        let question = proto::IdRequest { id: member.0 };
+        self.ask::<()>(at, "Cluster/MemberRemove", question)?;
         Ok(())
     }
 
     /// The alarms that are on; takes a quorum.
     pub fn alarms(&self, at: &Endpoint) -> Result<Vec<Alarm>, ApiError> {
-        let Alarms(alarms) = self.ask(at, "Maintenance/Alarm", MessageWriter::default())?;
-        Ok(alarms)
+        let proto::AlarmResponse { alarms } = self.ask(at, "Maintenance/Alarm", ())?;
+        let alarms: Option<_> = alarms.iter().map(Alarm::from_proto).collect();
+        alarms.ok_or_else(|| ApiError::invalid_response(at, "an unknown alarm"))
     }
 
     /// Switches an alarm off.
     pub fn clear_alarm(&self, at: &Endpoint, alarm: Alarm) -> Result<(), ApiError> {
-        const DEACTIVATE: u64 = 2;
-        let question = MessageWriter::default()
-            .number(1, DEACTIVATE)
-            .number(2, alarm.member.0)
-            .number(3, alarm.kind.number());
-        self.ask::<EmptyResponse>(at, "Maintenance/Alarm", question)?;
+        let question = proto::AlarmRequest {
+            action: proto::ALARM_DEACTIVATE,
+            member_id: alarm.member.0,
+            alarm: alarm.kind.number(),
+        };
+        self.ask::<()>(at, "Maintenance/Alarm", question)?;
         Ok(())
     }
 
@@ -161,9 +163,13 @@ impl EtcdClient {
     /// its revision: a read through a quorum.
     pub fn catch_up(&self, at: &Endpoint) -> Result<u64, ApiError> {
         // A key that none can have: keys are not empty, but for this API's "from the first on".
-        let question = MessageWriter::default().bytes(1, [0]).on(9);
-        let answer: EmptyResponse = self.ask(at, "KV/Range", question)?;
-        Ok(answer.header.revision)
+        let question = proto::RangeRequest {
+            key: vec![0],
+            range_end: Vec::new(),
+            count_only: true,
+        };
+        let answer: proto::HeaderResponse = self.ask(at, "KV/Range", question)?;
+        Ok(answer.header.unwrap_or_default().revision)
     }
 
     /// Whether the member serves as [`Self::catch_up`] asks it to. Where etcd's users are in use and
@@ -177,35 +183,35 @@ impl EtcdClient {
 
     /// Forgets the versions of keys before `revision`, on all members.
     pub fn compact(&self, at: &Endpoint, revision: u64) -> Result<(), ApiError> {
-        let question = MessageWriter::default().number(1, revision).on(2);
-        self.call::<EmptyResponse>(at, "KV/Compact", question, REWRITE)?;
+        let question = proto::CompactionRequest {
+            revision,
+            physical: true,
+        };
+        self.call::<()>(at, "KV/Compact", question, REWRITE)?;
         Ok(())
     }
 
     /// Writes a member's database again without what is not in use. The member serves nobody
     /// meanwhile.
     pub fn defragment(&self, at: &Endpoint) -> Result<(), ApiError> {
-        self.call::<EmptyResponse>(
-            at,
-            "Maintenance/Defragment",
-            MessageWriter::default(),
-            REWRITE,
-        )?;
+        self.call::<()>(at, "Maintenance/Defragment", (), REWRITE)?;
         Ok(())
     }
 
     /// Lets the leader, at `at`, hand over to another member.
     pub fn move_leader(&self, at: &Endpoint, to: MemberId) -> Result<(), ApiError> {
-        let question = MessageWriter::default().number(1, to.0);
-        self.ask::<EmptyResponse>(at, "Maintenance/MoveLeader", question)?;
+        let question = proto::IdRequest { id: to.0 };
+        self.ask::<()>(at, "Maintenance/MoveLeader", question)?;
         Ok(())
     }
 
     /// Has the members write their data as an older minor version does, such as `3.5`.
     pub fn downgrade(&self, at: &Endpoint, minor: &str) -> Result<(), ApiError> {
-        const ENABLE: u64 = 1;
-        let question = MessageWriter::default().number(1, ENABLE).bytes(2, minor);
-        self.ask::<EmptyResponse>(at, "Maintenance/Downgrade", question)?;
+        let question = proto::DowngradeRequest {
+            action: proto::DOWNGRADE_ENABLE,
+            version: minor.to_owned(),
+        };
+        self.ask::<()>(at, "Maintenance/Downgrade", question)?;
         Ok(())
     }
 
@@ -214,7 +220,7 @@ impl EtcdClient {
         let call = self
             .streaming
             .post(channel::url(at, "Maintenance/Snapshot"));
-        let response = channel::ask(at, call, MessageWriter::default());
+        let response = channel::ask(at, call, ());
         Ok(SnapshotChunks {
             at: at.clone(),
             messages: Messages::of(at, self.runtime.block_on(response)?),
@@ -222,21 +228,21 @@ impl EtcdClient {
         })
     }
 
-    pub(super) fn ask<A: MessageReader>(
+    pub(super) fn ask<A: Message + Default>(
         &self,
         at: &Endpoint,
         what: &str,
-        question: MessageWriter,
+        question: impl Message,
     ) -> Result<A, ApiError> {
         let (answer, _) = self.call(at, what, question, ANSWER)?;
         Ok(answer)
     }
 
-    fn call<A: MessageReader>(
+    fn call<A: Message + Default>(
         &self,
         at: &Endpoint,
         what: &str,
-        question: MessageWriter,
+        question: impl Message,
         patience: Duration,
     ) -> Result<(A, ConnectionInfo), ApiError> {
         let call = self.calls.post(channel::url(at, what)).timeout(patience);
@@ -279,7 +285,7 @@ impl Iterator for SnapshotChunks {
     fn next(&mut self) -> Option<Self::Item> {
         let message = self.runtime.block_on(self.messages.next());
         let part = message.transpose()?.and_then(|message| {
-            SnapshotChunk::read(&message).map_err(|why| ApiError::invalid_response(&self.at, why))
+            SnapshotChunk::decode(message).map_err(|why| ApiError::invalid_response(&self.at, why))
         });
         Some(part)
     }

@@ -1,10 +1,9 @@
 //! The few keys that imgbuild has in a cluster.
 
-use super::answers::{EmptyResponse, KeyValues, LeaseGranted, Lives, Transaction};
 use super::client::EtcdClient;
 use super::endpoint::Endpoint;
 use super::error::ApiError;
-use super::message::MessageWriter;
+use super::proto;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,13 +12,26 @@ use std::time::Duration;
 pub struct Lease(u64);
 
 /// All keys that begin with `prefix`.
-fn all(prefix: &str) -> MessageWriter {
+fn all(prefix: &str) -> proto::RangeRequest {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
         // The keys are ASCII.
         *last += 1;
     }
-    MessageWriter::default().bytes(1, prefix).bytes(2, end)
+    proto::RangeRequest {
+        key: prefix.into(),
+        range_end: end,
+        count_only: false,
+    }
+}
+
+/// A lease of 0 means none.
+fn put_request(key: &str, value: &str, lease: u64) -> proto::PutRequest {
+    proto::PutRequest {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        lease,
+    }
 }
 
 impl EtcdClient {
@@ -29,8 +41,8 @@ impl EtcdClient {
         at: &Endpoint,
         prefix: &str,
     ) -> Result<BTreeMap<String, String>, ApiError> {
-        let KeyValues(found) = self.ask(at, "KV/Range", all(prefix))?;
-        let found = found.into_iter().map(|(key, value)| {
+        let proto::RangeResponse { kvs } = self.ask(at, "KV/Range", all(prefix))?;
+        let found = kvs.into_iter().map(|proto::KeyValue { key, value }| {
             let key = key.strip_prefix(prefix).unwrap_or(&key).to_owned();
             (key, value)
         });
@@ -38,14 +50,14 @@ impl EtcdClient {
     }
 
     pub fn put(&self, at: &Endpoint, key: &str, value: &str) -> Result<(), ApiError> {
-        let question = MessageWriter::default().bytes(1, key).bytes(2, value);
-        self.ask::<EmptyResponse>(at, "KV/Put", question)?;
+        let question = put_request(key, value, 0);
+        self.ask::<()>(at, "KV/Put", question)?;
         Ok(())
     }
 
     /// Removes all keys that begin with `prefix`.
     pub fn delete(&self, at: &Endpoint, prefix: &str) -> Result<(), ApiError> {
-        self.ask::<EmptyResponse>(at, "KV/DeleteRange", all(prefix))?;
+        self.ask::<()>(at, "KV/DeleteRange", all(prefix))?;
         Ok(())
     }
 
@@ -57,39 +69,41 @@ impl EtcdClient {
         value: &str,
         lease: Lease,
     ) -> Result<bool, ApiError> {
-        const CREATE: u64 = 1;
-        // Its revision of creation is to be 0, which is what is left out.
-        let is_new = MessageWriter::default().number(2, CREATE).bytes(3, key);
-        let put = MessageWriter::default()
-            .bytes(1, key)
-            .bytes(2, value)
-            .number(3, lease.0);
-        let put = MessageWriter::default().bytes(2, put.into_bytes());
-        let question = MessageWriter::default()
-            .bytes(1, is_new.into_bytes())
-            .bytes(2, put.into_bytes());
-        let Transaction(succeeded) = self.ask(at, "KV/Txn", question)?;
+        let is_new = proto::Compare {
+            target: proto::COMPARE_CREATE_REVISION,
+            key: key.to_owned(),
+        };
+        let put = proto::RequestOp {
+            request_put: Some(put_request(key, value, lease.0)),
+        };
+        let question = proto::TxnRequest {
+            compare: vec![is_new],
+            success: vec![put],
+        };
+        let proto::TxnResponse { succeeded } = self.ask(at, "KV/Txn", question)?;
         Ok(succeeded)
     }
 
     /// A lease that lives so long unless it is kept alive.
     pub fn lease(&self, at: &Endpoint, lives: Duration) -> Result<Lease, ApiError> {
-        let question = MessageWriter::default().number(1, lives.as_secs());
-        let LeaseGranted(id) = self.ask(at, "Lease/LeaseGrant", question)?;
+        let question = proto::LeaseGrantRequest {
+            ttl: lives.as_secs(),
+        };
+        let proto::LeaseResponse { id, .. } = self.ask(at, "Lease/LeaseGrant", question)?;
         Ok(Lease(id))
     }
 
     /// Has a lease live as long again; false when it had expired, which etcd does not call a failure.
     pub fn keep_alive(&self, at: &Endpoint, lease: Lease) -> Result<bool, ApiError> {
-        let question = MessageWriter::default().number(1, lease.0);
-        let Lives(seconds) = self.ask(at, "Lease/LeaseKeepAlive", question)?;
-        Ok(seconds > 0)
+        let question = proto::IdRequest { id: lease.0 };
+        let proto::LeaseResponse { ttl, .. } = self.ask(at, "Lease/LeaseKeepAlive", question)?;
+        Ok(ttl > 0)
     }
 
     /// Ends a lease, and with it its keys.
     pub fn revoke(&self, at: &Endpoint, lease: Lease) -> Result<(), ApiError> {
-        let question = MessageWriter::default().number(1, lease.0);
-        self.ask::<EmptyResponse>(at, "Lease/LeaseRevoke", question)?;
+        let question = proto::IdRequest { id: lease.0 };
+        self.ask::<()>(at, "Lease/LeaseRevoke", question)?;
         Ok(())
     }
 }

@@ -1,17 +1,26 @@
 //! Roles of etcd's users. They can be made while the database is full, when no key and no lease can.
 
-use super::answers::{EmptyResponse, KeyAccess, Permissions};
+use super::answers::KeyAccess;
 use super::client::EtcdClient;
 use super::endpoint::Endpoint;
 use super::error::ApiError;
-use super::message::MessageWriter;
+use super::proto;
+
+fn key_access(permission: proto::Permission) -> (String, KeyAccess) {
+    match permission.perm_type {
+        proto::PERMISSION_READ => (permission.key, KeyAccess::Read),
+        _ => (permission.key, KeyAccess::Write),
+    }
+}
 
 impl EtcdClient {
     /// Makes a role; whether there was none of that name.
     pub fn create_role(&self, at: &Endpoint, name: &str) -> Result<bool, ApiError> {
-        let question = MessageWriter::default().bytes(1, name);
-        match self.ask::<EmptyResponse>(at, "Auth/RoleAdd", question) {
-            Ok(_) => Ok(true),
+        let question = proto::RoleRequest {
+            name: name.to_owned(),
+        };
+        match self.ask::<()>(at, "Auth/RoleAdd", question) {
+            Ok(()) => Ok(true),
             Err(ApiError::Refused { why, .. }) if why.contains("role name already exists") => {
                 Ok(false)
             }
@@ -21,8 +30,10 @@ impl EtcdClient {
 
     /// Removes a role. Nothing happens where there is none.
     pub fn delete_role(&self, at: &Endpoint, name: &str) -> Result<(), ApiError> {
-        let question = MessageWriter::default().bytes(1, name);
-        match self.ask::<EmptyResponse>(at, "Auth/RoleDelete", question) {
+        let question = proto::RoleRequest {
+            name: name.to_owned(),
+        };
+        match self.ask::<()>(at, "Auth/RoleDelete", question) {
             Err(error) if !error.is_unknown_role() => Err(error),
             _ => Ok(()),
         }
@@ -36,13 +47,18 @@ impl EtcdClient {
         key: &str,
         access: KeyAccess,
     ) -> Result<(), ApiError> {
-        let permission = MessageWriter::default()
-            .number(1, u64::from(access == KeyAccess::Write))
-            .bytes(2, key);
-        let question = MessageWriter::default()
-            .bytes(1, role)
-            .bytes(2, permission.into_bytes());
-        self.ask::<EmptyResponse>(at, "Auth/RoleGrantPermission", question)?;
+        let perm_type = match access {
+            KeyAccess::Read => proto::PERMISSION_READ,
+            KeyAccess::Write => proto::PERMISSION_WRITE,
+        };
+        let question = proto::RoleGrantPermissionRequest {
+            name: role.to_owned(),
+            perm: Some(proto::Permission {
+                perm_type,
+                key: key.to_owned(),
+            }),
+        };
+        self.ask::<()>(at, "Auth/RoleGrantPermission", question)?;
         Ok(())
     }
 
@@ -52,9 +68,13 @@ impl EtcdClient {
         at: &Endpoint,
         role: &str,
     ) -> Result<Option<Vec<(String, KeyAccess)>>, ApiError> {
-        let question = MessageWriter::default().bytes(1, role);
+        let question = proto::RoleRequest {
+            name: role.to_owned(),
+        };
         match self.ask(at, "Auth/RoleGet", question) {
-            Ok(Permissions(found)) => Ok(Some(found)),
+            Ok(proto::RoleGetResponse { perm }) => {
+                Ok(Some(perm.into_iter().map(key_access).collect()))
+            }
             Err(error) if error.is_unknown_role() => Ok(None),
             Err(error) => Err(error),
         }

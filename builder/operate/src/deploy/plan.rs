@@ -10,7 +10,7 @@ use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::survey::{Survey, SurveyedMember};
-use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
+use imgbuild_base::{AnyError, ByteSize, EtcdNote, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
@@ -236,10 +236,11 @@ impl<'a> DeployPlanner<'a> {
     }
 }
 
-/// The version that the note of a layer's etcd has (`imgbuild_etcd::EtcdBinaries::note`).
+/// The upstream version in the note of a layer's etcd.
 fn version(note: &str) -> Option<EtcdVersion> {
-    let note: serde_json::Value = serde_json::from_str(note).ok()?;
-    note["origin"]["version"].as_str()?.parse().ok()
+    serde_json::from_str::<EtcdNote>(note)
+        .ok()?
+        .upstream_version()
 }
 
 fn planned<'a>(

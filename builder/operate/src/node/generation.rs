@@ -35,7 +35,7 @@ impl Loader {
 /// A generation on a node's boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Generation {
-    /// FileRole, digest and path of each of its files. Those of generation 0 are what came with the image.
+    /// Role, digest and path of each of its files. Those of generation 0 are what came with the image.
     pub parts: Vec<(FileRole, Digest, String)>,
     /// Whether it may be started; `None` when nothing starts it.
     pub tries: Option<BootAttempts>,

@@ -43,13 +43,17 @@ pub(super) fn write(
             size: map.len() as u64,
             sha256: Digest::of(map.as_bytes()),
         };
+        let digest = match packing {
+            Packing::Raw => file.sha256,
+            Packing::Zstd | Packing::Xz => image.disk.digest(),
+        };
         Ok(ImageRecord {
             file,
             packing,
             block_map,
             nodes: image.nodes.clone(),
             secret: image.access == FilePermissions::Private,
-            disk: description::describe(image.disk, image.disk.digest()).map_err(|source| {
+            disk: description::describe(image.disk, digest).map_err(|source| {
                 ReleaseError::Describe {
                     stem: image.stem.clone(),
                     source,

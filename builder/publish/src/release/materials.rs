@@ -4,10 +4,10 @@ use bytes::Bytes;
 use imgbuild_attest::licence::Licence;
 use imgbuild_attest::sbom::{SbomItem, SourcePackage};
 use imgbuild_attest::{Material, MaterialKind};
-use imgbuild_base::{Arch, Digest, Kind, Tree};
+use imgbuild_base::{Arch, Digest, Kind, PackageOrigin, Tree};
 use imgbuild_debian::copyright;
 use imgbuild_debian::deb::UnpackedDeb;
-use imgbuild_debian::lock::{LockedPackage, SuiteName};
+use imgbuild_debian::lock::LockedPackage;
 use imgbuild_engine::lock::{EtcdLock, Lock};
 use imgbuild_golang::GoLock;
 use std::collections::BTreeMap;
@@ -15,9 +15,7 @@ use std::sync::Arc;
 
 /// All that a lock pins.
 pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
-    let packages = lock.debian.packages.iter();
-    let packages = packages.map(|package| of_package(package, &lock.debian.suites));
-    let mut materials: Vec<Material> = packages.collect();
+    let mut materials: Vec<Material> = lock.debian.packages.iter().map(of_package).collect();
     for etcd in lock.etcds() {
         let own = match etcd {
             EtcdLock::Release(release) => {
@@ -38,16 +36,17 @@ pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
     materials
 }
 
-fn of_package(package: &LockedPackage, of_debian: &[SuiteName]) -> Material {
-    // Updates of a suite belong to its distribution: trixie-security is trixie.
-    let suite = package.suite.as_str();
+fn of_package(package: &LockedPackage) -> Material {
     let (name, version) = (package.name.as_str(), package.version.to_string());
     let arch = package.arch.to_string();
-    if !of_debian.contains(&package.suite) {
-        return Material::own_package(name, &version, &arch, package.sha256);
+    match package.origin() {
+        PackageOrigin::Debian { release, .. } => {
+            Material::package(name, &version, &arch, release, package.sha256)
+        }
+        PackageOrigin::Repository(_) | PackageOrigin::Local => {
+            Material::own_package(name, &version, &arch, package.sha256)
+        }
     }
-    let suite = suite.split_once('-').map_or(suite, |(plain, _)| plain);
-    Material::package(name, &version, &arch, suite, package.sha256)
 }
 
 fn of_go(go: &GoLock) -> Vec<Material> {

@@ -6,9 +6,7 @@ use super::secure_boot;
 use imgbuild_attest::Manifest;
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{
-    AnyError, ByteSize, Digest, Events, Failure, Hasher, resize_zeroed, with_causes,
-};
+use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, Hasher, with_causes};
 use imgbuild_formats::bmap;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::source::Source;
@@ -99,14 +97,11 @@ fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
 fn digest(disk: &impl Source) -> io::Result<Digest> {
     let size = disk.size().get();
     let mut hasher = Hasher::new();
-    let mut block = Vec::new();
+    let mut block = vec![0; usize::try_from(BLOCK).map_err(io::Error::other)?];
     let mut at = 0;
     while at < size {
         let length = BLOCK.min(size - at);
-        resize_zeroed(
-            &mut block,
-            usize::try_from(length).map_err(io::Error::other)?,
-        );
+        block.truncate(usize::try_from(length).map_err(io::Error::other)?);
         disk.read_at(at, &mut block)?;
         hasher.update(&block);
         at += length;

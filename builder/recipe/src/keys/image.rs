@@ -237,8 +237,9 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
     }),
     "Size of the image file in whole MiB. On first boot, the state partition takes all space after \
      the boot partition, including any space on the medium beyond the image. To give etcd more \
-     space, enlarge a VM's disk before its first boot. `fit`: only the boot partition, for cards. With all kernel modules the default is \
-     \"512M\".",
+     space, enlarge a VM's disk before its first boot. `fit`: only the boot partition, for \
+     cards. With all kernel modules the default is \"512M\". The default grows when the content leaves too \
+     little space for the state partition; a size that you set is refused then.",
 )
 .aka(&["disk_size", "disk"]);
 

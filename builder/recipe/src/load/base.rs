@@ -122,7 +122,7 @@ fn set_timezone(base: &mut BaseSpec, zone: TimeZone) -> Result<(), ValueError> {
     if zone.is_utc() && base.timezone.is_none() {
         return Ok(());
     }
-    let package: PackageName = TIME_ZONES.parse()?;
+    let package: PackageName = TIME_ZONES.parse().expect("a valid package name");
     if let Err(at) = base.packages.binary_search(&package) {
         base.packages.insert(at, package);
     }

@@ -104,7 +104,7 @@ pub(super) fn make_room(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Reci
     }
     for (node, table) in recipe.nodes.iter_mut().zip(nodes) {
         if !is_sized(table.section(&crate::keys::node::IMAGE)) {
-            node.image.size = DiskSize::Exactly(WITH_ALL_MODULES);
+            node.image.size = DiskSize::AtLeast(WITH_ALL_MODULES);
         }
     }
 }

@@ -443,4 +443,8 @@ pub enum DiskSize {
     Fit,
     /// Exactly so much; the state partition fills what the boot partition leaves.
     Exactly(ByteSize),
+    /// The default for virtual machines: this size, or more if the content needs it.
+    // `show --json` has always reported the default like an explicit size.
+    #[serde(rename = "exactly")]
+    AtLeast(ByteSize),
 }

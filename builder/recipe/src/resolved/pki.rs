@@ -2,7 +2,7 @@
 
 use super::rights::HEALTHCHECK;
 use crate::values::{AccountName, BesidePath, PkiFileName, San, SubjectName, UnitName};
-use imgbuild_base::{HostName, NodeName, TreePath};
+use imgbuild_base::{HostName, KeyKind, NodeName, TreePath};
 use serde::Serialize;
 
 /// The CA, and the certificates that belong to no single node.
@@ -78,36 +78,6 @@ pub enum PkiAuthority {
         /// Its key's file, unless it is given by a flag.
         key: Option<BesidePath>,
     },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum KeyKind {
-    /// ECDSA on P-256.
-    P256,
-    /// RSA with 2048 bits.
-    #[serde(rename = "rsa-2048")]
-    Rsa2048,
-    /// RSA with 4096 bits.
-    #[serde(rename = "rsa-4096")]
-    Rsa4096,
-    /// Ed25519.
-    Ed25519,
-}
-
-impl KeyKind {
-    pub const ALL: [Self; 4] = [Self::P256, Self::Rsa2048, Self::Rsa4096, Self::Ed25519];
-
-    /// The name as recipes write it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::P256 => "p256",
-            Self::Rsa2048 => "rsa-2048",
-            Self::Rsa4096 => "rsa-4096",
-            Self::Ed25519 => "ed25519",
-        }
-    }
 }
 
 /// Which certificate files a node holds, and where.

@@ -8,7 +8,7 @@ use std::str::FromStr;
 serialize_as_text!(SshKey);
 
 /// A public key as an `authorized_keys` line holds it: options, type, base64, comment.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct SshKey(String);
 
 impl SshKey {
@@ -16,12 +16,6 @@ impl SshKey {
     #[must_use]
     pub fn line(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for SshKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

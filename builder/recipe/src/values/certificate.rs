@@ -2,11 +2,10 @@
 
 use super::{ValueError, wrong};
 use serde::Serialize;
-use std::fmt;
 use std::str::FromStr;
 
 /// A name in a certificate's subject: 1 to 64 printable ASCII characters (RFC 5280 A.1).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct SubjectName(String);
 
@@ -14,12 +13,6 @@ impl SubjectName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for SubjectName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -40,7 +33,7 @@ impl FromStr for SubjectName {
 }
 
 /// The path of a certificate or key below their directory, in plain characters.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct PkiFileName(String);
 
@@ -48,12 +41,6 @@ impl PkiFileName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for PkiFileName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

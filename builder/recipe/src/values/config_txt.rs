@@ -1,7 +1,6 @@
 //! Lines of `config.txt`, which the firmware of a Raspberry Pi reads.
 
 use super::{SourcePath, ValueError, serialize_as_text, wrong};
-use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(ConfigLine);
@@ -11,7 +10,7 @@ serialize_as_text!(ConfigLine);
 const LONGEST: usize = 98;
 
 /// One line of `config.txt`: a setting, as in `gpu_mem=16`, or a filter, as in `[pi4]`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ConfigLine(String);
 
 impl ConfigLine {
@@ -47,12 +46,6 @@ impl ConfigLine {
     #[must_use]
     pub fn overlay_file(&self) -> Option<SourcePath> {
         format!("{}.dtbo", self.overlay()?).parse().ok()
-    }
-}
-
-impl fmt::Display for ConfigLine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,14 +1,13 @@
 //! debconf's questions and what answers them (debconf-devel(7)).
 
 use super::{ValueError, serialize_as_text, wrong};
-use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(DebconfQuestion, DebconfAnswer);
 
 /// The name of a question: its owner, a slash, and the question itself, as in
 /// `tzdata/Areas`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DebconfQuestion(String);
 
 impl DebconfQuestion {
@@ -16,12 +15,6 @@ impl DebconfQuestion {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for DebconfQuestion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -43,7 +36,7 @@ impl FromStr for DebconfQuestion {
 }
 
 /// What a question is answered with: one line, since debconf's protocol has one for a value.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DebconfAnswer(String);
 
 impl DebconfAnswer {
@@ -51,12 +44,6 @@ impl DebconfAnswer {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for DebconfAnswer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

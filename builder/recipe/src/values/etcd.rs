@@ -5,49 +5,11 @@ use std::fmt;
 use std::num::{NonZeroU32, NonZeroU64};
 use std::str::FromStr;
 
-serialize_as_text!(EtcdVersion, ClusterToken, AutoCompaction);
-
-/// A released etcd version, as `major.minor.patch`. Ordered by number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct EtcdVersion {
-    pub major: u16,
-    pub minor: u16,
-    pub patch: u16,
-}
-
-impl fmt::Display for EtcdVersion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.major, self.minor, self.patch)
-    }
-}
-
-impl FromStr for EtcdVersion {
-    type Err = ValueError;
-
-    fn from_str(text: &str) -> Result<Self, ValueError> {
-        let bad = || wrong(text, "an etcd version: expected x.y.z, such as 3.6.16");
-        let number = |part: Option<&str>| {
-            part.filter(|part| part.bytes().all(|byte| byte.is_ascii_digit()))
-                .filter(|part| *part == "0" || !part.starts_with('0'))
-                .and_then(|part| part.parse().ok())
-                .ok_or_else(bad)
-        };
-        let mut parts = text.split('.');
-        let version = Self {
-            major: number(parts.next())?,
-            minor: number(parts.next())?,
-            patch: number(parts.next())?,
-        };
-        match parts.next() {
-            None => Ok(version),
-            Some(_) => Err(bad()),
-        }
-    }
-}
+serialize_as_text!(ClusterToken, AutoCompaction);
 
 /// etcd's `initial-cluster-token`: 1 to 64 visible ASCII characters that need no quoting in a
 /// unit, an environment file or YAML.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ClusterToken(String);
 
 impl ClusterToken {
@@ -55,12 +17,6 @@ impl ClusterToken {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for ClusterToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -141,24 +97,6 @@ impl FromStr for AutoCompaction {
 mod tests {
     use super::*;
     use crate::values::testing::{bad, good};
-
-    #[test]
-    fn versions() {
-        assert_eq!(
-            "3.6.16".parse::<EtcdVersion>().unwrap().to_string(),
-            "3.6.16"
-        );
-        assert!("3.6.9".parse::<EtcdVersion>().unwrap() < "3.6.16".parse().unwrap());
-        assert!(bad::<EtcdVersion>(&[
-            "",
-            "3.6",
-            "v3.6.1",
-            "3.06.1",
-            "3.6.1.0",
-            "3.6.+1",
-            "3.6.99999"
-        ]));
-    }
 
     #[test]
     fn tokens() {

@@ -97,7 +97,7 @@ impl FromStr for FileMode {
 }
 
 /// The name of a user or group: what Debian's adduser takes for a system account.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct AccountName(String);
 
 impl AccountName {
@@ -105,12 +105,6 @@ impl AccountName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for AccountName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -137,7 +131,7 @@ impl FromStr for AccountName {
 
 /// Where a file is on the machine that builds: a path from the directory of the file that names
 /// it, so that recipes and files can be moved and shared together.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SourcePath(String);
 
 impl SourcePath {
@@ -145,12 +139,6 @@ impl SourcePath {
     #[must_use]
     pub fn below(&self, dir: &Path) -> PathBuf {
         dir.join(&self.0)
-    }
-}
-
-impl fmt::Display for SourcePath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,14 +1,13 @@
 //! Kernel parameters, modules and settings.
 
 use super::{ValueError, serialize_as_text, wrong};
-use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(KernelArg, ModuleName, SysctlName, SysctlValue);
 
 /// A word of the kernel's command line: visible ASCII without quotes, at most 256 bytes. The
 /// whole line holds 2048 on every architecture here (COMMAND_LINE_SIZE).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct KernelArg(String);
 
 impl KernelArg {
@@ -21,12 +20,6 @@ impl KernelArg {
     #[must_use]
     pub fn key(&self) -> &str {
         self.0.split('=').next().unwrap_or_default()
-    }
-}
-
-impl fmt::Display for KernelArg {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -49,7 +42,7 @@ impl FromStr for KernelArg {
 
 /// The name of a kernel module. Hyphens and underscores are the same to the kernel; the name
 /// has underscores, however it was written.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ModuleName(String);
 
 impl ModuleName {
@@ -57,12 +50,6 @@ impl ModuleName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for ModuleName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -85,7 +72,7 @@ impl FromStr for ModuleName {
 /// The name of a kernel setting, a path below /proc/sys (sysctl.d(5)). Separators are dots; a
 /// slash stands for a dot inside a component, as in `net.ipv4.conf.eth0/100.forwarding`. A
 /// name written with slashes between its components is turned into that form.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SysctlName(String);
 
 impl SysctlName {
@@ -98,12 +85,6 @@ impl SysctlName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for SysctlName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -145,7 +126,7 @@ impl FromStr for SysctlName {
 }
 
 /// What a kernel setting is set to: one line of 1 to 1024 visible characters and blanks.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SysctlValue(String);
 
 impl SysctlValue {
@@ -153,12 +134,6 @@ impl SysctlValue {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for SysctlValue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -60,7 +60,9 @@ impl FromStr for MacAddress {
 }
 
 /// The number of a VLAN (IEEE 802.1Q): 1 to 4094.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display,
+)]
 #[serde(transparent)]
 pub struct VlanId(u16);
 
@@ -80,12 +82,6 @@ pub fn link_name(interface: &InterfaceName, vlan: Option<VlanId>) -> String {
     }
 }
 
-impl fmt::Display for VlanId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0, f)
-    }
-}
-
 impl TryFrom<u64> for VlanId {
     type Error = ValueError;
 
@@ -100,7 +96,9 @@ impl TryFrom<u64> for VlanId {
 
 /// The largest packet that a link carries, in bytes (MTU): 576 to 9216. IPv4 needs no less (RFC 791,
 /// 3.2), and switches carry no more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display,
+)]
 #[serde(transparent)]
 pub struct Mtu(u16);
 
@@ -121,12 +119,6 @@ impl Mtu {
     }
 }
 
-impl fmt::Display for Mtu {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0, f)
-    }
-}
-
 impl TryFrom<u64> for Mtu {
     type Error = ValueError;
 
@@ -140,7 +132,7 @@ impl TryFrom<u64> for Mtu {
 }
 
 /// A domain: one or more host name labels separated by dots, in lower case.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DomainName(String);
 
 impl DomainName {
@@ -148,12 +140,6 @@ impl DomainName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for DomainName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -10,7 +10,7 @@ serialize_as_text!(InterfaceName, San);
 
 /// The name of a network interface: 1 to 15 visible ASCII characters without `/`, `:`, `%`
 /// or quotes (what Linux and systemd.network both take literally).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct InterfaceName(String);
 
 impl InterfaceName {
@@ -18,12 +18,6 @@ impl InterfaceName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for InterfaceName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

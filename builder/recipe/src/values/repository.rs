@@ -1,33 +1,21 @@
 //! Apt repositories of others than Debian: what sources.list(5) says of them.
 
 use super::{SourcePath, ValueError, serialize_as_text, wrong};
-use std::fmt;
+use imgbuild_base::PackageOrigin;
 use std::str::FromStr;
 
 serialize_as_text!(RepositoryName, RepositorySuite, RepositoryComponent);
 
 /// What a recipe and its lock call a repository. In the lock it stands where packages of Debian's have their
 /// suite.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct RepositoryName(String);
-
-/// What stands there for packages that are in no repository: files next to the recipe.
-const FILES: &str = "local";
-
-/// Beginnings of the names of Debian's suites that locks may have.
-const DEBIAN: [&str; 2] = ["trixie", "bookworm"];
 
 impl RepositoryName {
     /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for RepositoryName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -45,7 +33,7 @@ impl FromStr for RepositoryName {
                 "a repository's name: expected up to 32 of a-z, 0-9, '-', '.' and '_', such as docker",
             ));
         }
-        if text == FILES || DEBIAN.iter().any(|suite| text.starts_with(suite)) {
+        if PackageOrigin::of_suite(text) != PackageOrigin::Repository(text) {
             return Err(wrong(
                 text,
                 "a repository's name: Debian's suites and `local` are taken; use the maker's name",
@@ -56,7 +44,7 @@ impl FromStr for RepositoryName {
 }
 
 /// Which part of a repository: a suite, or a directory in one that has none.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct RepositorySuite(String);
 
 impl RepositorySuite {
@@ -73,12 +61,6 @@ impl RepositorySuite {
     #[must_use]
     pub fn is_flat(&self) -> bool {
         self.0.ends_with('/')
-    }
-}
-
-impl fmt::Display for RepositorySuite {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -108,7 +90,7 @@ impl FromStr for RepositorySuite {
 }
 
 /// A part of a suite.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct RepositoryComponent(String);
 
 impl RepositoryComponent {
@@ -116,12 +98,6 @@ impl RepositoryComponent {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for RepositoryComponent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -216,5 +192,13 @@ mod tests {
             "/",
             "Main"
         ]));
+    }
+
+    #[test]
+    fn every_suite_is_recognised_as_debian() {
+        for suite in crate::resolved::Suite::ALL {
+            let origin = PackageOrigin::of_suite(suite.as_str());
+            assert!(matches!(origin, PackageOrigin::Debian { .. }), "{suite}");
+        }
     }
 }

@@ -1,25 +1,18 @@
 //! What etcd's roles are called, and the keys that they are about.
 
 use super::{ValueError, serialize_as_text, wrong};
-use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(RoleName, KeyPattern);
 
 /// The name of a role: 1 to 64 letters, digits, '-', '_' and '.'.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct RoleName(String);
 
 impl RoleName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for RoleName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -44,7 +37,7 @@ impl FromStr for RoleName {
 }
 
 /// Some of etcd's keys: one, or with a star behind them all that begin alike.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct KeyPattern(String);
 
 impl KeyPattern {
@@ -57,12 +50,6 @@ impl KeyPattern {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for KeyPattern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,13 +1,12 @@
 //! Names of what changes systemd's units.
 
 use super::{ValueError, serialize_as_text, wrong};
-use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(DropInName);
 
 /// The name of a drop-in, without the `.conf` that its file gets.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DropInName(String);
 
 impl DropInName {
@@ -15,12 +14,6 @@ impl DropInName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for DropInName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

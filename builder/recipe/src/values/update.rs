@@ -8,7 +8,7 @@ use std::str::FromStr;
 serialize_as_text!(DirectoryUrl, Region, ReleaseKey, UpdateWindow, CheckCommand);
 
 /// A directory on a web server or in object storage, without a trailing slash.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct DirectoryUrl(String);
 
 impl DirectoryUrl {
@@ -26,12 +26,6 @@ impl DirectoryUrl {
     }
 }
 
-impl fmt::Display for DirectoryUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
-
 impl FromStr for DirectoryUrl {
     type Err = ValueError;
 
@@ -46,14 +40,8 @@ impl FromStr for DirectoryUrl {
 }
 
 /// A region of object storage, such as `eu-central-1`: part of what is signed.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct Region(String);
-
-impl fmt::Display for Region {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
 
 impl FromStr for Region {
     type Err = ValueError;
@@ -68,14 +56,8 @@ impl FromStr for Region {
 }
 
 /// The public key that checks a release, as the second line of minisign's file.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct ReleaseKey(String);
-
-impl fmt::Display for ReleaseKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
 
 impl FromStr for ReleaseKey {
     type Err = ValueError;
@@ -186,14 +168,8 @@ fn is_day(text: &str) -> bool {
 }
 
 /// One line for a shell.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct CheckCommand(String);
-
-impl fmt::Display for CheckCommand {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
 
 impl FromStr for CheckCommand {
     type Err = ValueError;

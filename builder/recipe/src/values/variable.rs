@@ -2,12 +2,11 @@
 
 use super::{ValueError, wrong};
 use serde::Serialize;
-use std::fmt;
 use std::str::FromStr;
 
 /// The name of a variable (POSIX.1-2024 8.1: letters, digits and `_`, no digit first), not one
 /// of etcd's own.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct VariableName(String);
 
@@ -15,12 +14,6 @@ impl VariableName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for VariableName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -10,7 +10,7 @@ use std::str::FromStr;
 serialize_as_text!(Ssid, Country, EnvName);
 
 /// A wireless network's name: 1 to 32 bytes (IEEE 802.11 9.4.2.2) without control characters.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct Ssid(String);
 
 impl Ssid {
@@ -18,12 +18,6 @@ impl Ssid {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for Ssid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 
@@ -71,7 +65,7 @@ impl FromStr for Country {
 }
 
 /// The name of an environment variable (POSIX): letters, digits and `_`, no digit first.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct EnvName(String);
 
 impl EnvName {
@@ -79,12 +73,6 @@ impl EnvName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for EnvName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

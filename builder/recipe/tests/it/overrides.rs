@@ -112,7 +112,7 @@ fn an_image_of_its_own() {
         "[firewall]",
         "[node.image]\nsize = \"1G\"\nboot_reserve = \"128M\"\nfirmware = \"uefi\"",
     );
-    assert_eq!(a.image.size, DiskSize::Exactly(ByteSize::mib(384)));
+    assert_eq!(a.image.size, DiskSize::AtLeast(ByteSize::mib(384)));
     assert_eq!(a.image.boot_reserve, None);
     assert_eq!(a.image.firmware, Firmware::Hybrid);
     assert_eq!(b.image.size, DiskSize::Exactly(ByteSize::mib(1024)));

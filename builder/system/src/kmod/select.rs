@@ -429,7 +429,7 @@ mod tests {
         assert!(
             error
                 .to_string()
-                .contains("ssh, wifi, firewall, static-pod"),
+                .contains("ssh, static-pod, wifi, firewall, login"),
             "{error}"
         );
     }

@@ -11,7 +11,6 @@ use crate::support::servers::internet::Internet;
 use crate::support::servers::snapshot::Snapshot;
 use crate::support::tools::go;
 use crate::support::{extract_layer, imgbuild, must, must_fail, scratch, tool, unsquash};
-use imgbuild_etcd::EtcdVersion;
 use imgbuild_golang::GoVersion;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -82,7 +81,7 @@ fn builds_the_same_through_another_proxy(mut host: Host<'_>, author: &Host<'_>) 
 
     // The store keeps and finds the modules, although their bundle is not the one that the lock names.
     must(&mut host.imgbuild("store gc --older-than 0"));
-    let why = format!("why home go-modules:{}", EtcdVersion::DEFAULT);
+    let why = format!("why home go-modules:{}", upstream::ETCD);
     let why = must(&mut host.imgbuild(&why));
     assert_says(&why, &["is in the store"]);
     assert_eq!(files_below(&host.store.join("results/go-modules")).len(), 1);

@@ -7,12 +7,16 @@ use crate::support::servers::go_proxy::{Files, GoProxy};
 use crate::support::servers::internet::{Response, Site, files};
 use crate::support::tools::go::minimal_release;
 use crate::support::{repository, shared_store};
-use imgbuild_etcd::{EtcdVersion, build};
+use imgbuild_base::EtcdVersion;
+use imgbuild_etcd::build;
 use imgbuild_golang::resolve::BOOTSTRAP;
 use imgbuild_golang::{GoVersion, HostPlatform};
 use std::io::Read as _;
 use std::path::Path;
 use zip::CompressionMethod;
+
+/// The version that `imgbuild init` chooses.
+pub(super) const ETCD: EtcdVersion = EtcdVersion::new(3, 6, 16);
 
 /// The Go that the toy etcd needs: newer than that of any host, and than [`BOOTSTRAP`].
 pub(super) const ETCD_GO: GoVersion = GoVersion::new(1, 27, 1);
@@ -67,7 +71,7 @@ fn toy_etcd(text: &str, method: CompressionMethod) -> GoProxy {
         format!("package greeting\n\nconst Text = {text:?}\n"),
     );
     proxy.add(LIBRARY, "v1.0.0", &library, method);
-    for (path, version) in build::modules(EtcdVersion::DEFAULT) {
+    for (path, version) in build::modules(ETCD) {
         let program = module(
             format!("module {path}\n\ngo {ETCD_GO}\n\nrequire {LIBRARY} v1.0.0\n"),
             format!(

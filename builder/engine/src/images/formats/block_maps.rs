@@ -49,7 +49,9 @@ pub(super) fn write(
 
 fn write_missing(missing: &[WantedBlockMap<'_>], out: &mut OutDir) -> Result<(), AnyError> {
     let read: Vec<&NodeDisk<'_>> = missing.iter().map(|map| map.disk).collect();
-    for (map, text) in missing.iter().zip(block_maps(&read)?) {
+    let (texts, ranges) = block_maps(&read, out.ranges())?;
+    out.remember_ranges(ranges);
+    for (map, text) in missing.iter().zip(texts) {
         out.write(&map.name, |mut file| file.write_all(text.as_bytes()))?;
         let owner = Some(&map.disk.node.name);
         out.remember(&map.name, owner, map.key, Digest::of(text.as_bytes()))?;

@@ -6,7 +6,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::node_disk::{NodeDisk, read_disks};
+use crate::images::node_disk::{NodeDisk, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::project::request::Request;
 use imgbuild_base::event::Unit;
@@ -42,7 +42,7 @@ pub(super) fn vmdk(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
-        let content = ContentId::derived(disk.digest());
+        let content = ContentId::derived(one.digest()?);
         let name: FileName = request.names.file(&one.node.name, Format::Vmdk).parse()?;
         Ok::<_, HypervisorFormatError>(vmdk::write(disk, &name, content, &mut file)?)
     };
@@ -56,9 +56,9 @@ pub(super) fn vhd(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let made = assembly.plan().epoch;
-    let write = |_: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
-        let id = Guid::derived("vhd", disk.digest());
-        vhd::write(disk, id, made, &mut file)
+    let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
+        let id = Guid::derived("vhd", one.digest()?);
+        Ok::<_, HypervisorFormatError>(vhd::write(disk, id, made, &mut file)?)
     };
     let mut images = each(assembly.request(), Format::Vhd, "1", disks, out, write)?;
     for (image, one) in images.iter_mut().zip(disks) {
@@ -74,8 +74,9 @@ pub(super) fn vhdx(
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
-    let write = |_: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
-        vhdx::write(disk, Guid::derived("vhdx", disk.digest()), &mut file)
+    let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
+        let id = Guid::derived("vhdx", one.digest()?);
+        Ok::<_, HypervisorFormatError>(vhdx::write(disk, id, &mut file)?)
     };
     each(request, Format::Vhdx, "1", disks, out, write)
 }
@@ -111,10 +112,10 @@ pub(super) fn ova(
             cpus: CPUS,
             memory_mib: MEMORY,
             firmware: OvfFirmware::Efi,
-            disk: disk.digest(),
+            disk: one.digest()?,
             made,
         };
-        ova::write(disk, &appliance, &mut file)
+        Ok::<_, HypervisorFormatError>(ova::write(disk, &appliance, &mut file)?)
     };
     each(assembly.request(), Format::Ova, "2", disks, out, write)
 }
@@ -145,6 +146,14 @@ where
     );
     let mut digests = Vec::with_capacity(missing.len());
     let read: Vec<&NodeDisk<'_>> = missing.iter().map(|(_, one)| *one).collect();
+    // These formats derive their identifiers from the raw disk's digest.
+    if matches!(
+        format,
+        Format::Vmdk | Format::Vhd | Format::Vhdx | Format::Ova
+    ) {
+        let head = hash_disks(&read, out.head())?;
+        out.remember_head(head);
+    }
     for ((target, one), disk) in missing.iter().zip(read_disks(&read)?) {
         let write = |file: &fs_err::File| write(one, &disk.image, file);
         digests.push(target.timed(&request.events, || write_file(out, &target.name, write))?);

@@ -3,7 +3,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::layout::Disk;
-use crate::images::node_disk::{NodeDisk, block_maps, read_disks};
+use crate::images::node_disk::{NodeDisk, block_maps, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::output::disk_space;
 use crate::plan::StepName;
@@ -11,8 +11,8 @@ use crate::project::request::Request;
 use crate::realise::timing::ran;
 use crate::steps::node;
 use imgbuild_base::event::{Task, Unit};
-use imgbuild_base::{AnyError, ByteSize, Digest};
-use imgbuild_formats::disk::{self, PrefixDigest};
+use imgbuild_base::{AnyError, ByteSize};
+use imgbuild_formats::disk::PrefixDigest;
 use imgbuild_recipe::resolved::Format;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -37,17 +37,24 @@ pub(super) fn write(
     let task = request
         .events
         .start("writing images", Some(missing.len() as u64), Unit::Items);
-    let written = std::thread::scope(|scope| {
+    let (written, maps) = std::thread::scope(|scope| {
         // These are needed next, and processors are idle while the disk works.
-        scope.spawn(|| block_maps(&sources));
-        write_and_digest(request, &missing, out, &task)
+        let maps = scope.spawn(|| block_maps(&sources, out.ranges()));
+        let written = write_and_digest(request, &missing, &sources, out, &task);
+        (written, maps.join())
     });
-    let (digests, head) = written.map_err(|error| {
+    let head = written.map_err(|error| {
         let needed = ByteSize::bytes(missing.iter().map(content).sum());
         disk_space::explained(error, out.path(), Some(needed))
     })?;
     task.done();
     out.remember_head(head);
+    let (_, ranges) = maps.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+    out.remember_ranges(ranges);
+    let digests: Vec<_> = sources
+        .iter()
+        .map(|one| one.digest())
+        .collect::<Result<_, _>>()?;
     let mut images = target::all_done(targets, digests, out)?;
     for (image, one) in images.iter_mut().zip(disks) {
         let count = || Ok::<_, AnyError>(one.disk()?.image.content().get());
@@ -66,9 +73,10 @@ fn content((_, disk): &PendingImage<'_>) -> u64 {
 fn write_and_digest(
     request: &Request,
     images: &[PendingImage<'_>],
+    disks: &[&NodeDisk<'_>],
     out: &OutDir,
     task: &Task,
-) -> Result<(Vec<Digest>, Option<PrefixDigest>), AnyError> {
+) -> Result<Option<PrefixDigest>, AnyError> {
     let next = AtomicUsize::new(0);
     let write = || {
         while let Some((target, disk)) = images.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -88,12 +96,8 @@ fn write_and_digest(
         let writers: Vec<_> = (0..images.len().min(2 * request.resources.jobs.get()))
             .map(|_| scope.spawn(write))
             .collect();
-        let disks: Vec<_> = images
-            .iter()
-            .map(|(_, disk)| (&disk.image, disk.own))
-            .collect();
         let began = Instant::now();
-        let hashed = disk::digests(&disks, out.head());
+        let hashed = hash_disks(disks, out.head());
         if !disks.is_empty() {
             ran(&request.events, &StepName::new(node::DISK, "sums"), began);
         }
@@ -103,6 +107,6 @@ fn write_and_digest(
                 Err(panic) => std::panic::resume_unwind(panic),
             }
         }
-        Ok(hashed)
+        hashed
     })
 }

@@ -75,7 +75,8 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "TIME")]
     pub(crate) clock: Option<String>,
 
-    /// The size of each node's disk, such as 4G; the image files are not changed.
+    /// The size of each node's disk, such as 4G; the image files are not changed [default: the image's size; at
+    /// least 1G for a Raspberry Pi, or with `size = "fit"`].
     #[arg(long, value_name = "SIZE")]
     pub(crate) disk_size: Option<imgbuild_base::ByteSize>,
 

@@ -10,7 +10,7 @@ use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
 use imgbuild_lab::{LabNode, LabSpec, MachineKind, Unlock};
 use imgbuild_pki::state_key;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Addressing, Board, Encryption, Firmware, Format, Node};
+use imgbuild_recipe::resolved::{Addressing, Board, DiskSize, Encryption, Firmware, Format, Node};
 use imgbuild_recipe::values::{MacAddress, VlanId};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -226,6 +226,8 @@ fn lab_node(
         router,
         client,
         image,
+        needs_larger_disk: recipe.image.board == Board::RaspberryPi
+            || node.image.size == DiskSize::Fit,
         machine: machine(args, recipe, &node.name)?,
         machine_name: choice(args, &node.name).name(),
         unlock: unlock(request, node)?,

@@ -1,7 +1,6 @@
 //! How far nodes are, in words.
 
 use crate::messages::run;
-use imgbuild_base::NodeName;
 use imgbuild_lab::{NodeStatus, Phase};
 use imgbuild_operate::addresses::{Addresses, MemberAddress, OtherAddress};
 use imgbuild_operate::api::Endpoint;
@@ -13,10 +12,11 @@ pub(super) fn all_healthy(status: &[NodeStatus]) -> bool {
         .all(|node| matches!(node.phase, Phase::Healthy { .. } | Phase::Running))
 }
 
-/// A node that says that its etcd will never serve, and what that said last.
-pub(super) fn failing(status: &[NodeStatus]) -> Option<(NodeName, String)> {
+/// Why the cluster will not become healthy, if a node has reported that.
+pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
     status.iter().find_map(|node| match &node.phase {
-        Phase::Failing(said) => Some((node.name.clone(), said.clone())),
+        Phase::Failing(reason) => Some(format!("etcd does not start on {}: {reason}", node.name)),
+        Phase::CannotStart(reason) => Some(format!("{} cannot start: {reason}", node.name)),
         _ => None,
     })
 }
@@ -104,6 +104,7 @@ fn describe(phase: &Phase) -> String {
         Phase::Firmware => "starting".to_owned(),
         Phase::Kernel => "booting".to_owned(),
         Phase::Locked => "waiting for its state key".to_owned(),
+        Phase::CannotStart(reason) => format!("unable to start: {reason}"),
         Phase::System => "starting services".to_owned(),
         Phase::Failing(said) => format!("etcd does not start: {said}"),
         Phase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
@@ -148,10 +149,12 @@ mod tests {
     #[test]
     fn a_node_whose_etcd_does_not_start_is_found_among_others() {
         let mut nodes = vec![node("a", Phase::System), node("b", Phase::Kernel)];
-        assert_eq!(failing(&nodes), None);
+        assert_eq!(failure(&nodes), None);
         nodes.push(node("c", Phase::Failing("no such file".to_owned())));
-        let (name, said) = failing(&nodes).unwrap();
-        assert_eq!((name.as_str(), said.as_str()), ("c", "no such file"));
+        assert_eq!(
+            failure(&nodes).unwrap(),
+            "etcd does not start on c: no such file"
+        );
         assert!(in_words(&nodes).ends_with("c is etcd does not start: no such file"));
     }
 }

@@ -68,13 +68,16 @@ impl ImageKeys {
         });
         let (size, reserve) = (self.size.clone()?, self.reserve.clone()?);
         let size = match size {
-            Some(size) => size,
-            None => table.default_by(&keys::SIZE, machine.board.value)?,
+            Some(size) => size.value.0,
+            None => match table.default_by(&keys::SIZE, machine.board.value)?.value.0 {
+                DiskSize::Exactly(size) => DiskSize::AtLeast(size),
+                other => other,
+            },
         };
         Ok(NodeImage {
             firmware: firmware?,
             encrypt: encrypt?,
-            size: size.value.0,
+            size,
             boot_reserve: reserve.map(|found| found.value),
         })
     }

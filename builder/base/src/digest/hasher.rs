@@ -1,0 +1,155 @@
+//! Digests of ordinary data.
+
+use super::Digest;
+use super::backend::{self, Backend};
+use super::portable::LANES;
+use super::sparse::{self, SparseHasher};
+use std::cmp::Reverse;
+use std::io;
+
+/// Computes a [`Digest`] of bytes as they pass.
+///
+/// [`Hasher::field`] writes the canonical encoding used for every key in imgbuild: each field
+/// is its length as eight little-endian bytes, then its bytes, so that no two sequences of
+/// fields share an encoding. Changing this is a break of the store's format.
+#[derive(Clone)]
+pub struct Hasher(Engine);
+
+#[derive(Clone)]
+enum Engine {
+    /// Uses SHA instructions where they exist, and otherwise has the fastest code for a single stream.
+    Ring(ring::digest::Context),
+    /// For [`backend::disable_sha_instructions`], which ring has no way to follow.
+    Own(SparseHasher),
+}
+
+impl Default for Hasher {
+    fn default() -> Self {
+        Self(if backend::instructions_disabled() {
+            Engine::Own(SparseHasher::new())
+        } else {
+            Engine::Ring(ring::digest::Context::new(&ring::digest::SHA256))
+        })
+    }
+}
+
+impl Hasher {
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds raw bytes.
+    pub fn update(&mut self, bytes: &[u8]) {
+        match &mut self.0 {
+            Engine::Ring(context) => context.update(bytes),
+            Engine::Own(hasher) => hasher.update(bytes),
+        }
+    }
+
+    /// Adds one length-prefixed field.
+    pub fn field(&mut self, bytes: impl AsRef<[u8]>) -> &mut Self {
+        let bytes = bytes.as_ref();
+        self.update(&(bytes.len() as u64).to_le_bytes());
+        self.update(bytes);
+        self
+    }
+
+    /// The digest of all that was added.
+    pub fn finish(self) -> Digest {
+        match self.0 {
+            Engine::Ring(context) => {
+                let mut bytes = [0; 32];
+                bytes.copy_from_slice(context.finish().as_ref());
+                Digest(bytes)
+            }
+            Engine::Own(hasher) => hasher.finish(),
+        }
+    }
+}
+
+impl io::Write for Hasher {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.update(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Digest {
+    /// The digest of `bytes`.
+    pub fn of(bytes: &[u8]) -> Self {
+        let mut hasher = Hasher::new();
+        hasher.update(bytes);
+        hasher.finish()
+    }
+
+    /// The digest of each message. Without SHA instructions, this is faster than one at a time.
+    pub fn of_each(messages: &[&[u8]]) -> Vec<Self> {
+        Self::of_each_with(Backend::current(), messages)
+    }
+
+    fn of_each_with(backend: Backend, messages: &[&[u8]]) -> Vec<Self> {
+        if !backend.has_wide_lanes() {
+            return messages.iter().map(|message| Self::of(message)).collect();
+        }
+        let mut order: Vec<usize> = (0..messages.len()).collect();
+        order.sort_by_key(|&at| Reverse(messages[at].len()));
+        let mut digests = vec![Self([0; 32]); messages.len()];
+        let mut rest = &order[..];
+        while let Some((&longest, shorter)) = rest.split_first() {
+            match rest.split_first_chunk::<LANES>() {
+                // Lanes only pay for messages of similar length.
+                Some((group, after))
+                    if messages[group[LANES - 1]].len() >= messages[longest].len() / 2 =>
+                {
+                    let found = sparse::side_by_side(backend, group.map(|at| messages[at]));
+                    for (&at, digest) in group.iter().zip(found) {
+                        digests[at] = digest;
+                    }
+                    rest = after;
+                }
+                _ => {
+                    digests[longest] = Self::of(messages[longest]);
+                    rest = shorter;
+                }
+            }
+        }
+        digests
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_message_gets_its_own_digest() {
+        let bytes: Vec<u8> = (0..=250).cycle().take(100_000).collect();
+        let lengths = (0..100).map(|at| at * 37 % 1000).chain([90_000, 0, 40_000]);
+        let messages: Vec<&[u8]> = lengths
+            .enumerate()
+            .map(|(start, length)| &bytes[start..start + length])
+            .collect();
+        let expected: Vec<Digest> = messages.iter().map(|message| Digest::of(message)).collect();
+        for backend in Backend::all() {
+            assert_eq!(Digest::of_each_with(backend, &messages), expected);
+            assert_eq!(Digest::of_each_with(backend, &[]), []);
+        }
+    }
+
+    #[test]
+    fn fields_keep_their_boundaries() {
+        let digest = |fields: &[&str]| {
+            let mut hasher = Hasher::new();
+            for field in fields {
+                hasher.field(field);
+            }
+            hasher.finish()
+        };
+        assert_ne!(digest(&["ab", "c"]), digest(&["a", "bc"]));
+        assert_ne!(digest(&["ab", ""]), digest(&["ab"]));
+    }
+}

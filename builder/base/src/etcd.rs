@@ -1,0 +1,121 @@
+//! etcd's version, and the file in which an image records it.
+
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+/// A released version of etcd, such as `3.6.16`. Whether it is supported is checked when a recipe is loaded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct EtcdVersion {
+    pub major: u16,
+    pub minor: u16,
+    pub patch: u16,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not an etcd version: expected x.y.z, such as 3.6.16")]
+pub struct EtcdVersionError(pub String);
+
+impl EtcdVersion {
+    pub const fn new(major: u16, minor: u16, patch: u16) -> Self {
+        Self {
+            major,
+            minor,
+            patch,
+        }
+    }
+
+    /// The version as a Git tag or Go module version: `v3.6.16`.
+    pub fn tag(self) -> String {
+        format!("v{self}")
+    }
+}
+
+impl fmt::Display for EtcdVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&format!("{}.{}.{}", self.major, self.minor, self.patch))
+    }
+}
+
+impl FromStr for EtcdVersion {
+    type Err = EtcdVersionError;
+
+    fn from_str(text: &str) -> Result<Self, EtcdVersionError> {
+        // `u16` also parses `+6` and `06`.
+        let number = |part: &str| part.parse().ok().filter(|n: &u16| n.to_string() == part);
+        match text.split('.').map(number).collect::<Vec<_>>()[..] {
+            [Some(major), Some(minor), Some(patch)] => Ok(Self::new(major, minor, patch)),
+            _ => Err(EtcdVersionError(text.to_owned())),
+        }
+    }
+}
+
+impl TryFrom<String> for EtcdVersion {
+    type Error = EtcdVersionError;
+
+    fn try_from(text: String) -> Result<Self, EtcdVersionError> {
+        text.parse()
+    }
+}
+
+impl From<EtcdVersion> for String {
+    fn from(version: EtcdVersion) -> Self {
+        version.to_string()
+    }
+}
+
+/// The version in the JSON note that records where a layer's etcd came from. The `etcd` crate writes
+/// the note, with more fields.
+#[derive(Debug, Deserialize)]
+pub struct EtcdNote {
+    origin: NotedOrigin,
+}
+
+#[derive(Debug, Deserialize)]
+struct NotedOrigin {
+    version: Option<EtcdVersion>,
+    /// The keys are `name=version`.
+    #[serde(default)]
+    packages: BTreeMap<String, IgnoredAny>,
+}
+
+impl EtcdNote {
+    /// The note's path in a layer.
+    pub const PATH: &str = "usr/share/doc/imgbuild/etcd-origin.json";
+
+    /// The version of a release or a build. `None` for Debian's packages.
+    pub fn upstream_version(&self) -> Option<EtcdVersion> {
+        self.origin.version
+    }
+
+    /// The version of Debian's `etcd-server` package, if etcd comes from there.
+    pub fn debian_version(&self) -> Option<&str> {
+        let mut packages = self.origin.packages.keys();
+        packages.find_map(|package| package.strip_prefix("etcd-server="))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_ordered_by_number() {
+        let version = |text: &str| text.parse::<EtcdVersion>().unwrap();
+        assert_eq!(version("3.6.16"), EtcdVersion::new(3, 6, 16));
+        assert_eq!(version("3.6.0").tag(), "v3.6.0");
+        assert!(version("3.6.9") < version("3.6.16"));
+    }
+
+    #[test]
+    fn only_released_versions_parse() {
+        let malformed = ["", "3.6", "v3.6.1", "3.06.1", "3.6.1.0", "3.6.+1"];
+        for bad in malformed.into_iter().chain(["3.6.1-rc.0", "3.6.99999"]) {
+            let error = EtcdVersionError(bad.to_owned());
+            assert_eq!(bad.parse::<EtcdVersion>(), Err(error));
+        }
+    }
+}

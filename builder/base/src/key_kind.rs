@@ -1,0 +1,37 @@
+use serde::Serialize;
+
+/// The algorithm and size of a key pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KeyKind {
+    /// ECDSA on the curve P-256 (FIPS 186-5), with SHA-256.
+    P256,
+    /// RSA with 2048 bits, PKCS #1 v1.5 signatures with SHA-256 (RFC 8017).
+    #[serde(rename = "rsa-2048")]
+    Rsa2048,
+    /// RSA with 4096 bits, likewise.
+    #[serde(rename = "rsa-4096")]
+    Rsa4096,
+    /// Ed25519 (RFC 8032, in certificates by RFC 8410).
+    Ed25519,
+}
+
+impl KeyKind {
+    pub const ALL: [Self; 4] = [Self::P256, Self::Rsa2048, Self::Rsa4096, Self::Ed25519];
+
+    /// The name in recipes.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::P256 => "p256",
+            Self::Rsa2048 => "rsa-2048",
+            Self::Rsa4096 => "rsa-4096",
+            Self::Ed25519 => "ed25519",
+        }
+    }
+
+    /// Whether the key can encipher another key. TLS 1.2 without forward secrecy does so, and
+    /// kubeadm's certificates allow it (RFC 5280 4.2.1.3).
+    pub const fn enciphers(self) -> bool {
+        matches!(self, Self::Rsa2048 | Self::Rsa4096)
+    }
+}

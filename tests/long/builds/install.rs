@@ -1,0 +1,48 @@
+//! The README's `cargo install` line, run against this repository's last commit.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference, sums};
+use crate::support::{must, repository, scratch, shared_store};
+use std::path::Path;
+use std::process::Command;
+
+#[test]
+fn cargo_install_delivers_an_optimised_program() {
+    let readme = fs_err::read_to_string(repository().join("README.md")).unwrap();
+    let line = readme
+        .lines()
+        .find(|line| line.starts_with("cargo install "));
+    let url = format!("file://{}", repository().display());
+    let args = line.unwrap().split(' ').skip(1);
+    // Kept between runs, because the compilation takes many minutes.
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("install");
+    let output = Command::new(env!("CARGO"))
+        .args(args.map(|arg| if arg == "URL" { url.as_str() } else { arg }))
+        .arg("--force")
+        .env("CARGO_INSTALL_ROOT", &root)
+        .env("CARGO_TARGET_DIR", root.join("target"))
+        .env("CARGO_TERM_COLOR", "never")
+        .output()
+        .unwrap();
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{log}");
+    assert_says(&log, &["`release` profile [optimized]"]);
+
+    let program = root.join("bin/imgbuild");
+    assert_says(
+        &must(Command::new(&program).arg("--version")),
+        &[env!("CARGO_PKG_VERSION")],
+    );
+    let dir = scratch();
+    let out = dir.path().join("out");
+    let mut build = Command::new(&program);
+    build.env_remove("SOURCE_DATE_EPOCH");
+    build.arg("build").arg(recipe_copy(dir.path(), "vm-1node"));
+    must(
+        build
+            .arg("--store")
+            .arg(shared_store())
+            .arg("--out")
+            .arg(&out),
+    );
+    assert_eq!(sums(&out), reference());
+}

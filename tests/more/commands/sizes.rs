@@ -1,0 +1,67 @@
+//! An image leaves enough space for its node to start, or is not built.
+
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::{any_image, boot_range, build, imgbuild, must_fail, scratch, variant};
+use std::path::{Path, PathBuf};
+
+/// `vm-1node` with these keys in `[image]` instead of its size, and these tables at the end.
+fn recipe(dir: &Path, keys: &str, tables: &str) -> PathBuf {
+    variant(dir, "vm-1node", "sized", |text| {
+        let lines = text.lines().filter(|line| !line.starts_with("size ="));
+        let text = lines.collect::<Vec<_>>().join("\n");
+        text.replace("[image]\n", &format!("[image]\n{keys}\n")) + "\n" + tables
+    })
+}
+
+/// The size of the image, and the end of its boot partition, in MiB.
+fn built(dir: &Path, keys: &str, tables: &str) -> (u64, u64) {
+    let out = build(
+        recipe(dir, keys, tables).to_str().unwrap(),
+        &dir.join("out"),
+    );
+    let image = any_image(&out);
+    let size = fs_err::metadata(&image).unwrap().len();
+    (size >> 20, boot_range(&image).end >> 20)
+}
+
+#[test]
+fn the_default_size_follows_the_boot_partition() {
+    let dir = scratch();
+    assert_eq!(built(dir.path(), "boot_reserve = \"100M\"", "").0, 384);
+    let (size, boot) = built(dir.path(), "boot_reserve = \"290M\"", "");
+    assert!((384 - 80..384).contains(&boot), "{boot}");
+    assert_eq!(size, 640);
+}
+
+#[test]
+fn a_size_that_leaves_no_space_for_var_is_refused_with_the_number() {
+    let dir = scratch();
+    let mut noise = vec![0; 48 << 20];
+    let mut random = fs_err::File::open("/dev/urandom").unwrap();
+    std::io::Read::read_exact(&mut random, &mut noise).unwrap();
+    fs_err::write(dir.path().join("noise"), noise).unwrap();
+    let file = "[[file]]\npath = \"/opt/noise\"\nsource = \"noise\"\n";
+
+    let (least, _) = built(dir.path(), "size = \"fit\"", file);
+    let least = least + 80;
+    let mut refused = imgbuild();
+    refused.arg("build").arg(recipe(
+        dir.path(),
+        &format!("size = \"{}M\"", least - 1),
+        file,
+    ));
+    let error = must_fail(refused.arg("--out").arg(dir.path().join("out")), 3);
+    assert_says(
+        &error,
+        &[&format!("needs at least {least} MiB"), "remove `size`"],
+    );
+    assert_eq!(
+        built(dir.path(), &format!("size = \"{least}M\""), file).0,
+        least
+    );
+
+    // With /var elsewhere, the image needs no space for it.
+    let elsewhere = format!("{file}[kernel]\nargs = [\"imgbuild.state=other-disk\"]\n");
+    let keys = format!("size = \"{}M\"", least - 79);
+    assert_eq!(built(dir.path(), &keys, &elsewhere).0, least - 79);
+}
