@@ -35,6 +35,26 @@ fn no_files_of_a_crate_use_each_other_in_a_circle() {
 }
 
 #[test]
+fn the_plan_uses_steps_and_not_the_other_way_round() {
+    let uses = modules::uses(&workspace().join("builder/engine/src"), "lib.rs").unwrap();
+    let edges = |from: &str, to: &str| -> Vec<(&String, &String)> {
+        uses.iter()
+            .flat_map(|(file, used)| used.iter().map(move |other| (file, other)))
+            .filter(|(file, other)| file.starts_with(from) && other.starts_with(to))
+            .collect()
+    };
+    assert_ne!(edges("plan/", "steps/"), []);
+    for (from, to) in [
+        ("steps/", "plan/"),
+        ("graph/", "plan/"),
+        ("graph/", "steps/"),
+        ("plan/", "realise/"),
+    ] {
+        assert_eq!(edges(from, to), []);
+    }
+}
+
+#[test]
 fn crates_depend_on_lower_ones_only() {
     let wrong = layers::wrong(&workspace(), &["architecture"]).unwrap();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));

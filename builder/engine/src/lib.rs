@@ -1,7 +1,7 @@
 //! From a recipe to disk images: what turns a request into results.
 //!
 //! In the order of the data: [`project`] finds recipe, lock and secret and decides what to build, [`plan`]
-//! lists the [`steps`] (pure), [`realise`] runs those whose results the store lacks, [`images`] puts layers
+//! puts [`steps`] into a [`graph`] (pure), [`realise`] runs those whose results the store lacks, [`images`] puts layers
 //! and disks together and writes every format, and [`output`] is the directory that they go to.
 //! [`build`] has the verbs, [`resources`] what they work with. [`lock`] pins a recipe's inputs,
 //! [`install_check`] installs them before the lock is written, and [`checks`] compares results: with other
@@ -62,6 +62,7 @@ pub mod build;
 pub mod built;
 pub mod checks;
 pub mod fleet;
+pub mod graph;
 pub mod images;
 pub mod install_check;
 pub mod lock;

@@ -7,7 +7,7 @@ mod rows;
 pub(crate) mod steps;
 pub(crate) mod timings;
 
-use imgbuild_engine::plan::ResultStorage;
+use imgbuild_engine::graph::ResultStorage;
 
 /// Where results go, in the order of a legend.
 const ALL_KEPT: [ResultStorage; 3] = [

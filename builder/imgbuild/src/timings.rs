@@ -1,7 +1,7 @@
 //! When the steps of a build ran, and what follows from that.
 
 use imgbuild_base::event::TimeSpan;
-use imgbuild_engine::plan::{Step as _, StepGraph};
+use imgbuild_engine::graph::{Step as _, StepGraph};
 use imgbuild_engine::steps::fetch::FetchPackage;
 use imgbuild_engine::steps::go::{FetchModules, FetchToolchain};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,9 +1,10 @@
 //! Reuses images of an earlier build that are still up to date, so that cards can be written even
 //! if the store no longer has their parts.
 
+use crate::graph::StepName;
 use crate::images::summary::{self, Description};
 use crate::output::{self, DESCRIPTION};
-use crate::plan::{Plan, StepName};
+use crate::plan::Plan;
 use crate::project::request::Request;
 use crate::realise;
 use crate::steps::node;

@@ -4,8 +4,8 @@
 //! modules, by the same flags the programs are built here, in the same sandbox as those of
 //! `etcd.source = "build"`, and compared. What is got and built is kept in the store.
 
+use crate::graph::{StepGraph, StepHandle};
 use crate::lock::{EtcdLock, Lock};
-use crate::plan::{StepGraph, StepHandle};
 use crate::realise::fetching::fetch_to_file;
 use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;

@@ -4,10 +4,11 @@
 //! What is shared is in the store, and is read when a disk is put together. What needs no secret
 //! ([`Assembly::realise`], [`Assembly::shared_disks`]) asks for none.
 
+use crate::graph::StepName;
 use crate::images::layout::LayerFile;
 use crate::images::node_disk::NodeDisk;
 use crate::images::shared_disk::SharedDisk;
-use crate::plan::{Plan, StepName};
+use crate::plan::Plan;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::realise::{Realisation, SharedLayer, StepCount, StepError};

@@ -2,9 +2,10 @@
 //!
 //! It is known by its digests. Its content is read, and hashed, only when something is written from it.
 
+use crate::graph::StepHandle;
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
 use crate::images::size::least_state;
-use crate::plan::{Plan, PlatformSteps, StepHandle};
+use crate::plan::{Plan, PlatformSteps};
 use crate::realise::{Realisation, SharedLayer, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AnyError, ByteSize, Digest, Hasher, NodeName, Tree};

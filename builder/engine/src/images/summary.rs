@@ -1,8 +1,9 @@
 //! What a build says of itself: checksums and a description next to the images.
 
+use crate::graph::StepView;
 use crate::images::assembly::Assembly;
 use crate::output::{DESCRIPTION, OutDir};
-use crate::plan::{Plan, StepView};
+use crate::plan::Plan;
 use imgbuild_base::Epoch;
 use imgbuild_pki::SecretFingerprint;
 use serde::{Deserialize, Serialize};

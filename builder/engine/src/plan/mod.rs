@@ -1,8 +1,6 @@
 //! What has to be made, as a pure function of recipe and lock.
 //!
-//! A [`StepGraph`] has steps. Each is a struct in [`steps`](crate::steps) with all that its work takes
-//! ([`Step`]), its inputs in fields of their own types. From it follow its [`Facts`], and from these its
-//! key. Here is which steps a recipe gives:
+//! A recipe gives these [`steps`](crate::steps):
 //!
 //! ```text
 //! fetch:PACKAGE ─► unpack:PACKAGE ─┬─► compose ─┬─► base-layer ────┐
@@ -20,27 +18,15 @@
 //! wanted, no package but etcd's own is fetched.
 
 mod error;
-pub mod facts;
-pub mod graph;
-pub mod handle;
-pub mod kind;
-mod layer;
-pub mod name;
 mod planner;
 pub mod programs;
-pub mod step;
 
 pub use error::PlanError;
-pub use facts::Facts;
-pub use graph::StepGraph;
-pub use handle::{StepHandle, StepView};
-pub use kind::{Kind, ResultStorage};
-pub use layer::{LayerName, PlannedLayer};
-pub use name::StepName;
 pub use planner::{PlanInput, PlatformSteps};
-pub use step::{SharedStep, Step, StoredAs};
 
+use crate::graph::{StepGraph, StepHandle};
 use crate::steps::compose::ComposeBase;
+use crate::steps::layer::PlannedLayer;
 use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
 use imgbuild_base::{Arch, Digest, Epoch, NodeName};

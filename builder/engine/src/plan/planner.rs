@@ -1,11 +1,8 @@
 //! From a recipe and its lock to steps.
 
 use super::error::PlanError;
-use super::facts::Input;
-use super::graph::StepGraph;
-use super::handle::StepHandle;
-use super::layer::{LayerName, PlannedLayer};
 use super::programs::{self, LONGEST};
+use crate::graph::{Input, StepGraph, StepHandle};
 use crate::lock::Lock;
 use crate::lock::selection::features;
 use crate::steps::base_layer::WriteBaseLayer;
@@ -14,6 +11,7 @@ use crate::steps::compose::ComposeBase;
 use crate::steps::etcd::ProvideEtcd;
 use crate::steps::etcd_layer::{EtcdContainer, WriteEtcdLayer};
 use crate::steps::fetch::FetchPackage;
+use crate::steps::layer::{LayerName, PlannedLayer};
 use crate::steps::modules_layer::WriteModulesLayer;
 use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;

@@ -1,6 +1,6 @@
 //! The steps that etcd's programs come from, for any machine.
 
-use super::graph::StepGraph;
+use crate::graph::StepGraph;
 use crate::lock::EtcdLock;
 use crate::steps::etcd::ProvideEtcd;
 use crate::steps::fetch::FetchRelease;

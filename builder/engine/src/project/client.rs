@@ -1,7 +1,8 @@
 //! etcd's own client for this machine: the release that a cluster runs, whatever its nodes are.
 
+use crate::graph::StepGraph;
 use crate::lock::Lock;
-use crate::plan::{StepGraph, programs};
+use crate::plan::programs;
 use crate::realise::Realisation;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Events, Failure};

@@ -3,8 +3,9 @@
 use super::error::StepError;
 use super::realisation::Realisation;
 use crate::images::layout::LayerFile;
-use crate::plan::{Plan, PlannedLayer};
+use crate::plan::Plan;
 use crate::resources::Resources;
+use crate::steps::layer::PlannedLayer;
 use imgbuild_base::{Arch, Body, Digest, Events};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;

@@ -1,7 +1,7 @@
 //! One line or bar for each kind of work, from its first step's beginning to its last one's
 //! end.
 
-use crate::plan::{Kind, SharedStep};
+use crate::graph::{Kind, SharedStep};
 use imgbuild_base::Events;
 use imgbuild_base::event::{Task, Unit};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::plan::{SharedStep, StepGraph, StoredAs};
+use crate::graph::{SharedStep, StepGraph, StoredAs};
 use imgbuild_base::event::Unit;
 use imgbuild_cache::{Cache, SignedResult};
 use imgbuild_store::{ExpectedObject, StepKey};

@@ -2,7 +2,8 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::plan::{SharedSystem, StepGraph};
+use crate::graph::StepGraph;
+use crate::plan::SharedSystem;
 use crate::resources::Resources;
 use imgbuild_base::Events;
 use imgbuild_system::BaseSystem;

@@ -1,6 +1,6 @@
 //! Reporting when steps ran.
 
-use crate::plan::StepName;
+use crate::graph::StepName;
 use imgbuild_base::event::TimeSpan;
 use imgbuild_base::{Event, Events};
 use std::time::Instant;

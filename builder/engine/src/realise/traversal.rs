@@ -4,7 +4,8 @@ use super::error::StepError;
 use super::progress::StepProgress;
 use super::queue::{Job, Position, Queue};
 use super::realisation::Realisation;
-use crate::plan::{PlanRoot, SharedStep, StepGraph, StepView, StoredAs};
+use crate::graph::{SharedStep, StepGraph, StepView, StoredAs};
+use crate::plan::PlanRoot;
 use crate::realise::fetching::{FetchedFile, StoreSink};
 use crate::realise::timing::ran;
 use crate::resources::Resources;
@@ -108,7 +109,7 @@ impl Realisation {
         let mut items = Vec::new();
         let mut waiting: BTreeMap<Digest, Vec<Position>> = BTreeMap::new();
         for (place, step) in needed.iter().enumerate() {
-            let Some(package) = step.package() else {
+            let Some(package) = fetch::package_of(*step) else {
                 continue;
             };
             waiting.entry(package.sha256).or_default().push(place);
@@ -138,7 +139,7 @@ impl Realisation {
             }
             match fetching.join() {
                 Ok(fetched) => fetched.map(drop).map_err(|error| {
-                    let packages = needed.iter().filter_map(|step| step.package());
+                    let packages = needed.iter().filter_map(|step| fetch::package_of(*step));
                     fetch::failed(error, packages)
                 }),
                 Err(panic) => std::panic::resume_unwind(panic),
@@ -201,7 +202,7 @@ fn jobs(needed: &[&dyn SharedStep]) -> Vec<Job> {
                 .filter_map(|input| places.get(&input.key).copied())
                 .collect(),
             cost: view.cost,
-            is_external: step.package().is_some(),
+            is_external: fetch::package_of(*step).is_some(),
         })
         .collect()
 }

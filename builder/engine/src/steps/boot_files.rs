@@ -2,7 +2,7 @@
 
 use super::compose::ComposeBase;
 use super::{compressors, packed_tree};
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use bytes::Bytes;

@@ -2,8 +2,8 @@
 
 use super::squash::describe_time;
 use super::unpack::{UnpackPackage, newest};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::lock::ScriptProblem;
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use crate::realise::timing::timed;

@@ -16,7 +16,7 @@ pub(super) fn boot_files() -> [String; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Facts, Step, StepGraph};
+    use crate::graph::{Facts, Step, StepGraph};
     use crate::steps::base_layer::WriteBaseLayer;
     use crate::steps::boot_files::MakeBootFiles;
     use crate::steps::compose::ComposeBase;

@@ -3,7 +3,7 @@
 use super::fetch::FetchRelease;
 use super::go::{FetchModules, FetchToolchain, bundle_file};
 use super::unpack::UnpackPackage;
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{Arch, Body, Digest, Tree};

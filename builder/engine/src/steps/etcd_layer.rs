@@ -3,7 +3,7 @@
 use super::etcd::ProvideEtcd;
 use super::squash::{LAYER, Squash};
 use super::unpack::{UnpackPackage, newest};
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{Epoch, TreePath};

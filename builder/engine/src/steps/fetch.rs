@@ -1,6 +1,6 @@
 //! Downloads files whose digests the lock names: Debian's packages, and upstream's archives of etcd.
 
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use crate::graph::{Facts, Kind, ResultStorage, SharedStep, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{LARGEST_ARCHIVE, fetch_one};
 use crate::realise::realisation::{FixedOutput, Realisation};
@@ -40,10 +40,12 @@ impl Step for FetchPackage {
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
         run.ensure_file(step)
     }
+}
 
-    fn package(&self) -> Option<&LockedPackage> {
-        Some(&self.package)
-    }
+/// The package that a step downloads, if any. All packages are fetched together, while other steps compute.
+pub fn package_of(step: &dyn SharedStep) -> Option<&LockedPackage> {
+    let fetch: &FetchPackage = step.work().downcast_ref()?;
+    Some(&fetch.package)
 }
 
 impl FixedOutput for FetchPackage {

@@ -1,6 +1,6 @@
 //! Gets the Go compiler and the Go modules that the lock pins.
 
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::realise::realisation::{FixedOutput, Realisation};

@@ -12,6 +12,7 @@ pub mod etcd;
 pub mod etcd_layer;
 pub mod fetch;
 pub mod go;
+pub mod layer;
 pub mod modules_layer;
 pub mod node;
 pub(crate) mod packed_tree;
@@ -24,7 +25,7 @@ pub mod unpack;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Kind, Step as _};
+    use crate::graph::{Kind, Step as _};
 
     /// Both are part of every key: what changes here makes all stored results of the kind again.
     #[test]

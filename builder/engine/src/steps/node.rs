@@ -2,8 +2,8 @@
 //! they never enter the store, and `images` makes them without the graph, which only shows them.
 
 use super::boot_files::MakeBootFiles;
-use crate::plan::facts::Input;
-use crate::plan::{Facts, Kind, PlannedLayer, ResultStorage, StepGraph, StepHandle};
+use crate::graph::{Facts, Input, Kind, ResultStorage, StepGraph, StepHandle};
+use crate::steps::layer::PlannedLayer;
 use imgbuild_base::NodeName;
 
 /// Makes a node's layer, in memory.

@@ -2,8 +2,7 @@
 //! together, compiles.
 
 use super::go::{FetchToolchain, bundle_file, online, unpacked_go, with_sources};
-use crate::plan::facts::Input;
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{Facts, Input, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::fetching::adopt;
 use crate::realise::realisation::{Products, Realisation, StoredStep};

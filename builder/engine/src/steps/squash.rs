@@ -1,7 +1,7 @@
 //! How the steps that write a shared layer do so.
 
 use super::compressors;
-use crate::plan::Facts;
+use crate::graph::Facts;
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::{Epoch, Tree};

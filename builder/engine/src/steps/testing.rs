@@ -2,7 +2,7 @@
 
 use super::fetch::FetchPackage;
 use super::unpack::UnpackPackage;
-use crate::plan::{StepGraph, StepHandle};
+use crate::graph::{StepGraph, StepHandle};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_system::Overlays;
 use imgbuild_system::prune::{Keep, PruneOptions};

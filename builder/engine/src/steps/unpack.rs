@@ -1,7 +1,7 @@
 //! Unpacks a Debian package and leaves out what no image needs.
 
 use super::fetch::FetchPackage;
-use crate::plan::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::Epoch;

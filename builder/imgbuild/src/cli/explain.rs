@@ -8,11 +8,13 @@ use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_base::{ByteSize, Failure};
+use imgbuild_engine::graph::{ResultStorage, StepView};
 use imgbuild_engine::images::summary::{self, Description, StepRecord};
 use imgbuild_engine::output::DESCRIPTION;
-use imgbuild_engine::plan::{Plan, ResultStorage, StepView};
+use imgbuild_engine::plan::Plan;
 use imgbuild_engine::project::request::Request;
 use imgbuild_engine::realise;
+use imgbuild_engine::steps::fetch::package_of;
 use std::collections::BTreeMap;
 
 /// `imgbuild show`: the recipe with every default, as a recipe, and what is to be done as comments.
@@ -96,7 +98,7 @@ fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)>
     for step in &needed {
         steps.entry(step.view().kind().name()).or_default().to_do += 1;
     }
-    let packages = needed.iter().filter_map(|step| step.package());
+    let packages = needed.iter().filter_map(|step| package_of(*step));
     Ok((steps, packages.map(|package| package.size.get()).sum()))
 }
 

@@ -5,7 +5,7 @@ use super::rows::{HEIGHT, Point, RowLayout, WIDTH, lay_out};
 use super::{ALL_KEPT, class, escaped, legend};
 use crate::duration::precise;
 use imgbuild_base::counted;
-use imgbuild_engine::plan::{Kind, StepGraph};
+use imgbuild_engine::graph::{Kind, StepGraph};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;

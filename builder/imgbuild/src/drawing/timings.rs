@@ -5,7 +5,7 @@ use crate::duration::precise;
 use crate::timings::{critical, name};
 use imgbuild_base::counted;
 use imgbuild_base::event::TimeSpan;
-use imgbuild_engine::plan::{ResultStorage, StepGraph};
+use imgbuild_engine::graph::{ResultStorage, StepGraph};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::num::NonZeroUsize;

@@ -5,7 +5,7 @@ use imgbuild_attest::sbom::EmbeddedModule;
 use imgbuild_base::{Failure, Kind};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::lock::EtcdLock;
-use imgbuild_engine::plan::LayerName;
+use imgbuild_engine::steps::layer::LayerName;
 use imgbuild_formats::squashfs;
 use imgbuild_golang::BuildInfo;
 use std::collections::BTreeSet;

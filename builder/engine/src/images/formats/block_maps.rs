@@ -1,9 +1,9 @@
 //! A block map next to each image, `IMAGE.bmap`: where bmaptool looks for it.
 
 use crate::built::BuiltImage;
+use crate::graph::StepName;
 use crate::images::node_disk::{NodeDisk, block_maps};
 use crate::output::OutDir;
-use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::steps::node;

@@ -6,11 +6,11 @@
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
+use crate::graph::StepName;
 use crate::images::archive;
 use crate::images::assembly::Assembly;
 use crate::images::layout::LayerFile;
 use crate::output::OutDir;
-use crate::plan::StepName;
 use crate::realise::SharedLayer;
 use crate::realise::timing::timed;
 use crate::steps::node;

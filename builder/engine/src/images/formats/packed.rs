@@ -2,9 +2,9 @@
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
+use crate::graph::StepName;
 use crate::images::node_disk::{NodeDisk, read_disks};
 use crate::output::{OutDir, PendingFile};
-use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::steps::node;

@@ -2,11 +2,11 @@
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
+use crate::graph::StepName;
 use crate::images::layout::Disk;
 use crate::images::node_disk::{NodeDisk, block_maps, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::output::disk_space;
-use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::ran;
 use crate::steps::node;

@@ -1,8 +1,8 @@
 //! A file that is to be there in the end.
 
 use crate::built::{BuiltImage, OwningNode};
+use crate::graph::StepName;
 use crate::output::OutDir;
-use crate::plan::StepName;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::steps::node;

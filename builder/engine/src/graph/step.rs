@@ -6,8 +6,8 @@ use super::kind::Kind;
 use crate::realise::StepError;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use imgbuild_base::Digest;
-use imgbuild_debian::lock::LockedPackage;
 use imgbuild_store::StepKey;
+use std::any::Any;
 use std::fmt::Debug;
 
 /// Work that a step does: its fields are all that running it takes, and its inputs are named by
@@ -34,11 +34,6 @@ pub trait Step: Debug + Send + Sync + Sized + 'static {
     /// # Errors
     /// When it or one of its inputs fails.
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError>;
-
-    /// The Debian package that it downloads: all of them are fetched together, beside what computes.
-    fn package(&self) -> Option<&LockedPackage> {
-        None
-    }
 }
 
 /// How the store keeps a step's result.
@@ -84,8 +79,8 @@ pub trait SharedStep: Debug + Send + Sync {
     /// When the step or one of its inputs fails.
     fn run(&self, run: &Realisation) -> Result<(), StepError>;
 
-    /// See [`Step::package`].
-    fn package(&self) -> Option<&LockedPackage>;
+    /// The [`Step`] itself, for code that treats one type of step specially.
+    fn work(&self) -> &dyn Any;
 }
 
 impl<S: Step> SharedStep for StepHandle<S> {
@@ -94,14 +89,14 @@ impl<S: Step> SharedStep for StepHandle<S> {
     }
 
     fn stored_as(&self) -> StoredAs {
-        self.work().stored_as()
+        Self::work(self).stored_as()
     }
 
     fn run(&self, run: &Realisation) -> Result<(), StepError> {
         S::run(self, run)
     }
 
-    fn package(&self) -> Option<&LockedPackage> {
-        self.work().package()
+    fn work(&self) -> &dyn Any {
+        Self::work(self)
     }
 }

@@ -3,9 +3,7 @@
 //! To add a layer, write a step whose result has the object [`LAYER`], give it a [`LayerName`], and add
 //! it to the list in `Planner::platform`. Images, signing, releases and `deploy` only see that list.
 
-use super::facts::Input;
-use super::handle::{StepHandle, StepView};
-use super::step::Step;
+use crate::graph::{Input, Step, StepHandle, StepView};
 use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StoredStep};
 use crate::steps::squash::LAYER;

@@ -156,7 +156,7 @@ impl Facts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Step as _;
+    use crate::graph::Step as _;
     use crate::steps::compose::ComposeBase;
     use crate::steps::fetch::FetchPackage;
     use crate::steps::unpack::UnpackPackage;
