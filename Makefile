@@ -5,7 +5,7 @@
 # make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all
 # make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
-# make check                    formatting, lints, generated files
+# make check                    formatting, clippy, shellcheck, generated files
 # make docs                     generate the reference pages and build the book: target/book/index.html
 # make bench                    the figures that docs/performance.md claims, against the field's tools
 # make install PREFIX=/usr/local     the program, its manual pages and completions
@@ -103,7 +103,9 @@ fuzz:
 	  $(CARGO) test -p imgbuild-fuzz-targets \
 	  --locked --test gate -- --seconds=$(FUZZ_SECONDS) $(FUZZ)
 
-check: check-docs
+check: TEST_PACKAGES = shellcheck
+check: test-packages check-docs
+	tests/shellcheck
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --lib --bins --tests --test '*' --locked -- -D warnings
 
