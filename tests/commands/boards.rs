@@ -6,7 +6,7 @@ use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
 #[test]
-fn a_build_names_the_command_that_writes_a_card() {
+fn build_prints_the_flash_command() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "pi-2node");
     let build = || {
@@ -17,7 +17,7 @@ fn a_build_names_the_command_that_writes_a_card() {
     let said = must(&mut build());
     let line = one(&said, " flash ");
     assert!(line.ends_with("controller-0"), "{line}");
-    // Without a device it lists those that there are, and wants one of them.
+    // Without a device, the command lists the available ones and asks for one.
     let mut paste = Command::new("sh");
     paste.current_dir(dir.path()).args(["-c", &line]);
     let error = must_fail(&mut paste, 10);

@@ -1,14 +1,14 @@
-//! Shells complete commands, options, recipes and nodes: a real bash reads the script of
-//! `imgbuild completions` and is asked what it offers.
+//! Shell completion of commands, options, recipes and nodes. The tests source the output of
+//! `imgbuild completions` in a real bash and check the candidates.
 
 use crate::support::{commands, imgbuild, must, repository, scratch};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-/// Calls what `complete` registered for imgbuild as bash would for the words given to it, the last
-/// of which is being typed.
-const ASK: &str = r#"
+/// Script that calls imgbuild's completion function the way bash would. Its arguments are the words
+/// on the command line; the last one is being completed.
+const COMPLETE_SCRIPT: &str = r#"
 source <(imgbuild completions bash)
 registered=$(complete -p imgbuild)
 [[ $registered =~ -F\ ([^ ]+) ]]
@@ -17,13 +17,13 @@ COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)) COMP_LINE="$*" COMP_POINT=${#COMP_LINE}
 printf '%s\n' "${COMPREPLY[@]}"
 "#;
 
-/// What bash offers for the last of some words.
+/// Returns bash's completions for the last of `words`.
 #[track_caller]
-fn offered(dir: &Path, words: &[&str]) -> BTreeSet<String> {
+fn completions_for(dir: &Path, words: &[&str]) -> BTreeSet<String> {
     let program = Path::new(env!("CARGO_BIN_EXE_imgbuild"));
     let path = std::env::var("PATH").unwrap();
     let mut bash = Command::new("bash");
-    bash.args(["--norc", "-c", ASK, "bash"])
+    bash.args(["--norc", "-c", COMPLETE_SCRIPT, "bash"])
         .args(words)
         .current_dir(dir)
         .env(
@@ -38,7 +38,7 @@ fn set(words: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn recipes_are_offered_wherever_one_is_named() {
+fn completes_recipe_arguments() {
     let dir = scratch();
     fs_err::create_dir(dir.path().join("recipes")).unwrap();
     let own = "# Mine\n[cluster]\nname = \"vm-mine\"\n[image]\nboard = \"vm\"\n[network]\n\
@@ -61,25 +61,25 @@ fn recipes_are_offered_wherever_one_is_named() {
         &["imgbuild", "store", "gc", "--forget", "vm-"],
         &["imgbuild", "run", "--until", "healthy", "vm-"],
     ] {
-        assert_eq!(offered(dir.path(), line), vms, "{line:?}");
+        assert_eq!(completions_for(dir.path(), line), vms, "{line:?}");
     }
     assert_eq!(
-        offered(dir.path(), &["imgbuild", "build", "./rec"]),
+        completions_for(dir.path(), &["imgbuild", "build", "./rec"]),
         set(&["./recipes/"])
     );
     let file = ["imgbuild", "build", "./recipes/vm-mine.toml", "--node", ""];
-    assert_eq!(offered(dir.path(), &file), set(&["alpha", "beta"]));
+    assert_eq!(completions_for(dir.path(), &file), set(&["alpha", "beta"]));
     let named = ["imgbuild", "build", "vm-mine", "--node", "b"];
-    assert_eq!(offered(dir.path(), &named), set(&["beta"]));
+    assert_eq!(completions_for(dir.path(), &named), set(&["beta"]));
 }
 
 #[test]
-fn nodes_of_the_recipe_on_the_line_are_offered() {
+fn completes_nodes_of_the_given_recipe() {
     let etcds = set(&["etcd-0", "etcd-1", "etcd-2"]);
     for line in [
         &["imgbuild", "build", "vm-3node", "--node", ""][..],
         &["imgbuild", "--recipe", "vm-3node", "--node", "etcd"],
-        // As bash splits `--recipe=vm-3node`.
+        // This is how bash splits `--recipe=vm-3node`.
         &["imgbuild", "--recipe", "=", "vm-3node", "--node", ""],
         &["imgbuild", "run", "vm-3node", "--powered-off", "e"],
         &[
@@ -93,34 +93,34 @@ fn nodes_of_the_recipe_on_the_line_are_offered() {
         &["imgbuild", "node-layer", "vm-3node", "e"],
         &["imgbuild", "flash", "vm-3node", "e"],
     ] {
-        assert_eq!(offered(&repository(), line), etcds, "{line:?}");
+        assert_eq!(completions_for(&repository(), line), etcds, "{line:?}");
     }
     let pi = ["imgbuild", "-r", "pi-2node", "--node", ""];
     assert_eq!(
-        offered(&repository(), &pi),
+        completions_for(&repository(), &pi),
         set(&["controller-0", "controller-1"])
     );
     let unknown = ["imgbuild", "build", "no-such", "--node", ""];
-    assert_eq!(offered(&repository(), &unknown), set(&[""]));
+    assert_eq!(completions_for(&repository(), &unknown), set(&[""]));
 }
 
 #[test]
-fn commands_and_words_are_offered() {
+fn completes_commands_options_and_values() {
     let commands: BTreeSet<String> = commands(&[]).into_iter().collect();
-    let known = offered(&repository(), &["imgbuild", ""]);
+    let known = completions_for(&repository(), &["imgbuild", ""]);
     assert!(commands.is_subset(&known), "{commands:?} {known:?}");
     let shells = ["bash", "elvish", "fish", "powershell", "zsh"];
-    let known = offered(&repository(), &["imgbuild", "completions", ""]);
+    let known = completions_for(&repository(), &["imgbuild", "completions", ""]);
     assert!(set(&shells).is_subset(&known), "{known:?}");
-    let fish = offered(&repository(), &["imgbuild", "completions", "fi"]);
+    let fish = completions_for(&repository(), &["imgbuild", "completions", "fi"]);
     assert_eq!(fish, set(&["fish"]));
-    let store = offered(&repository(), &["imgbuild", "store", "gc", "--dry"]);
+    let store = completions_for(&repository(), &["imgbuild", "store", "gc", "--dry"]);
     assert_eq!(store, set(&["--dry-run"]));
 }
 
-/// The other shells' scripts call the program back in the same way.
+/// The scripts for the other shells call back into imgbuild just like the bash one.
 #[test]
-fn every_shell_has_its_script() {
+fn generates_a_script_for_every_shell() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         let script = must(imgbuild().args(["completions", shell]));
         assert!(script.contains("IMGBUILD_COMPLETE"), "{shell}: {script}");

@@ -1,5 +1,5 @@
-//! What is written about the program is what the program does: committed copies of generated
-//! texts, the README and the pages below docs/, manual pages and completions.
+//! Checks that the documentation matches the program: committed copies of generated files, the
+//! README, the pages in docs/, man pages and completions.
 
 mod book;
 mod machines;
@@ -10,16 +10,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-/// The page on commands and the environment.
+/// The page that documents commands and environment variables.
 const COMMANDS: &str = "docs/commands.md";
-/// The page on exit codes.
 const EXIT_CODES: &str = "docs/exit-codes.md";
 
 fn committed(path: &str) -> String {
     fs_err::read_to_string(repository().join(path)).unwrap()
 }
 
-/// Manual pages by file name.
+/// Returns the generated man pages, keyed by file name.
 fn pages() -> BTreeMap<String, String> {
     let dir = scratch();
     must(imgbuild().arg("man").arg(dir.path()));
@@ -34,7 +33,7 @@ fn pages() -> BTreeMap<String, String> {
 }
 
 #[test]
-fn the_recipe_reference_is_the_programs() {
+fn recipe_reference_is_up_to_date() {
     let printed = must(imgbuild().arg("reference"));
     assert!(
         printed == committed("docs/recipe-reference.md"),
@@ -43,7 +42,7 @@ fn the_recipe_reference_is_the_programs() {
 }
 
 #[test]
-fn the_schema_is_the_programs() {
+fn recipe_schema_is_up_to_date() {
     let printed = must(imgbuild().args(["reference", "--schema"]));
     let schema: serde_json::Value = serde_json::from_str(&printed).unwrap();
     assert!(schema["$schema"].is_string(), "{printed}");
@@ -54,7 +53,7 @@ fn the_schema_is_the_programs() {
 }
 
 #[test]
-fn the_description_of_the_output_is_the_programs() {
+fn output_reference_is_up_to_date() {
     let text = must(imgbuild().args(["reference", "--output"]));
     assert!(
         text == committed("docs/output.md"),
@@ -69,7 +68,7 @@ fn the_description_of_the_output_is_the_programs() {
 }
 
 #[test]
-fn the_page_of_commands_names_every_one() {
+fn commands_page_lists_every_command() {
     let page = committed(COMMANDS);
     let mut names = commands(&[]);
     names.extend(commands(&["store"]).iter().map(|it| format!("store {it}")));
@@ -80,7 +79,7 @@ fn the_page_of_commands_names_every_one() {
 }
 
 #[test]
-fn the_readme_names_every_recipe() {
+fn readme_lists_every_recipe() {
     let readme = committed("README.md");
     let printed = must(imgbuild().args(["recipes", "--json"]));
     let line: serde_json::Value = serde_json::from_str(&printed).unwrap();
@@ -100,9 +99,9 @@ fn the_readme_names_every_recipe() {
     }
 }
 
-/// The manual page's table is made from the program's own list.
+/// Compares against the man page's table, which is generated from the program's list of exit codes.
 #[test]
-fn the_documents_have_every_exit_code_and_no_other() {
+fn documented_exit_codes_match_the_program() {
     let page = &pages()["imgbuild.1"];
     let of_program: BTreeMap<u32, String> = page
         .lines()
@@ -126,7 +125,7 @@ fn the_documents_have_every_exit_code_and_no_other() {
     assert_eq!(of_documents, of_program);
 }
 
-/// The text under a heading, up to the next one.
+/// Returns the text between `heading` and the next heading.
 #[track_caller]
 fn section<'a>(text: &'a str, heading: &str) -> &'a str {
     let start = format!("\n## {heading}\n");
@@ -134,7 +133,7 @@ fn section<'a>(text: &'a str, heading: &str) -> &'a str {
     rest.split("\n## ").next().unwrap_or(rest)
 }
 
-/// `IMGBUILD_…` names in a text.
+/// Collects the `IMGBUILD_…` names in `text`.
 fn variables(text: &str, into: &mut BTreeSet<String>) {
     for (at, _) in text.match_indices("IMGBUILD_") {
         let name: String = text[at..]
@@ -157,7 +156,7 @@ fn variables_below(dir: &Path, into: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn the_documents_have_the_environment_variables_of_the_sources() {
+fn documented_environment_variables_match_the_source() {
     let mut of_sources = BTreeSet::new();
     variables_below(&repository().join("builder"), &mut of_sources);
     variables_below(&repository().join("tests/support"), &mut of_sources);
@@ -169,9 +168,9 @@ fn the_documents_have_the_environment_variables_of_the_sources() {
     assert_eq!(of_documents, of_sources);
 }
 
-/// make reads the example, and would run what it says.
+/// A dry run checks that make parses the example and would run the expected commands.
 #[test]
-fn the_example_makefile_can_be_read() {
+fn example_makefile_passes_a_dry_run() {
     let file = repository().join("docs/examples/Makefile");
     for goal in ["all", "check", "release", "renew", "update"] {
         let mut make = Command::new("make");
@@ -185,7 +184,7 @@ fn the_example_makefile_can_be_read() {
 }
 
 #[test]
-fn every_command_has_a_manual_page() {
+fn every_command_has_a_man_page() {
     let pages = pages();
     let mut expected: BTreeSet<String> = BTreeSet::from(["imgbuild.1".to_owned()]);
     expected.extend(
@@ -223,9 +222,9 @@ fn every_command_has_a_manual_page() {
     }
 }
 
-/// The commands of the first year are those that tests run on clusters.
+/// Every command in the first-year guide must be run against a cluster by some test.
 #[test]
-fn every_command_of_the_first_year_is_tried() {
+fn every_first_year_command_is_tested() {
     let boots = [
         "long/clusters/virtual_machines.rs",
         "more/boots/deploy.rs",
@@ -239,7 +238,7 @@ fn every_command_of_the_first_year_is_tried() {
     assert!(commands.len() > 10, "{commands:?}");
     for command in commands {
         let typed = format!("command(\"{command}\")");
-        // Where nodes run without machines, the recipe's name is understood.
+        // Tests that run nodes without VMs leave the recipe name implicit.
         let words = command.replacen(" vm-3node", "", 1);
         let short = words.replacen("imgbuild ", "imgbuild(\"", 1) + "\")";
         assert!(
@@ -249,7 +248,7 @@ fn every_command_of_the_first_year_is_tried() {
     }
 }
 
-/// The tests of a directory, by their paths in its program.
+/// Collects the module paths of all tests under `dir`.
 fn tests_below(dir: &Path, path: &str, into: &mut BTreeSet<String>) {
     for entry in fs_err::read_dir(dir).unwrap() {
         let entry = entry.unwrap();
@@ -268,9 +267,9 @@ fn tests_below(dir: &Path, path: &str, into: &mut BTreeSet<String>) {
     }
 }
 
-/// Nobody adds a boot without saying what it proves.
+/// Every new boot test must document what it proves.
 #[test]
-fn the_contributors_page_names_every_boot() {
+fn contributor_docs_list_every_boot_test() {
     let mut tests = BTreeSet::new();
     for dir in ["tests/boots", "tests/more/boots"] {
         tests_below(&repository().join(dir), "", &mut tests);

@@ -1,11 +1,11 @@
-//! Recipes that extend others: what is built, locked, released and shown is the whole of both.
+//! Recipe inheritance: build, lock, release and show all operate on the merged recipe.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, write_secret};
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::{build, imgbuild, must, must_fail, scratch};
 use std::path::Path;
 
-/// `site.toml` with this text, with a secret and the lock of `vm-1node`.
+/// Writes `text` to `site.toml`, along with a secret and a copy of the `vm-1node` lock.
 fn site(dir: &Path, text: &str) -> String {
     let recipe = dir.join("site.toml");
     fs_err::write(&recipe, text).unwrap();
@@ -15,7 +15,7 @@ fn site(dir: &Path, text: &str) -> String {
 }
 
 #[test]
-fn a_site_of_a_few_lines_gives_the_images_of_the_whole_recipe() {
+fn extending_recipe_builds_the_same_images_as_a_flat_one() {
     const OWN: &str = "[cluster]\nname = \"bern\"\n[network]\nsubnet = \"10.7.0.0/24\"\n\
                        gateway = \"10.7.0.1\"\n[[node]]\nname = \"bern-0\"\naddress = \"10.7.0.10\"\n";
     let dirs = [scratch(), scratch()];
@@ -34,7 +34,7 @@ fn a_site_of_a_few_lines_gives_the_images_of_the_whole_recipe() {
     };
     assert_eq!(sums(&recipe, short), sums(&written, long));
 
-    // A release can be built again by those who do not have the base.
+    // A release can be rebuilt without the base recipe.
     let release = short.join("release");
     must(imgbuild().args(["release", &recipe, "--out"]).arg(&release));
     fs_err::remove_file(&base).unwrap();
@@ -42,7 +42,7 @@ fn a_site_of_a_few_lines_gives_the_images_of_the_whole_recipe() {
     assert_says(&said, &["bit-for-bit identical"]);
 }
 
-/// A directory with `home.toml` as the base of two sites.
+/// Creates a directory with two sites that extend a base derived from `home.toml`.
 fn fleet() -> Small {
     let small = Small::new();
     let text = fs_err::read_to_string(small.join("home.toml")).unwrap();
@@ -60,7 +60,7 @@ fn fleet() -> Small {
 }
 
 #[test]
-fn a_base_is_no_cluster_and_a_change_of_it_one_of_all() {
+fn base_is_not_a_cluster_and_its_changes_affect_every_site() {
     let small = fleet();
     let plan = must(&mut small.imgbuild(&["fleet", "plan", "recipes"]));
     assert_says(&plan, &["bern", "thun"]);
@@ -83,7 +83,7 @@ fn a_base_is_no_cluster_and_a_change_of_it_one_of_all() {
 }
 
 #[test]
-fn show_says_which_file_has_a_value() {
+fn show_reports_the_source_of_each_value() {
     let small = fleet();
     let shown = must(&mut small.imgbuild(&["show", "bern"]));
     assert_says(

@@ -1,6 +1,5 @@
-//! The commands that messages tell people to run work when they are pasted into the shell from
-//! which the program was called: elsewhere, with blanks in every path, and with the options that
-//! say where things are.
+//! Commands suggested in messages must work when pasted into the calling shell, even in a different
+//! directory, with spaces in every path, and with options that override default locations.
 
 use crate::support::fixtures::inputs::{assert_says, cloned_store, recipe_copy, reference, sums};
 use crate::support::{imgbuild, must, must_fail, run, scratch};
@@ -9,8 +8,8 @@ use std::process::Command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_imgbuild");
 
-/// A recipe with its lock and secret, and a store, in directories with blanks in their names; the
-/// shell is in a third one.
+/// Fixture with a recipe, lock, secret and store at paths that contain spaces. The shell runs in a
+/// separate directory.
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -36,7 +35,7 @@ impl Case {
         self.dir.path().join(name)
     }
 
-    /// The program as a user calls it, from elsewhere.
+    /// Returns an imgbuild command that runs in the user's working directory, away from the recipe.
     fn imgbuild(&self, words: &[&str]) -> Command {
         let mut command = imgbuild();
         command
@@ -46,7 +45,7 @@ impl Case {
         command
     }
 
-    /// A line, pasted into that shell.
+    /// Returns a command that runs `line` as if pasted into the user's shell.
     fn paste(&self, line: &str) -> Command {
         let mut shell = self.imgbuild(&[]);
         let mut command = Command::new("/bin/sh");
@@ -61,8 +60,8 @@ impl Case {
     }
 }
 
-/// Every command of ours that a text names: in backquotes, or from the program to the line's end.
-fn named(text: &str) -> Vec<String> {
+/// Extracts the imgbuild commands from `text`, either in backticks or running to the end of a line.
+fn suggested_commands(text: &str) -> Vec<String> {
     let quoted = text.split('`').skip(1).step_by(2);
     let quoted = quoted
         .filter(|part| part.contains(PROGRAM))
@@ -74,13 +73,13 @@ fn named(text: &str) -> Vec<String> {
 
 #[track_caller]
 pub(crate) fn one(text: &str, word: &str) -> String {
-    let mut found = named(text).into_iter().filter(|line| line.contains(word));
+    let mut found = suggested_commands(text).into_iter().filter(|line| line.contains(word));
     let line = found.next();
     line.unwrap_or_else(|| panic!("no command with {word:?} in:\n{text}"))
 }
 
 #[test]
-fn after_a_build_elsewhere() {
+fn build_hints_work_outside_the_recipe_directory() {
     let case = Case::new();
     let said = must(&mut case.imgbuild(&[
         "build",
@@ -93,19 +92,20 @@ fn after_a_build_elsewhere() {
     ]));
     assert_eq!(sums(&case.path("here/the images")), reference());
 
-    // It finds all that was built, and gives up only because there is no QEMU.
+    // The command finds all build outputs and fails only because QEMU is missing.
     let line = one(&said, " run ");
     let error = must_fail(case.paste(&line).env("PATH", "/nowhere"), 9);
     assert_says(&error, &["qemu"]);
     assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 1);
 
-    // The network is not asked, so the lock cannot be created again, but it is this one.
+    // Relocking fails offline, but the error shows that the command targets the right lock.
     let line = one(&said, " lock ");
     assert!(line.contains("--renew"), "{line}");
     let error = must_fail(&mut case.paste(&format!("{line} --offline")), 5);
     assert_says(&error, &["trixie", "offline"]);
 
-    // The last line needs no etcdctl on this machine. Here it asks for what no cluster has to answer.
+    // The last hint must work without etcdctl on the host. Use a subcommand that doesn't need a
+    // running cluster.
     let line = one(&said, " etcdctl ");
     assert!(
         line.ends_with("member list") && said.trim_end().ends_with(&line),
@@ -117,7 +117,7 @@ fn after_a_build_elsewhere() {
 }
 
 #[test]
-fn of_errors() {
+fn error_hints_can_be_pasted() {
     let case = Case::new();
     let recipe = case.recipe.to_str().unwrap();
     let store = ["--store", "../the store"];
@@ -132,7 +132,7 @@ fn of_errors() {
     let error = must_fail(&mut case.paste(&format!("{line} --offline")), 5);
     assert_says(&error, &["trixie", "omit --offline"]);
 
-    // A lock that a merge has spoilt is in the way of a new one.
+    // A lock with merge conflicts must be moved away before relocking.
     let lock = case.recipe.with_extension("lock");
     fs_err::write(&lock, "<<<<<<< HEAD\n").unwrap();
     let error = must_fail(case.imgbuild(&["build", recipe]).args(store), 4);
@@ -146,7 +146,7 @@ fn of_errors() {
     );
     assert_says(&error, &["trixie"]);
 
-    // A recipe can be looked at before it is locked, and says what is next.
+    // `show` works on an unlocked recipe and suggests the next step.
     let shown = must(case.imgbuild(&["show", recipe]).args(store));
     assert_eq!(one(&shown, " lock "), line);
     let again = case.path("here/again.toml");
@@ -161,7 +161,7 @@ fn of_errors() {
 }
 
 #[test]
-fn of_flashing_to_a_file() {
+fn hints_for_flashing_to_a_file_can_be_pasted() {
     let case = Case::new();
     let recipe = case.recipe.to_str().unwrap();
     let card = "../the card.img";
@@ -171,7 +171,7 @@ fn of_flashing_to_a_file() {
         command.args(["../the store", "--secret", "../a secret"]);
         command
     };
-    // First there is no file, then a small one, then a card.
+    // The file is first missing, then too small, and finally large enough.
     for says in ["there is no ../the card.img", "but the image needs"] {
         let error = must_fail(&mut flash(), 10);
         assert_says(&error, &[says]);
@@ -183,7 +183,7 @@ fn of_flashing_to_a_file() {
         }
     }
     must(&mut flash());
-    // A directory of images is none.
+    // A directory of images is not an image.
     fs_err::create_dir(case.path("here/dir")).unwrap();
     fs_err::write(case.path("here/dir/a b.img"), "").unwrap();
     let error = must_fail(&mut case.imgbuild(&["inspect", "dir"]), 2);
@@ -191,7 +191,7 @@ fn of_flashing_to_a_file() {
 }
 
 #[test]
-fn of_somebody_who_knows_nothing_yet() {
+fn hints_for_new_users_can_be_pasted() {
     let case = Case::new();
     let error = must_fail(&mut case.imgbuild(&[]), 2);
     assert_says(&error, &["There are no recipes here yet"]);

@@ -1,5 +1,5 @@
-//! `imgbuild init` writes recipes that can be built, from flags and from answers on a terminal,
-//! and never over what is there.
+//! `imgbuild init` writes buildable recipes from flags or interactive prompts, and does not
+//! overwrite existing files.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::program::json_output::output_schema;
@@ -19,7 +19,7 @@ fn init(dir: &Path, flags: &str) -> Command {
 }
 
 #[test]
-fn the_gateway_answers_for_names_unless_told_otherwise() {
+fn dns_defaults_to_the_gateway() {
     let dir = scratch();
     for (flags, expected) in [
         ("--gateway 10.9.0.1", "\ndns = [\"10.9.0.1\"]\n"),
@@ -38,7 +38,7 @@ fn the_gateway_answers_for_names_unless_told_otherwise() {
 }
 
 #[test]
-fn a_recipe_without_etcd() {
+fn creates_a_recipe_without_etcd() {
     let dir = scratch();
     let flags = "--yes --name dns --subnet 10.9.0.0/24 --no-etcd";
     let said = must(&mut init(dir.path(), flags));
@@ -49,7 +49,7 @@ fn a_recipe_without_etcd() {
     must_fail(&mut init(dir.path(), "--no-etcd --source build"), 2);
 }
 
-/// The recipe can be used: all that is missing is its lock.
+/// Asserts that the recipe is valid and only lacks a lock.
 #[track_caller]
 fn assert_usable(dir: &Path, name: &str) {
     let shown = must(imgbuild().current_dir(dir).args(["show", name]));
@@ -59,7 +59,7 @@ fn assert_usable(dir: &Path, name: &str) {
 }
 
 #[test]
-fn flags_make_a_recipe() {
+fn creates_a_recipe_from_flags() {
     let dir = scratch();
     fs_err::write(dir.path().join("key.pub"), format!("{KEY}\n")).unwrap();
     let flags = "--name home --board vm --nodes 3 --subnet 10.9.0.0/24 --gateway 10.9.0.1 \
@@ -87,7 +87,7 @@ fn flags_make_a_recipe() {
     }
     assert!(text.contains(KEY), "{text}");
 
-    // Nothing is written over, unless that is asked for.
+    // An existing file is only overwritten with `--force`.
     fs_err::write(&file, "mine").unwrap();
     let error = must_fail(&mut init(dir.path(), flags), 7);
     assert_says(&error, &["recipes/home.toml already exists", "--force"]);
@@ -101,7 +101,7 @@ fn flags_make_a_recipe() {
 }
 
 #[test]
-fn nodes_and_files_can_be_named() {
+fn accepts_custom_node_names_and_output_path() {
     let dir = scratch();
     let flags = "--name two --board raspberry-pi --arch armhf --subnet 192.168.7.0/24 \
                  --node left=192.168.7.5 --node right=192.168.7.6 --wifi home --wifi-country DE \
@@ -127,7 +127,7 @@ fn nodes_and_files_can_be_named() {
 }
 
 #[test]
-fn what_is_missing_or_wrong_is_named_and_nothing_written() {
+fn reports_missing_or_invalid_flags_without_writing() {
     let dir = scratch();
     let error = must_fail(&mut init(dir.path(), ""), 2);
     assert_says(
@@ -158,8 +158,8 @@ fn what_is_missing_or_wrong_is_named_and_nothing_written() {
     assert_eq!(fs_err::read_dir(dir.path()).unwrap().count(), 0);
 }
 
-/// What is said on a terminal, which script(1) gives the program, to whom these lines are typed.
-/// Who asks for more than there is waits in vain, and fails the test.
+/// Runs `imgbuild init` on a pseudo-terminal using script(1), types `answers`, and returns the
+/// output. An unexpected extra prompt times out and fails the test.
 #[track_caller]
 fn interview(dir: &Path, flags: &str, answers: &[&str]) -> String {
     let program = env!("CARGO_BIN_EXE_imgbuild");
@@ -180,7 +180,7 @@ fn interview(dir: &Path, flags: &str, answers: &[&str]) -> String {
     drop(input);
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{said}");
-    // Those of the standard library.
+    // Raw parse errors from the standard library must not leak through.
     for raw in ["invalid digit", "invalid IP address syntax"] {
         assert!(!said.contains(raw), "{said}");
     }
@@ -188,7 +188,7 @@ fn interview(dir: &Path, flags: &str, answers: &[&str]) -> String {
 }
 
 #[test]
-fn a_terminal_is_asked_until_answers_fit() {
+fn prompts_again_after_an_invalid_answer() {
     let dir = scratch();
     let answers = [
         "Not A Name",
@@ -236,9 +236,9 @@ fn a_terminal_is_asked_until_answers_fit() {
     assert!(!recipe.contains("10.3.0.12"), "{recipe}");
 }
 
-/// Each answer is held against those before it; nothing that was answered is lost.
+/// Each answer is validated against the earlier ones, and no answer is lost.
 #[test]
-fn an_answer_is_judged_when_it_is_given() {
+fn validates_each_answer_immediately() {
     let dir = scratch();
     fs_err::create_dir(dir.path().join("recipes")).unwrap();
     fs_err::write(dir.path().join("recipes/taken.toml"), "").unwrap();
@@ -293,9 +293,8 @@ fn an_answer_is_judged_when_it_is_given() {
     assert_says(&recipe, &lines);
 }
 
-/// What flags say wrongly is told before the first question.
 #[test]
-fn flags_are_judged_before_anything_is_asked() {
+fn validates_flags_before_prompting() {
     let dir = scratch();
     let program = env!("CARGO_BIN_EXE_imgbuild");
     let flags = "--subnet 10.3.0.0/24 --gateway 10.4.0.1";

@@ -1,4 +1,4 @@
-//! Keys and certificates that cannot be used as they are: what is said leads on when it is pasted.
+//! Errors about unusable keys and certificates, and the commands they suggest as a fix.
 
 use crate::support::fixtures::inputs::{assert_says, constrained_ca};
 use crate::support::fixtures::small_cluster::Small;
@@ -6,7 +6,7 @@ use crate::support::{must, must_fail, run, tool};
 use std::process::Command;
 
 #[test]
-fn an_own_ca_that_is_not_pem_is_converted_by_the_command_that_is_named() {
+fn suggested_command_converts_a_custom_ca_to_pem() {
     let home = Small::new();
     let path = |name: &str| home.join(name).display().to_string();
     let make = [
@@ -80,7 +80,7 @@ fn an_own_ca_that_is_not_pem_is_converted_by_the_command_that_is_named() {
             .next()
             .unwrap();
         let command = match cert.ends_with("p12") {
-            // It asks for the passphrase.
+            // Otherwise openssl prompts for the passphrase.
             true => format!("openssl {command} -passin pass:"),
             false => format!("openssl {command}"),
         };
@@ -94,7 +94,7 @@ fn an_own_ca_that_is_not_pem_is_converted_by_the_command_that_is_named() {
 }
 
 #[test]
-fn a_client_certificate_that_outlives_the_ca_is_told_in_dates_and_days() {
+fn client_certificate_outliving_the_ca_reports_dates_and_days() {
     let home = Small::new();
     must(&mut home.build());
     let issue = |days: u32| {
@@ -102,7 +102,7 @@ fn a_client_certificate_that_outlives_the_ca_is_told_in_dates_and_days() {
         issue.arg(days.to_string());
         issue
     };
-    // The lock is of 2026-09-21, and the CA holds for 3650 days.
+    // The lock is dated 2026-09-21, and the CA is valid for 3650 days.
     let said = must_fail(&mut issue(9000), 3);
     assert_says(&said, &["2051-05-13", "2036-09-18", "at least 5350 days"]);
     assert!(!said.contains("since 1970"), "{said}");
@@ -111,7 +111,7 @@ fn a_client_certificate_that_outlives_the_ca_is_told_in_dates_and_days() {
 }
 
 #[test]
-fn a_key_that_is_no_file_is_told_from_a_wrong_one() {
+fn distinguishes_a_missing_key_file_from_an_invalid_one() {
     let home = Small::new();
     let said = must_fail(&mut home.imgbuild(&["verify", "x", "--key", "my.pub"]), 1);
     assert_says(&said, &["\"my.pub\" is neither a file nor a public key"]);
@@ -122,9 +122,9 @@ fn a_key_that_is_no_file_is_told_from_a_wrong_one() {
     assert_says(&said, &["reading the key \"home.toml\"", "minisign"]);
 }
 
-/// Found before anything is fetched, by whatever reads the recipe.
+/// Any command that reads the recipe detects this before fetching anything.
 #[test]
-fn an_own_ca_that_may_not_sign_for_the_nodes_is_refused_at_once() {
+fn rejects_a_custom_ca_whose_constraints_exclude_the_nodes() {
     let home = Small::new();
     constrained_ca(home.path());
     let files = ["--ca-cert", "ca.crt", "--ca-key", "ca.key"];
@@ -135,9 +135,9 @@ fn an_own_ca_that_may_not_sign_for_the_nodes_is_refused_at_once() {
     assert!(!home.join("images").exists());
 }
 
-/// What a nix shell sets, and a lock from long ago.
+/// Covers the `SOURCE_DATE_EPOCH` that a nix shell sets, and a very old lock.
 #[test]
-fn times_that_make_no_valid_certificate_are_told() {
+fn reports_timestamps_that_yield_invalid_certificates() {
     let home = Small::new();
     let in_1980 = |args: &[&str]| {
         let output = run(home.imgbuild(args).env("SOURCE_DATE_EPOCH", "315532800"));
@@ -159,7 +159,7 @@ fn times_that_make_no_valid_certificate_are_told() {
 }
 
 #[test]
-fn two_recipes_of_one_cluster_are_told() {
+fn warns_about_two_recipes_with_the_same_cluster_name() {
     let home = Small::new();
     fs_err::copy(home.join("home.toml"), home.join("copy.toml")).unwrap();
     let output = run(&mut home.imgbuild(&["show", "home.toml"]));

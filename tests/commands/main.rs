@@ -1,4 +1,4 @@
-//! `make test`: quick tests of the built program. Nothing boots here.
+//! `make test`: fast tests of the imgbuild binary. None of them boots a VM.
 #![allow(clippy::print_stderr, reason = "shown when a test fails")]
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 

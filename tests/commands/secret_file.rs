@@ -1,4 +1,4 @@
-//! The cluster's secret as a file that people lose, mix up, damage and commit.
+//! Handling of a cluster secret file that is lost, mixed up, corrupted or about to be committed.
 
 use crate::support::fixtures::inputs::{assert_says, files_below};
 use crate::support::fixtures::small_cluster::Small;
@@ -8,7 +8,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::process::Command;
 
-/// Every file of an output directory, but its hidden state, with its digest.
+/// Returns the path and digest of every file in an output directory, excluding hidden state.
 fn content(out: &Path) -> Vec<(String, Digest)> {
     let files = files_below(out).into_iter();
     files
@@ -21,7 +21,7 @@ fn content(out: &Path) -> Vec<(String, Digest)> {
 }
 
 #[test]
-fn a_lost_secret_never_becomes_another_ca() {
+fn lost_secret_does_not_silently_create_a_new_ca() {
     let home = Small::new();
     must(&mut home.build());
     let (secret, out) = (home.join("home.secret"), home.join("images/home"));
@@ -30,7 +30,7 @@ fn a_lost_secret_never_becomes_another_ca() {
     fs_err::rename(&secret, &kept).unwrap();
     let before = content(&out);
 
-    // build.json knows it; without it, the CA's certificate does.
+    // The lost secret is identified by build.json or, failing that, by the CA certificate.
     let said = must_fail(&mut home.build(), 7);
     let lost = [
         "home.secret is missing",
@@ -52,7 +52,7 @@ fn a_lost_secret_never_becomes_another_ca() {
     assert_eq!(content(&out), before, "nothing was touched");
     assert!(!secret.exists());
 
-    // Commands that only need it do not say how to make another.
+    // Commands that only read the secret don't suggest creating a new one.
     let card = fs_err::File::create(home.join("card")).unwrap();
     card.set_len(1 << 30).unwrap();
     for args in [
@@ -73,13 +73,13 @@ fn a_lost_secret_never_becomes_another_ca() {
     }
     assert!(!secret.exists());
 
-    // What was said of --new-secret is so, and once is enough.
+    // `--new-secret` works as the hint describes, and is only needed once.
     must(home.build().arg("--new-secret"));
     assert_ne!(home.fingerprint(), fingerprint);
     assert_ne!(content(&out), before);
     must(&mut home.build());
 
-    // Now the old one is the wrong one.
+    // The old secret is now rejected.
     fs_err::rename(&kept, &secret).unwrap();
     let said = must_fail(&mut home.build(), 7);
     assert_says(
@@ -97,7 +97,7 @@ fn a_lost_secret_never_becomes_another_ca() {
 }
 
 #[test]
-fn a_release_knows_the_secret_too() {
+fn release_manifest_detects_a_lost_secret() {
     let home = Small::new();
     let known = "0123456789abcdef0123456789abcdef";
     fs_err::create_dir_all(home.join("releases/home")).unwrap();
@@ -110,9 +110,9 @@ fn a_release_knows_the_secret_too() {
     must(&mut home.build());
 }
 
-/// A colleague has the recipe and its lock from git, and nothing else.
+/// Simulates a colleague who only has the recipe and its lock from git.
 #[test]
-fn a_lock_that_names_the_secret_protects_fresh_checkouts() {
+fn pinned_secret_protects_fresh_checkouts() {
     let home = Small::new();
     must(&mut home.build());
     let fingerprint = home.fingerprint();
@@ -133,7 +133,7 @@ fn a_lock_that_names_the_secret_protects_fresh_checkouts() {
     assert_says(&said, &["another cluster's secret", "imgbuild secret pin"]);
     must(&mut home.imgbuild(&["secret", "pin", "home.toml"]));
     must(&mut home.build());
-    // What this repository publishes is for everybody's clusters.
+    // The locks in this repository are used for many clusters, so they must not pin a secret.
     for file in files_below(&repository().join("recipes")) {
         if file.extension().is_some_and(|kind| kind == "lock") {
             let lock = fs_err::read_to_string(&file).unwrap();
@@ -143,7 +143,7 @@ fn a_lock_that_names_the_secret_protects_fresh_checkouts() {
 }
 
 #[test]
-fn a_link_to_a_disk_that_is_away_is_no_new_secret() {
+fn dangling_symlink_does_not_create_a_new_secret() {
     let home = Small::new();
     std::os::unix::fs::symlink("/media/usb/home.secret", home.join("home.secret")).unwrap();
     let said = must_fail(&mut home.build(), 7);
@@ -151,9 +151,9 @@ fn a_link_to_a_disk_that_is_away_is_no_new_secret() {
     assert!(!home.join("images/home/admin").exists());
 }
 
-/// Another cluster's secret under this one's name.
+/// Replaces this cluster's secret file with that of a different cluster.
 #[test]
-fn commands_warn_of_another_clusters_secret() {
+fn warns_about_the_secret_of_a_different_cluster() {
     let (home, other) = (Small::new(), Small::new());
     must(&mut home.build());
     must(&mut other.build());
@@ -169,7 +169,7 @@ fn commands_warn_of_another_clusters_secret() {
 }
 
 #[test]
-fn who_else_can_read_it_is_warned_of_with_the_command_that_mends_it() {
+fn warns_about_loose_permissions_and_suggests_chmod() {
     let home = Small::new();
     let output = run(&mut home.build());
     assert!(!String::from_utf8_lossy(&output.stderr).contains("chmod"));
@@ -193,7 +193,7 @@ fn who_else_can_read_it_is_warned_of_with_the_command_that_mends_it() {
 }
 
 #[test]
-fn a_damaged_secret_has_a_next_step_and_an_edited_one_is_read() {
+fn corrupt_secret_gets_a_hint_and_crlf_is_accepted() {
     let home = Small::new();
     must(&mut home.build());
     let (secret, fingerprint) = (home.join("home.secret"), home.fingerprint());
@@ -226,7 +226,7 @@ fn a_damaged_secret_has_a_next_step_and_an_edited_one_is_read() {
 }
 
 #[test]
-fn parts_give_the_secret_back() {
+fn split_and_join_round_trip() {
     let home = Small::new();
     must(&mut home.build());
     let fingerprint = home.fingerprint();
@@ -269,9 +269,9 @@ fn parts_give_the_secret_back() {
     assert_says(&said, &["already exists"]);
 }
 
-/// What git would commit of a directory in which a recipe was made and built.
+/// Checks which files git would commit after `init` and `build`.
 #[test]
-fn git_does_not_take_secrets_images_or_admin_bundles() {
+fn git_ignores_secrets_images_and_admin_bundles() {
     let home = Small::new();
     let git = |args: &[&str]| must(Command::new("git").current_dir(home.path()).args(args));
     git(&["init", "-q"]);
@@ -300,9 +300,9 @@ fn git_does_not_take_secrets_images_or_admin_bundles() {
     assert!(lines.starts_with("/store\n/mirror\n"), "{lines}");
 }
 
-/// What is not a file, or has no end, is neither read forever nor taken for a secret.
+/// A directory or an endless file must not be read forever or accepted as a secret.
 #[test]
-fn what_cannot_be_a_secret_is_refused_at_once() {
+fn rejects_a_directory_or_endless_file_as_secret() {
     let small = Small::new();
     for (file, says) in [("/dev/zero", "is too large"), ("/", "Is a directory")] {
         let mut build = small.build();

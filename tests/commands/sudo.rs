@@ -1,4 +1,5 @@
-//! Behind sudo: the store and the images of who called it, and files that are theirs.
+//! Under sudo, imgbuild uses the invoking user's store and images, and that user owns the files it
+//! creates.
 
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, files_below, recipe_copy, reference,
@@ -11,9 +12,9 @@ use std::process::Command;
 /// Debian's `nobody`.
 const NOBODY: u32 = 65_534;
 
-/// The program as sudo starts it for `nobody`, whose home is in `dir`. Who runs the tests without
-/// being root is it in a namespace, with the users that /etc/subuid gives.
-fn behind_sudo(dir: &Path, words: &[&str]) -> Command {
+/// Returns an imgbuild command as sudo would start it for `nobody`, whose home is in `dir`. If the
+/// tests don't run as root, it runs as root in a user namespace, with the IDs from /etc/subuid.
+fn under_sudo(dir: &Path, words: &[&str]) -> Command {
     let is_root = must(Command::new("id").arg("-u")).trim() == "0";
     let program = env!("CARGO_BIN_EXE_imgbuild");
     let mut command = match is_root {
@@ -37,14 +38,14 @@ fn behind_sudo(dir: &Path, words: &[&str]) -> Command {
 }
 
 #[test]
-fn a_card_is_written_from_what_the_user_built() {
+fn flash_uses_the_invoking_users_build() {
     reference();
     let dir = scratch();
     let store: PathBuf = dir.path().join("home/.cache/imgbuild");
     fs_err::create_dir_all(&store).unwrap();
     cloned_store(&store, |_| false);
     recipe_copy(&dir.path().join("recipes"), "vm-1node");
-    must(&mut behind_sudo(
+    must(&mut under_sudo(
         dir.path(),
         &["build", "vm-1node", "--offline"],
     ));
@@ -62,12 +63,12 @@ fn a_card_is_written_from_what_the_user_built() {
         let file = fs_err::File::create(&card).unwrap();
         file.set_len(512 << 20).unwrap();
         let words = ["flash", "vm-1node", "etcd-0", "card", "--yes", "--offline"];
-        let output = run(&mut behind_sudo(dir.path(), &words));
+        let output = run(&mut under_sudo(dir.path(), &words));
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
         assert_says(&said, &[says]);
         written.push(fs_err::read(&card).unwrap());
-        // The second time there is only the image.
+        // Leave only the image for the second iteration.
         fs_err::remove_dir_all(&store).unwrap();
     }
     assert!(written[0] == written[1], "the image is another disk");

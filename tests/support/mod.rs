@@ -1,8 +1,7 @@
-//! What the end-to-end tests share: the built binary, a store, scratch directories, and a
-//! cluster that runs under `imgbuild run`.
+//! Shared support for the end-to-end tests: the imgbuild binary, a store, scratch directories, and
+//! a cluster running under `imgbuild run`.
 //!
-//! Every tool that judges (curl, openssl, fsck.fat, …) is called for real; one that is not
-//! installed fails its test.
+//! External tools (curl, openssl, fsck.fat, …) are never mocked. A missing tool fails the test.
 #![allow(
     dead_code,
     unreachable_pub,
@@ -31,14 +30,14 @@ pub fn repository() -> PathBuf {
     crate_dir.ancestors().nth(2).unwrap().to_owned()
 }
 
-/// A place that survives between test programs, so that packages are fetched and etcd is
-/// compiled once for all of them.
+/// Returns the store that persists across test binaries, so that packages are fetched and etcd is
+/// compiled only once.
 pub fn shared_store() -> PathBuf {
     let below = std::env::var_os("IMGBUILD_TEST_STORE").map(PathBuf::from);
     below.unwrap_or_else(|| Path::new(env!("CARGO_TARGET_TMPDIR")).join("store"))
 }
 
-/// The built program, with nothing of the caller's settings but the shared store.
+/// Returns an imgbuild command that uses the shared store instead of the caller's settings.
 pub fn imgbuild() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_imgbuild"));
     command
@@ -49,13 +48,13 @@ pub fn imgbuild() -> Command {
     command
 }
 
-/// A directory of the test's own, removed at its end.
+/// Creates a temporary directory that is removed on drop.
 pub fn scratch() -> tempfile::TempDir {
     tempfile::Builder::new().prefix("it-").tempdir().unwrap()
 }
 
-/// A directory for what several tests of a program share, removed when the program ends. As nobody drops what
-/// is static, another process does that.
+/// Creates a directory shared by several tests and removed when the test binary exits. Statics are
+/// never dropped, so a separate process removes it.
 pub fn shared_scratch() -> PathBuf {
     let dir = scratch().keep();
     let remover = Command::new("sh")
@@ -66,12 +65,12 @@ pub fn shared_scratch() -> PathBuf {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    // Its input ends with this process, however that happens.
+    // The remover's stdin closes when this process exits, for whatever reason.
     std::mem::forget(remover);
     dir
 }
 
-/// Runs a command that must succeed and returns what it printed.
+/// Runs a command that must succeed and returns its standard output.
 #[track_caller]
 pub fn must(command: &mut Command) -> String {
     let output = run(command);
@@ -98,11 +97,11 @@ pub fn must_fail(command: &mut Command, code: i32) -> String {
     error
 }
 
-/// How long a command may take. None takes a third of this: one that does hangs, and is better
-/// told by name than by a gate that runs out of time.
-const PATIENCE: Duration = Duration::from_secs(20 * 60);
+/// Timeout for a single command, over three times what the slowest one needs. Reporting a hung
+/// command by name is more useful than letting the whole gate time out.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
-/// Runs a command; one that is not installed, or does not end, fails the test.
+/// Runs a command. Panics if it is not installed or times out.
 #[track_caller]
 pub fn run(command: &mut Command) -> Output {
     let spawned = command
@@ -117,7 +116,7 @@ pub fn run(command: &mut Command) -> Output {
     let id = child.id().to_string();
     let (ended, end) = mpsc::channel::<()>();
     let guard = std::thread::spawn(move || {
-        let hangs = end.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout);
+        let hangs = end.recv_timeout(COMMAND_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout);
         if hangs {
             let _ = Command::new("kill").args(["-KILL", &id]).status();
         }
@@ -127,11 +126,11 @@ pub fn run(command: &mut Command) -> Output {
     drop(ended);
     let said = String::from_utf8_lossy(&output.stderr);
     let hung = guard.join().unwrap();
-    assert!(!hung, "{command:?} did not end within {PATIENCE:?}: {said}");
+    assert!(!hung, "{command:?} did not end within {COMMAND_TIMEOUT:?}: {said}");
     output
 }
 
-/// The commands that a help text lists, without `help` itself.
+/// Returns the subcommands listed in a help text, excluding `help`.
 #[track_caller]
 pub fn commands(args: &[&str]) -> Vec<String> {
     let help = must(imgbuild().args(args).arg("--help"));
@@ -148,7 +147,7 @@ pub fn commands(args: &[&str]) -> Vec<String> {
     listed
 }
 
-/// A foreign tool with arguments.
+/// Runs an external tool that must succeed and returns its standard output.
 #[track_caller]
 pub fn tool(program: &str, args: &[&str]) -> String {
     must(Command::new(program).args(args))
@@ -165,7 +164,7 @@ pub fn build(recipe: &str, out: &Path) -> PathBuf {
     out.to_owned()
 }
 
-/// A recipe of the repository with its text changed, beside a copy of its lock, so that the
+/// Writes a modified copy of one of the repository's recipes, with a copy of its lock so that the
 /// inputs stay the same.
 pub fn variant(dir: &Path, recipe: &str, name: &str, change: impl Fn(&str) -> String) -> PathBuf {
     let recipes = repository().join("recipes");
@@ -179,7 +178,7 @@ pub fn variant(dir: &Path, recipe: &str, name: &str, change: impl Fn(&str) -> St
     path
 }
 
-/// The first image of an output directory.
+/// Returns the first image in an output directory.
 pub fn any_image(out: &Path) -> PathBuf {
     let mut images: Vec<PathBuf> = fs_err::read_dir(out)
         .unwrap()
@@ -190,13 +189,13 @@ pub fn any_image(out: &Path) -> PathBuf {
     images.into_iter().next().unwrap()
 }
 
-/// Where an image's boot partition begins, in bytes, as sfdisk sees it.
+/// Returns the byte offset of an image's boot partition, according to sfdisk.
 #[track_caller]
 pub fn boot_offset(image: &Path) -> u64 {
     boot_range(image).start
 }
 
-/// Where an image's boot partition is, in bytes.
+/// Returns the byte range of an image's boot partition.
 #[track_caller]
 pub fn boot_range(image: &Path) -> Range<u64> {
     let json = must(Command::new("sfdisk").arg("--json").arg(image));
@@ -206,7 +205,7 @@ pub fn boot_range(image: &Path) -> Range<u64> {
     bytes("start")..bytes("start") + bytes("size")
 }
 
-/// The files of an image's boot partition, copied out with mtools.
+/// Extracts the files of an image's boot partition with mtools.
 #[track_caller]
 pub fn extract_boot(image: &Path, to: &Path) {
     fs_err::create_dir_all(to).unwrap();
@@ -218,14 +217,14 @@ pub fn extract_boot(image: &Path, to: &Path) {
     );
 }
 
-/// One of mtools on the boot partition of a disk.
+/// Runs an mtools command on a disk's boot partition.
 #[track_caller]
 pub fn on_boot_partition(program: &str, disk: &Path, words: &[&str]) -> String {
     let drive = format!("{}@@{}", disk.display(), boot_offset(disk));
     tool(program, &[&["-i", &drive], words].concat())
 }
 
-/// The layer of an image whose file name begins so.
+/// Extracts the image's layer whose file name starts with `begins`, and returns its path.
 #[track_caller]
 pub fn extract_layer(out: &Path, begins: &str, scratch: &Path) -> PathBuf {
     let boot = scratch.join("boot");
@@ -244,14 +243,14 @@ pub fn extract_layer(out: &Path, begins: &str, scratch: &Path) -> PathBuf {
         .unwrap_or_else(|| panic!("no layer {begins}"))
 }
 
-/// Writes out what is in a layer.
+/// Unpacks a layer into `to`.
 #[track_caller]
 pub fn unsquash(layer: &Path, to: &Path) {
     let (layer, to) = (layer.to_str().unwrap(), to.to_str().unwrap());
     tool("unsquashfs", &["-q", "-n", "-d", to, layer]);
 }
 
-/// The directory of the compiled etcd and etcdctl, out of an image's layer.
+/// Returns a directory with the compiled etcd and etcdctl, extracted from an image's layer.
 pub fn etcd_binaries() -> &'static Path {
     static DIR: OnceLock<PathBuf> = OnceLock::new();
     DIR.get_or_init(|| {

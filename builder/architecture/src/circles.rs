@@ -1,11 +1,11 @@
-//! Circles in a directed graph.
+//! Cycle detection in a directed graph.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub type UseGraph = BTreeMap<String, BTreeSet<String>>;
 
-/// One circle for every group of nodes that reach each other, as short as possible: each node
-/// uses the next one, and the last the first.
+/// Returns one short cycle per strongly connected component. In a cycle, each node uses the next,
+/// and the last uses the first.
 #[must_use]
 pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
@@ -22,7 +22,7 @@ pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
     found
 }
 
-/// The shortest way from a node back to itself.
+/// Returns the shortest cycle through `start`.
 fn shortest(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
     let mut came_from: BTreeMap<&str, &str> = BTreeMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
@@ -47,7 +47,7 @@ fn shortest(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
     None
 }
 
-/// The nodes that a node reaches and that reach it.
+/// Returns the strongly connected component of `start`.
 fn group<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
     let reached = reach(graph, start);
     let back = |node: &&str| reach(graph, node).contains(start);
@@ -85,13 +85,13 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_has_no_circle() {
+    fn acyclic_graph_has_no_cycles() {
         let tree = graph(&[("a", "b"), ("a", "c"), ("b", "d"), ("c", "d")]);
         assert_eq!(circles(&tree), [[""; 0]; 0]);
     }
 
     #[test]
-    fn every_group_gives_one_circle_as_short_as_can_be() {
+    fn reports_one_shortest_cycle_per_component() {
         let two = graph(&[
             ("a", "b"),
             ("b", "c"),

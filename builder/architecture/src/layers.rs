@@ -1,18 +1,18 @@
-//! The drawing of crates at the head of the workspace's manifest.
+//! Checks the crate diagram at the top of the workspace manifest.
 //!
-//! The drawing is comment lines with names of crates, without the prefix that all have, in layers
-//! that `─►` separates: a layer's crates depend on those of later layers only.
+//! The diagram is a comment that lists crate names, without their common prefix, in layers
+//! separated by `─►`. A crate may only depend on crates in later layers.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// What all names of crates begin with.
+/// Common prefix of all crate names.
 const PREFIX: &str = "imgbuild-";
-/// The name of the crate that is nothing but the prefix.
+/// The crate whose name is just the prefix.
 const ROOT: &str = "imgbuild";
 
-/// A manifest that cannot be read.
+/// An error reading a manifest.
 #[derive(Debug, thiserror::Error)]
 pub enum CargoManifestError {
     #[error(transparent)]
@@ -24,7 +24,7 @@ pub enum CargoManifestError {
     },
 }
 
-/// The layer of every crate in the drawing, counted from the top.
+/// Maps each crate in the diagram to its layer, counted from the top.
 #[must_use]
 pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
     let lines = manifest.lines().take_while(|line| line.starts_with('#'));
@@ -45,11 +45,11 @@ pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
         .collect()
 }
 
-/// The crates of the workspace that a crate's manifest names, for its code and its tests, by the
-/// drawing's names.
+/// Returns a manifest's dependencies on workspace crates, including dev-dependencies, as named in
+/// the diagram.
 ///
 /// # Errors
-/// When the text is not a manifest.
+/// Fails if the text is not a valid manifest.
 pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoManifestError> {
     let manifest: toml::Table =
         toml::from_str(manifest).map_err(|source| CargoManifestError::Parse {
@@ -64,7 +64,7 @@ pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoMani
     Ok(named.filter_map(|name| short(name)).collect())
 }
 
-/// The drawing's name of a crate of this workspace.
+/// Returns the name that the diagram uses for a workspace crate.
 fn short(name: &str) -> Option<String> {
     match name.strip_prefix(PREFIX) {
         Some(short) => Some(short.to_owned()),
@@ -72,12 +72,12 @@ fn short(name: &str) -> Option<String> {
     }
 }
 
-/// What is wrong with the crates below `builder` of a workspace: an arrow that does not point
-/// downwards, or a crate that is not drawn. `undrawn` names crates that need not be, because
+/// Returns the layering violations among the crates under `builder`: dependencies that do not point
+/// downwards, and crates missing from the diagram. Crates in `undrawn` may be missing, since
 /// nothing may depend on them.
 ///
 /// # Errors
-/// When a manifest cannot be read.
+/// Fails if a manifest cannot be read.
 pub fn wrong(workspace: &Path, undrawn: &[&str]) -> Result<Vec<String>, CargoManifestError> {
     let layers = drawing(&fs_err::read_to_string(workspace.join("Cargo.toml"))?);
     let mut wrong = Vec::new();
@@ -124,7 +124,7 @@ mod tests {
 ";
 
     #[test]
-    fn the_drawing_is_read_over_its_lines() {
+    fn parses_a_multi_line_diagram() {
         let layers = drawing(DRAWING);
         let found: Vec<(&str, usize)> = layers.iter().map(|(n, at)| (n.as_str(), *at)).collect();
         let expected = [
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn arrows_that_point_up_or_sideways_are_found() {
+    fn reports_upward_and_sideways_dependencies() {
         let dir = tempfile::tempdir().unwrap();
         fs_err::write(dir.path().join("Cargo.toml"), DRAWING).unwrap();
         let manifest = |name: &str, dependencies: &str| {

@@ -1,12 +1,12 @@
-//! The architecture of the source tree, read from the sources.
+//! Architecture checks that analyse the source tree.
 //!
-//! - [`modules`] reads a crate's files and which of them uses which; [`names`] knows what a name
-//!   stands for in each of them.
-//! - [`circles`] finds files that use each other in a circle.
-//! - [`layers`] reads the drawing of crates at the head of the workspace's manifest, and compares
-//!   the crates' manifests with it.
+//! - [`modules`] builds the dependency graph of a crate's files, using [`names`] for name
+//!   resolution.
+//! - [`circles`] finds dependency cycles between files.
+//! - [`layers`] checks the crates' manifests against the diagram at the top of the workspace
+//!   manifest.
 //!
-//! Nothing depends on this crate: its test `workspace` checks the workspace that it is part of.
+//! Nothing depends on this crate. Its `workspace` test runs the checks on this workspace.
 
 pub mod circles;
 pub mod layers;

@@ -1,10 +1,10 @@
-//! Which file of a crate uses which.
+//! The dependency graph of a crate's files.
 //!
-//! A file uses another when a path in its code leads to something that is declared there. What a
-//! module only passes on (`pub use child::Item`) is used where it is declared; so a parent that
-//! lists its children and passes on their names is used by nobody for it. A `use` declaration of
-//! an item counts as a use of it, unless it is `pub`; one of a module counts where a path goes
-//! through the module. Code for tests (`#[cfg(test)]`) does not count.
+//! A file uses another if a path in its code resolves to an item declared there. Re-exports
+//! (`pub use child::Item`) resolve to the original declaration, so a parent that only re-exports
+//! its children's names does not become a dependency. Importing an item counts as a use unless the
+//! import is `pub`. Importing a module counts only if a path goes through it. Test code
+//! (`#[cfg(test)]`) is ignored.
 
 use crate::circles::UseGraph;
 use crate::names::{AllNames, ModuleNames, ModulePath, name_of};
@@ -14,7 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use syn::{Attribute, Item, Visibility};
 
-/// A source file that cannot be read.
+/// An error reading a source file.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     #[error(transparent)]
@@ -25,11 +25,11 @@ pub enum SourceError {
     NoFile { file: PathBuf, name: String },
 }
 
-/// The files below `root`, a crate's `src` directory, and which of them uses which, by their
-/// paths from there. `entry` is the file that the crate begins with, `lib.rs` or `main.rs`.
+/// Returns the dependency graph of the files under `root`, a crate's `src` directory, keyed by
+/// relative path. `entry` is the crate root, `lib.rs` or `main.rs`.
 ///
 /// # Errors
-/// When a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
     let mut tree = ModuleTree::default();
     tree.file(&root.join(entry), root, &Vec::new())?;
@@ -41,7 +41,7 @@ pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
             let Some(found) = tree.names.home(module, path) else {
                 continue;
             };
-            // `use crate::module;` alone uses nothing of it.
+            // A bare `use crate::module;` is not a dependency.
             if let (false, Some(other)) = (found.is_module, tree.bodies.get(&found.module)) {
                 let other = relative(&other.file, root);
                 if other != own {
@@ -60,7 +60,7 @@ fn relative(file: &Path, root: &Path) -> String {
         .to_string()
 }
 
-/// What is in a module.
+/// A module's file and the paths used in its code.
 #[derive(Debug)]
 struct ModuleBody {
     file: PathBuf,
@@ -74,7 +74,7 @@ struct ModuleTree {
 }
 
 impl ModuleTree {
-    /// Reads a file and those of its child modules, which are in `directory`.
+    /// Reads a file and its child modules, which are in `directory`.
     fn file(
         &mut self,
         file: &Path,
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
     use crate::circles::circles;
 
-    /// A crate of these files.
+    /// Builds the graph of a crate with the given files.
     fn graph(files: &[(&str, &str)]) -> UseGraph {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
@@ -191,7 +191,7 @@ mod tests {
     const LIST: (&str, &str) = ("lib.rs", "mod a; mod b; pub use a::A;");
 
     #[test]
-    fn two_siblings_that_use_each_other_are_a_circle() {
+    fn mutually_dependent_siblings_form_a_cycle() {
         let b = ("b.rs", "pub fn b() { crate::a::a() }");
         for a in [
             "use crate::b::b; pub fn a() { b() }",
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parent_that_only_passes_names_on_is_no_part_of_a_circle() {
+    fn re_exporting_parent_is_not_part_of_a_cycle() {
         let a = ("a.rs", "pub struct A; use crate::b::b;");
         let b = ("b.rs", "use crate::A; pub fn b(a: A) {}");
         let found = circles(&graph(&[LIST, a, b]));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_child_that_takes_what_its_parent_builds_upon_it_is_a_circle() {
+    fn mutually_dependent_parent_and_child_form_a_cycle() {
         let parent = "mod child; pub struct Shared; pub fn all() { child::one(Shared) }";
         let child = "use super::Shared; pub fn one(shared: Shared) {}";
         let files = [("lib.rs", parent), ("child.rs", child)];
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn nested_modules_globs_and_renames_are_followed() {
+    fn follows_nested_modules_globs_and_renames() {
         let files = [
             ("lib.rs", "mod a; mod low;"),
             ("a/mod.rs", "mod x; pub use x::*;"),

@@ -1,24 +1,24 @@
-//! What names stand for in the modules of a crate.
+//! Name resolution within a crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use syn::{Item, UseTree};
 
-/// A module by the names that lead to it from the crate's root.
+/// A module's path from the crate root.
 pub(crate) type ModulePath = Vec<String>;
 
-/// What a module has names for.
+/// The names in scope in a module.
 #[derive(Debug, Default)]
 pub(crate) struct ModuleNames {
     pub(crate) children: BTreeSet<String>,
     pub(crate) items: BTreeSet<String>,
-    /// What its `use` declarations bring in, by the name that it has here.
+    /// Paths imported by `use` declarations, by local name.
     pub(crate) imports: BTreeMap<String, Vec<String>>,
-    /// Modules of which it takes all names.
+    /// Modules imported with a glob.
     pub(crate) globs: Vec<Vec<String>>,
 }
 
 impl ModuleNames {
-    /// Adds the names of a `use` declaration.
+    /// Adds the names imported by a `use` declaration.
     pub(crate) fn import(&mut self, prefix: &[String], tree: &UseTree) {
         let with = |name: String| {
             let mut path = prefix.to_vec();
@@ -73,17 +73,16 @@ pub(crate) fn name_of(item: &Item) -> Option<String> {
     Some(ident.to_string())
 }
 
-/// How many `use` declarations are followed from one to the next.
+/// Maximum length of a chain of `use` declarations to follow.
 const DEPTH: usize = 16;
 
-/// The names of all modules of a crate.
+/// The names in scope in every module of a crate.
 #[derive(Debug, Default)]
 pub(crate) struct AllNames(pub(crate) BTreeMap<ModulePath, ModuleNames>);
 
 impl AllNames {
-    /// The module of this crate that has what a path means in the module `from`: the module
-    /// where an item is declared, or the module that the path names. Nothing when it is in
-    /// another crate.
+    /// Resolves a path used in module `from` to the module that it names or that declares its item.
+    /// Returns `None` if it leads to another crate.
     pub(crate) fn home(&self, from: &ModulePath, path: &[String]) -> Option<PathTarget> {
         self.home_within(from, path, DEPTH)
     }
@@ -118,7 +117,7 @@ impl AllNames {
                 return Some(PathTarget::item(module));
             }
             if let Some(target) = names.imports.get(first) {
-                // `use x;` names a crate.
+                // `use x;` refers to an external crate.
                 if target.len() == 1 && target[0] == *first && !rooted {
                     return None;
                 }
@@ -155,11 +154,11 @@ impl ModuleNames {
     }
 }
 
-/// What a path leads to.
+/// A resolved path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PathTarget {
     pub(crate) module: ModulePath,
-    /// Whether it is the module itself, not something in it.
+    /// Whether the path names the module itself rather than an item in it.
     pub(crate) is_module: bool,
 }
 

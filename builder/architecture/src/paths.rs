@@ -1,14 +1,14 @@
-//! The paths in a file's code: `a::b::C`, wherever one stands.
+//! Collects every path, such as `a::b::C`, in a file's code.
 
 use proc_macro2::{TokenStream, TokenTree};
 use syn::visit::{self, Visit};
 
-/// A path as it is written, segment by segment; one that begins with `::` is another crate's and
-/// is left out.
+/// The segments of a path as written. Paths that start with `::` refer to other crates and are
+/// skipped.
 pub(crate) type WrittenPath = Vec<String>;
 
-/// Every path in an item but its `use` declarations: of types, values, patterns and macros, and
-/// what looks like one in the arguments of macros.
+/// Returns the paths in an item's types, values, patterns and macro calls, including path-like
+/// tokens in macro arguments. Skips `use` declarations.
 pub(crate) fn paths(item: &syn::Item) -> Vec<WrittenPath> {
     let mut found = PathCollector(Vec::new());
     found.visit_item(item);
@@ -28,7 +28,7 @@ impl<'ast> Visit<'ast> for PathCollector {
     }
 
     fn visit_visibility(&mut self, _: &'ast syn::Visibility) {
-        // `pub(super)` uses nothing.
+        // `pub(super)` is not a dependency.
     }
 
     fn visit_macro(&mut self, call: &'ast syn::Macro) {
@@ -37,12 +37,12 @@ impl<'ast> Visit<'ast> for PathCollector {
     }
 
     fn visit_item_mod(&mut self, _: &'ast syn::ItemMod) {
-        // Read by itself.
+        // Child modules are read separately.
     }
 }
 
 impl PathCollector {
-    /// Sequences of identifiers with `::` between them.
+    /// Collects sequences of identifiers joined by `::`.
     fn tokens(&mut self, tokens: TokenStream) {
         let mut path: WrittenPath = Vec::new();
         let mut colons = 0;
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_found_in_types_values_patterns_and_macros() {
+    fn finds_paths_in_types_values_patterns_and_macros() {
         let item: syn::Item = syn::parse_str(
             "fn f(a: x::A) -> Vec<y::B> { match a { z::C::D => q!(w::e(), v::g), _ => m::n() } }",
         )

@@ -1,4 +1,4 @@
-//! The workspace that this crate is part of.
+//! Runs the architecture checks on this workspace.
 #![allow(
     clippy::unwrap_used,
     reason = "a test ends where something is not as it must be"
@@ -14,7 +14,7 @@ fn workspace() -> PathBuf {
 }
 
 #[test]
-fn no_files_of_a_crate_use_each_other_in_a_circle() {
+fn crates_have_no_dependency_cycles_between_files() {
     let mut found = Vec::new();
     for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
         let crate_dir = entry.unwrap().path();
@@ -55,7 +55,7 @@ fn the_plan_uses_steps_and_not_the_other_way_round() {
 }
 
 #[test]
-fn crates_depend_on_lower_ones_only() {
+fn crates_depend_only_on_lower_layers() {
     let wrong = layers::wrong(&workspace(), &["architecture"]).unwrap();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
@@ -74,16 +74,16 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The Rust files below a directory.
+/// Returns all Rust files under `dir`.
 fn sources(dir: &Path) -> Vec<PathBuf> {
     let mut found = files(dir);
     found.retain(|path| path.extension().is_some_and(|extension| extension == "rs"));
     found
 }
 
-/// The limit is that of docs/contributing/style.md.
+/// The limit comes from docs/contributing/style.md.
 #[test]
-fn source_files_have_less_than_500_lines_before_their_tests() {
+fn source_files_are_under_500_lines_excluding_tests() {
     let mut long = Vec::new();
     for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
         for file in sources(&entry.unwrap().path().join("src")) {
@@ -103,7 +103,7 @@ fn is_shell(text: &str) -> bool {
     text.starts_with("#!") || text.starts_with("# shellcheck shell=")
 }
 
-/// The limit is that of docs/contributing/style.md.
+/// The limit comes from docs/contributing/style.md.
 #[test]
 fn node_scripts_have_at_most_300_lines() {
     let mut problems = Vec::new();

@@ -1,4 +1,4 @@
-//! A signed statement: the Dead Simple Signing Envelope (DSSE 1.0.2, secure-systems-lab).
+//! Signed statements in a Dead Simple Signing Envelope (DSSE 1.0.2, secure-systems-lab).
 
 use crate::sign::{PublicKey, SigningKey};
 use base64::Engine as _;
@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 /// The media type of an in-toto statement (in-toto attestation framework, "Envelope").
 pub const IN_TOTO: &str = "application/vnd.in-toto+json";
 
-/// A payload and its signatures. An unsigned one has no signatures: it is not a proof, but
-/// its reader need not tell two formats apart.
+/// A payload and its signatures. An envelope without signatures proves nothing, but lets readers
+/// handle signed and unsigned releases with one format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Envelope {
@@ -21,7 +21,7 @@ pub struct Envelope {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct EnvelopeSignature {
-    /// The number of the minisign key, as minisign prints it; a hint, not proven.
+    /// The minisign key ID, as minisign prints it. This is an unauthenticated hint.
     keyid: String,
     /// The Ed25519 signature in base64.
     sig: String,
@@ -40,7 +40,7 @@ pub enum EnvelopeError {
 }
 
 impl Envelope {
-    /// Puts a statement into an envelope, signed if there is a key.
+    /// Wraps a statement in an envelope, signing it if a key is given.
     #[must_use]
     pub fn seal(statement: &[u8], key: Option<&SigningKey>) -> Self {
         let signature = key.map(|key| EnvelopeSignature {
@@ -54,15 +54,16 @@ impl Envelope {
         }
     }
 
-    /// One line of JSON with a newline, as in-toto's bundles have them.
+    /// Serialises the envelope as one newline-terminated line of JSON, as in an in-toto bundle.
     ///
     /// # Errors
-    /// None in practice: all of it is text.
+    /// Cannot fail in practice, since all fields are strings.
     pub fn to_line(&self) -> serde_json::Result<String> {
         Ok(serde_json::to_string(self)? + "\n")
     }
 
-    /// The statement in the text of an envelope. With a key, it must be signed by it.
+    /// Extracts the statement from an envelope. If `key` is given, the envelope must be signed by
+    /// it.
     pub fn open(text: &[u8], key: Option<&PublicKey>) -> Result<Vec<u8>, EnvelopeError> {
         let envelope: Self = serde_json::from_slice(text)?;
         let payload = STANDARD.decode(&envelope.payload);
@@ -85,7 +86,7 @@ impl Envelope {
     }
 }
 
-/// What is signed: type and payload with their lengths ("pre-authentication encoding").
+/// Returns the bytes to sign: the length-prefixed type and payload ("pre-authentication encoding").
 fn signed_bytes(kind: &str, payload: &[u8]) -> Vec<u8> {
     let mut bytes = format!("DSSEv1 {} {kind} {} ", kind.len(), payload.len()).into_bytes();
     bytes.extend_from_slice(payload);
@@ -103,8 +104,8 @@ mod tests {
     }
 
     #[test]
-    fn the_encoding_is_the_specifications() {
-        // The example of the protocol's text.
+    fn encoding_matches_the_specification() {
+        // The example from the protocol specification.
         let bytes = signed_bytes("http://example.com/HelloWorld", b"hello world");
         assert_eq!(
             bytes,
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn an_envelope_opens_for_its_signer_only() {
+    fn envelope_verifies_only_with_the_signing_key() {
         let (key, other) = (key(), key());
         let line = Envelope::seal(b"{}", Some(&key)).to_line().unwrap();
         let open = |key: &SigningKey| Envelope::open(line.as_bytes(), Some(&key.public()));
@@ -128,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unsigned_one_opens_without_a_key() {
+    fn unsigned_envelope_opens_only_without_a_key() {
         let line = Envelope::seal(b"{}", None).to_line().unwrap();
         assert_eq!(Envelope::open(line.as_bytes(), None).unwrap(), b"{}");
         let strict = Envelope::open(line.as_bytes(), Some(&key().public()));

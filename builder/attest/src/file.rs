@@ -2,17 +2,18 @@ use imgbuild_base::Digest;
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
 
-/// Where a file is in a release: a name, or a directory and a name, joined by a slash.
+/// The path of a file in a release, either `name` or `directory/name`.
 ///
-/// Each part is 1 to 200 of `A-Z a-z 0-9 . _ + -`, the first neither a dot nor a minus. So a
-/// path never leaves the release, is not hidden, and stands in sums, URLs and shells as it is.
+/// Each component has 1 to 200 characters from `A-Z a-z 0-9 . _ + -` and does not start with a dot
+/// or a hyphen. A path therefore cannot escape the release or be hidden, and needs no escaping in
+/// checksum files, URLs or shells.
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
 )]
 #[serde(try_from = "String", into = "String")]
 pub struct ReleasePath(String);
 
-/// The text is not a valid path.
+/// An invalid release path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} cannot be a file of a release: expected a name, or a directory and a name, of A-Z, \
@@ -21,16 +22,15 @@ pub struct ReleasePath(String);
 pub struct ReleasePathError(pub String);
 
 impl ReleasePath {
-    /// The path as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The path with `suffix` after it.
+    /// Returns the path with `suffix` appended.
     ///
     /// # Errors
-    /// [`ReleasePathError`] when that is not a path.
+    /// Returns [`ReleasePathError`] if the result is not a valid path.
     pub fn with_suffix(&self, suffix: &str) -> Result<Self, ReleasePathError> {
         format!("{}{suffix}", self.0).parse()
     }
@@ -73,14 +73,13 @@ impl From<ReleasePath> for String {
     }
 }
 
-/// A file of a release as another one describes it.
+/// A reference to a file in a release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileRecord {
     pub path: ReleasePath,
-    /// Its length in bytes.
+    /// In bytes.
     pub size: u64,
-    /// Its SHA-256.
     pub sha256: Digest,
 }
 
@@ -89,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_a_path() {
+    fn validates_release_paths() {
         for fine in ["SHA256SUMS", "layers/00-base.squashfs", "a+b_c.img.zst"] {
             assert_eq!(fine.parse::<ReleasePath>().unwrap().as_str(), fine);
         }

@@ -1,17 +1,17 @@
-//! What a published release says of itself, as texts: nothing here reads or writes a file.
+//! The metadata documents of a published release. This crate does no file I/O.
 //!
-//! A release is a directory whose files vouch for each other, outermost first:
+//! A release is a directory whose files form a chain of trust. From the outside in:
 //!
-//! - [`Sums`], the text of `SHA256SUMS`, has the digest of every file; a [`SigningKey`] signs it,
-//!   and a [`PublicKey`] is all that is needed to check it ([`sign`]).
-//! - [`Manifest`] says what every image is made of: partitions, boot files, layers.
-//! - [`sbom`] lists what the images contain: packages, Go modules, firmware, with licences.
-//! - [`provenance`] says what the release was made from and by what, in an [`Envelope`].
+//! - [`Sums`], the content of `SHA256SUMS`, lists the digest of every file. It is signed with a
+//!   [`SigningKey`] and can be verified with just the [`PublicKey`] ([`sign`]).
+//! - [`Manifest`] describes each image's partitions, boot files and layers.
+//! - [`sbom`] lists the packages, Go modules and firmware in the images, with their licences.
+//! - [`provenance`] records the release's inputs and builder, in an [`Envelope`].
 //!
-//! The last two name inputs alike, as [`Material`]s, which a lock gives: so each can be held
-//! against the lock and against the other.
+//! The last two both identify inputs as [`Material`]s derived from the lock, so they can be
+//! compared with the lock and with each other.
 //!
-//! Everything follows from its inputs alone; the same release has the same bytes at any time.
+//! All output is deterministic: the same release always has the same bytes.
 
 pub mod dsse;
 mod file;
@@ -32,10 +32,10 @@ pub use sums::{Sums, SumsError};
 
 use serde::Serialize;
 
-/// A value as the JSON text of a file: indented, with a newline at its end.
+/// Serialises a value as pretty-printed JSON with a trailing newline.
 ///
 /// # Errors
-/// None for this crate's types; others' may refuse.
+/// Never fails for this crate's types, but may for others.
 pub fn json(value: &impl Serialize) -> serde_json::Result<String> {
     let mut text = serde_json::to_string_pretty(value)?;
     text.push('\n');

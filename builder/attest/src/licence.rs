@@ -1,17 +1,17 @@
-//! Licences under the names that bills of materials know them by (the SPDX licence list).
+//! Licence identifiers for SBOMs, from the SPDX licence list.
 
 use serde::{Deserialize, Serialize};
 
-/// A licence, as CycloneDX writes it down.
+/// A licence in CycloneDX form.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Licence {
     Id(String),
-    /// Any other, by the name that its copyright file gives it.
+    /// A licence without an SPDX ID, named as in its copyright file.
     Name(String),
 }
 
-/// Debian's short names, and the SPDX list's for the same licence.
+/// Maps Debian's short licence names to SPDX IDs.
 const NAMES: [(&str, &str); 49] = [
     ("AGPL-3", "AGPL-3.0-only"),
     ("AGPL-3+", "AGPL-3.0-or-later"),
@@ -65,8 +65,8 @@ const NAMES: [(&str, &str); 49] = [
 ];
 
 impl Licence {
-    /// From the synopsis in a Debian copyright file. Only a name that stands for exactly one
-    /// licence of the SPDX list becomes its id; expressions and local names stay as they are.
+    /// Converts the synopsis in a Debian copyright file. Only names that match exactly one SPDX
+    /// licence become IDs; expressions and custom names are kept as they are.
     #[must_use]
     pub fn of_debian(synopsis: &str) -> Self {
         match NAMES.iter().find(|(short, _)| *short == synopsis) {
@@ -75,7 +75,7 @@ impl Licence {
         }
     }
 
-    /// Its name, on the list or not.
+    /// Returns the SPDX ID or the free-form name.
     #[must_use]
     pub fn name(&self) -> &str {
         match self {
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn every_id_is_on_the_list() {
+    fn every_id_is_on_the_spdx_list() {
         let list = include_str!("../tests/schemas/spdx.schema.json");
         let list: serde_json::Value = serde_json::from_str(list).unwrap();
         let list = list["enum"].as_array().unwrap();

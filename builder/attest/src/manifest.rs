@@ -1,48 +1,49 @@
-//! What the images of a release are made of: `manifest.json`, version 1.
+//! The release manifest, `manifest.json` (version 1), which describes the content of the images.
 
 use crate::file::{FileRecord, ReleasePath};
 use imgbuild_base::{Arch, Digest, Epoch};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The version of the format.
+/// Version of the manifest format.
 pub const VERSION: u32 = 1;
 
-/// All of a release but its sums, its signature, its provenance and this file itself.
+/// Describes every file of a release except the checksums, the signature, the provenance and the
+/// manifest itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
     pub version: u32,
     pub name: String,
-    /// The program that made it, with its version.
+    /// Name and version of the program that built the release.
     pub builder: Builder,
-    /// The time that stands for "now" in every output, in seconds since 1970.
+    /// The timestamp used in every output, in Unix seconds.
     pub epoch: Epoch,
-    /// The kind of machine the images are for, as in the recipe.
+    /// The target board, as in the recipe.
     pub board: String,
     pub arch: Arch,
     pub recipe: FileRecord,
     pub lock: FileRecord,
-    /// The bill of materials of each architecture.
+    /// One SBOM per architecture.
     pub sboms: BTreeMap<Arch, FileRecord>,
-    /// What a person reads first.
+    /// The release notes.
     pub notes: FileRecord,
-    /// The same and more for a browser.
+    /// A web page with the release notes and more detail.
     pub page: FileRecord,
-    /// By what the cluster's secret is recognised, where nodes' own images are part of the release.
+    /// Identifies the cluster secret, if the release includes per-node images.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_fingerprint: Option<String>,
     pub layers: Vec<FileRecord>,
-    /// What nodes fetch by themselves, next to the layers.
+    /// Files besides the layers that nodes download for automatic updates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub updates: Vec<FileRecord>,
-    /// The public keys and signatures of a cluster's own Secure Boot.
+    /// Public keys and signatures for a cluster with custom Secure Boot keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secure_boot: Vec<FileRecord>,
     pub images: Vec<ImageRecord>,
 }
 
-/// The program that made a release.
+/// The program that built a release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Builder {
@@ -67,17 +68,17 @@ pub struct ImageRecord {
     pub packing: Packing,
     pub block_map: FileRecord,
     pub nodes: Vec<String>,
-    /// Whether it holds those nodes' layers, and so their private keys.
+    /// Whether the image contains the node layers, and therefore private keys.
     pub secret: bool,
-    /// The disk that it unpacks to.
+    /// The uncompressed disk.
     pub disk: DiskRecord,
 }
 
-/// How an image is packed.
+/// The compression format of an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Packing {
-    /// Not at all: a raw disk.
+    /// An uncompressed disk.
     Raw,
     Zstd,
     Xz,
@@ -86,7 +87,7 @@ pub enum Packing {
 impl Packing {
     pub const ALL: [Self; 3] = [Self::Raw, Self::Zstd, Self::Xz];
 
-    /// What file names of such images end with.
+    /// Returns the file name suffix for this format.
     #[must_use]
     pub const fn suffix(self) -> &'static str {
         match self {
@@ -97,17 +98,16 @@ impl Packing {
     }
 }
 
-/// A disk, and what is found on it.
+/// A disk and its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskRecord {
-    /// Its length in bytes.
+    /// In bytes.
     pub size: u64,
-    /// Its SHA-256.
     pub sha256: Digest,
-    /// The kind of its partition table: `GPT` or `MBR`.
+    /// Partition table type: `GPT` or `MBR`.
     pub table: String,
-    /// Its partitions, in the order of their numbers.
+    /// Ordered by partition number.
     pub partitions: Vec<PartitionRecord>,
     /// The file system of the first partition.
     pub boot: BootRecord,
@@ -116,9 +116,9 @@ pub struct DiskRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PartitionRecord {
-    /// Where it begins, in bytes.
+    /// Offset in bytes.
     pub start: u64,
-    /// Its length in bytes.
+    /// In bytes.
     pub size: u64,
 }
 
@@ -128,17 +128,16 @@ pub struct PartitionRecord {
 pub struct BootRecord {
     pub label: String,
     pub volume_id: u32,
-    /// Every file on it, by path: what the machine starts from, and the layers.
+    /// All boot files and layers on the volume, by path.
     pub files: BTreeMap<String, BootFile>,
 }
 
-/// A file of the boot partition.
+/// A file on the boot partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootFile {
-    /// Its length in bytes.
+    /// In bytes.
     pub size: u64,
-    /// Its SHA-256.
     pub sha256: Digest,
 }
 
@@ -153,7 +152,7 @@ pub enum ManifestError {
 }
 
 impl Manifest {
-    /// Reads the text.
+    /// Parses a manifest.
     pub fn read(text: &[u8]) -> Result<Self, ManifestError> {
         #[derive(Deserialize)]
         struct Head {
@@ -166,7 +165,7 @@ impl Manifest {
         }
     }
 
-    /// Every file it describes.
+    /// Iterates over all files that the manifest describes.
     pub fn files(&self) -> impl Iterator<Item = &FileRecord> {
         let images = self.images.iter();
         [&self.recipe, &self.lock, &self.notes, &self.page]
@@ -178,7 +177,7 @@ impl Manifest {
             .chain(images.flat_map(|image| [&image.file, &image.block_map]))
     }
 
-    /// The path of a layer in the release, by its file name on boot partitions.
+    /// Returns a layer's path in the release, given its file name on the boot partition.
     #[must_use]
     pub fn layer(&self, name: &str) -> Option<&ReleasePath> {
         let mut paths = self.layers.iter().map(|layer| &layer.path);
@@ -191,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_version_is_told_from_damage() {
+    fn unsupported_version_is_distinguished_from_corruption() {
         assert!(matches!(
             Manifest::read(br#"{"version": 2, "new": true}"#),
             Err(ManifestError::Version(2))

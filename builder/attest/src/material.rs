@@ -1,40 +1,40 @@
 use imgbuild_base::{Arch, Digest};
 
-/// Something that images were made from, as bills of materials and provenance name it.
+/// An input to the images, as identified in SBOMs and provenance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Material {
     pub kind: MaterialKind,
     pub name: String,
     pub version: String,
-    /// Its package URL (ECMA-427).
+    /// Package URL (ECMA-427).
     pub purl: String,
-    /// SHA-256 of its file; of a Go module, the hash of its listing that go.sum has ("h1").
+    /// SHA-256 of the file. For a Go module, the "h1" hash from go.sum.
     pub digest: Digest,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MaterialKind {
     Package,
-    /// A Debian package with code for other processors than the one that runs Debian.
+    /// A Debian package with code for processors other than the main CPU.
     Firmware,
     /// A module that etcd was compiled from.
     GoModule,
-    /// Upstream's archive with compiled programs.
+    /// An upstream archive of prebuilt binaries.
     Archive,
-    /// Go's standard library, which comes with its compiler.
+    /// Go's standard library, which ships with the compiler.
     StandardLibrary,
-    /// A compiler, of which nothing else is in the images.
+    /// A compiler, which is not itself part of the images.
     Toolchain,
 }
 
 impl MaterialKind {
-    /// Whether images contain it.
+    /// Whether the material is included in the images.
     #[must_use]
     pub const fn is_contained(self) -> bool {
         !matches!(self, Self::Toolchain)
     }
 
-    /// Whether it is fetched by itself.
+    /// Whether the material is downloaded separately.
     #[must_use]
     pub const fn is_fetched(self) -> bool {
         !matches!(self, Self::StandardLibrary)
@@ -42,7 +42,7 @@ impl MaterialKind {
 }
 
 impl Material {
-    /// A Debian package; `arch` as its file's name has it, `digest` of its .deb.
+    /// Describes a Debian package. `arch` is as in its file name, and `digest` is that of the .deb.
     #[must_use]
     pub fn package(name: &str, version: &str, arch: &str, suite: &str, digest: Digest) -> Self {
         let firmware = name.starts_with("firmware-") || name.ends_with("-firmware");
@@ -60,7 +60,7 @@ impl Material {
         }
     }
 
-    /// A Debian package that is none of Debian's.
+    /// Describes a .deb package that does not come from Debian.
     #[must_use]
     pub fn own_package(name: &str, version: &str, arch: &str, digest: Digest) -> Self {
         let (plain, code) = (encoded(name), encoded(version));
@@ -70,7 +70,7 @@ impl Material {
         }
     }
 
-    /// A Go module with its hash in go.sum.
+    /// Describes a Go module, given its hash from go.sum.
     #[must_use]
     pub fn go_module(path: &str, version: &str, h1: Digest) -> Self {
         Self {
@@ -82,8 +82,8 @@ impl Material {
         }
     }
 
-    /// The Go toolchain for a host, by the version of the module that holds it; `digest` of the
-    /// bundle of its files.
+    /// Describes a host's Go toolchain. `version` is the toolchain module's version, and `digest`
+    /// is that of its bundle.
     #[must_use]
     pub fn toolchain(version: &str, digest: Digest) -> Self {
         let module = "golang.org/toolchain";
@@ -96,7 +96,8 @@ impl Material {
         }
     }
 
-    /// The standard library of a version of Go; `digest` of the toolchain that it is a part of.
+    /// Describes the standard library of a Go version. `digest` is that of the toolchain that
+    /// contains it.
     #[must_use]
     pub fn standard_library(go: &str, digest: Digest) -> Self {
         Self {
@@ -108,7 +109,7 @@ impl Material {
         }
     }
 
-    /// Upstream's archive of etcd.
+    /// Describes an upstream etcd archive.
     #[must_use]
     pub fn archive(tag: &str, arch: Arch, digest: Digest) -> Self {
         let code = encoded(tag);
@@ -122,15 +123,15 @@ impl Material {
     }
 }
 
-/// The package URL of a Go module; the type's definition wants small letters.
+/// Returns a Go module's package URL. The purl type definition requires lowercase.
 pub(crate) fn golang(path: &str, version: &str) -> String {
     let parts: Vec<String> = path.split('/').map(encoded).collect();
     let path = parts.join("/").to_ascii_lowercase();
     format!("pkg:golang/{path}@{}", encoded(version))
 }
 
-/// A text as part of a package URL: all but letters, digits, `.`, `-`, `_`, `~` and the colon
-/// is escaped, byte by byte.
+/// Percent-encodes text for a package URL. Every byte except letters, digits, `.`, `-`, `_`, `~`
+/// and `:` is escaped.
 pub(crate) fn encoded(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -149,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn package_urls() {
+    fn formats_package_urls() {
         let digest = Digest::of(b"");
         let package = Material::package("g++", "1:1.37.0-6+b9", "amd64", "trixie", digest);
         assert_eq!(

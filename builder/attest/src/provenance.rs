@@ -1,10 +1,10 @@
-//! How a release came about: SLSA provenance v1 in an in-toto statement v1.
+//! Build provenance of a release: SLSA provenance v1 in an in-toto statement v1.
 //!
-//! The build type is this program's way to make a release. Its external parameters: `name`, the
-//! release's; `recipe` and `lock`, the files of the release that decided it; `secrets`, whether
-//! nodes' own images are part of it; `packing`. Its one internal parameter is `epoch`, the time
-//! that stands for "now". Resolved dependencies are recipe, lock and all that the lock pins. The
-//! same release comes out of every run, so there is nothing to say of the run itself.
+//! The build type is imgbuild's release process. Its external parameters are `name` (the release
+//! name), `recipe` and `lock` (the release files that define it), `secrets` (whether per-node
+//! images are included) and `packing`. Its only internal parameter is `epoch`, the build timestamp.
+//! The resolved dependencies are the recipe, the lock and everything that the lock pins. Every run
+//! produces the same release, so no run metadata is recorded.
 
 use crate::file::{FileRecord, ReleasePath};
 use crate::manifest::{Builder, Packing};
@@ -18,10 +18,10 @@ const STATEMENT: &str = "https://in-toto.io/Statement/v1";
 /// The predicate's type (SLSA v1).
 const PREDICATE: &str = "https://slsa.dev/provenance/v1";
 const BUILD_TYPE: &str = "https://imgbuild.invalid/release/v1";
-/// The builder: this program, wherever it runs.
+/// Builder ID of imgbuild, regardless of where it runs.
 const BUILDER: &str = "https://imgbuild.invalid/builder";
 
-/// What is stated about which files.
+/// An in-toto statement: a predicate about a set of files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Statement {
@@ -92,18 +92,18 @@ struct BuilderId {
     version: BTreeMap<String, String>,
 }
 
-/// What a release was made from, and what came out.
+/// The inputs and outputs of a release.
 #[derive(Clone, Debug)]
 pub struct ReleaseOrigin<'a> {
     pub name: &'a str,
     pub builder: &'a Builder,
-    /// The time that stands for "now".
+    /// The build timestamp.
     pub epoch: Epoch,
-    /// The recipe, as a file of the release.
+    /// The release's copy of the recipe.
     pub recipe: &'a FileRecord,
-    /// The lock, as a file of the release.
+    /// The release's copy of the lock.
     pub lock: &'a FileRecord,
-    /// Whether nodes' own images are part of it.
+    /// Whether the release includes per-node images.
     pub secrets: bool,
     pub packing: Packing,
     pub materials: &'a [Material],
@@ -122,7 +122,7 @@ pub enum StatementError {
 }
 
 impl Statement {
-    /// States how the outputs came about.
+    /// Creates the provenance statement for a release.
     #[must_use]
     pub fn new(origin: &ReleaseOrigin<'_>) -> Self {
         let mut outputs = origin.outputs.to_vec();
@@ -171,7 +171,7 @@ impl Statement {
         }
     }
 
-    /// Reads the text.
+    /// Parses a statement.
     pub fn read(text: &[u8]) -> Result<Self, StatementError> {
         let statement: Self = serde_json::from_slice(text)?;
         let types = [
@@ -188,7 +188,7 @@ impl Statement {
         Ok(statement)
     }
 
-    /// The files it is about, with their SHA-256.
+    /// Returns the subject files and their SHA-256 digests.
     #[must_use]
     pub fn subjects(&self) -> BTreeMap<&ReleasePath, Option<Digest>> {
         let subjects = self.subject.iter();
@@ -197,7 +197,7 @@ impl Statement {
             .collect()
     }
 
-    /// What the files were made from, by its URI.
+    /// Returns the digests of the resolved dependencies, by URI.
     #[must_use]
     pub fn dependencies(&self) -> BTreeMap<&str, Option<Digest>> {
         let all = self.predicate.build_definition.resolved_dependencies.iter();
@@ -205,26 +205,26 @@ impl Statement {
             .collect()
     }
 
-    /// The name of the release it is about.
+    /// Returns the release name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.predicate.build_definition.external_parameters.name
     }
 
-    /// Whether nodes' own images are part of it, and how images are packed.
+    /// Returns whether the release includes per-node images, and how its images are compressed.
     #[must_use]
     pub fn wishes(&self) -> (bool, Packing) {
         let wishes = &self.predicate.build_definition.external_parameters;
         (wishes.secrets, wishes.packing)
     }
 
-    /// The time that stood for "now".
+    /// Returns the build timestamp.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.predicate.build_definition.internal_parameters.epoch
     }
 
-    /// Whether that program made them.
+    /// Whether `builder` produced the release.
     #[must_use]
     pub fn is_by(&self, builder: &Builder) -> bool {
         let found = &self.predicate.run_details.builder;
@@ -233,7 +233,7 @@ impl Statement {
 }
 
 fn resource(material: &Material) -> Resource {
-    // The framework's name for Go's hash of a module (in-toto, "DigestSet").
+    // in-toto's name for the Go module hash (see "DigestSet").
     let algorithm = match material.kind {
         MaterialKind::GoModule => "goModuleH1",
         _ => "sha256",

@@ -1,9 +1,9 @@
-//! What images contain, as a CycloneDX 1.6 bill of materials (ECMA-424).
+//! The software bill of materials (SBOM) of the images, in CycloneDX 1.6 (ECMA-424).
 //!
-//! Hashes of Go modules are those of go.sum under the name of SHA-256, as CycloneDX's own tools
-//! for Go write them; the property `imgbuild:hash` says so. What a package's copyright file says
-//! in a machine's words is under `licenses`; for the rest there is NOASSERTION. The property
-//! `imgbuild:copyright` names the file of the package that has the text.
+//! Go module hashes come from go.sum and are labelled SHA-256, as in CycloneDX's own Go tools; the
+//! `imgbuild:hash` property notes this. `licenses` holds the machine-readable licences from a
+//! package's copyright file, or else NOASSERTION. The `imgbuild:copyright` property names the file
+//! in the package that has the full text.
 
 mod scanners;
 
@@ -18,14 +18,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// What is in the images of an architecture.
+/// The content of the images for one architecture.
 #[derive(Clone, Debug)]
 pub struct ImageContent<'a> {
     pub name: &'a str,
     pub arch: Arch,
-    /// The time that stands for "now".
+    /// The build timestamp.
     pub epoch: Epoch,
-    /// All that is contained, in any order.
+    /// All components, in any order.
     pub parts: Vec<SbomItem>,
     /// Debian's major version.
     pub debian: &'a str,
@@ -39,21 +39,21 @@ pub enum EmbeddedModule {
     StandardLibrary { go: String },
 }
 
-/// Something that images contain.
+/// A component of the images.
 #[derive(Clone, Debug)]
 pub struct SbomItem {
     pub material: Material,
     /// Set for Debian packages.
     pub source: Option<SourcePackage>,
-    /// Its licences, if they are known.
+    /// Empty if unknown.
     pub licences: BTreeSet<Licence>,
-    /// The file that has the licences' texts.
+    /// The file that contains the licence texts.
     pub copyright: Option<String>,
-    /// Files of it that boot partitions hold as they are, with their SHA-256.
+    /// The component's files that are copied unmodified to the boot partition, with their SHA-256.
     pub files: BTreeMap<String, Digest>,
 }
 
-/// What a person looks for in a bill.
+/// A human-readable summary of an SBOM entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ListedPackage<'a> {
     pub name: &'a str,
@@ -61,7 +61,7 @@ pub struct ListedPackage<'a> {
     pub licences: Vec<&'a str>,
 }
 
-/// A bill of materials.
+/// A software bill of materials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Bom {
@@ -126,10 +126,10 @@ struct Property {
 }
 
 impl Bom {
-    /// The bill of these contents.
+    /// Creates the SBOM for `content`.
     ///
     /// # Errors
-    /// When the time is one that no calendar has, or the bill cannot be encoded.
+    /// Fails if the timestamp is out of range or the SBOM cannot be serialised.
     pub fn new(content: &ImageContent<'_>) -> Result<Self, BomError> {
         let mut parts: Vec<&SbomItem> = content.parts.iter().collect();
         parts.sort_by(|a, b| a.material.cmp(&b.material));
@@ -177,10 +177,10 @@ impl Bom {
         Ok(bom)
     }
 
-    /// Reads the text.
+    /// Parses an SBOM.
     ///
     /// # Errors
-    /// [`BomError`] when it is no CycloneDX 1.6 of this form.
+    /// Returns [`BomError`] if the text is not CycloneDX 1.6 with the expected structure.
     pub fn read(text: &[u8]) -> Result<Self, BomError> {
         let bom: Self = serde_json::from_slice(text)?;
         match (&*bom.bom_format, &*bom.spec_version) {
@@ -198,7 +198,7 @@ impl Bom {
             .collect()
     }
 
-    /// All that is contained, in the order of the bill, for people.
+    /// Iterates over the components in SBOM order, for display.
     pub fn listed(&self) -> impl Iterator<Item = ListedPackage<'_>> {
         let packages = self.components.iter().filter(|part| !part.purl.is_empty());
         packages.map(|part| ListedPackage {
@@ -208,7 +208,7 @@ impl Bom {
         })
     }
 
-    /// Whose bill it is, and which program made it.
+    /// Returns the name of the SBOM's subject and the tool that generated it.
     #[must_use]
     pub fn about(&self) -> (&str, Option<Builder>) {
         let tool = self.metadata.tools.components.first();
@@ -308,7 +308,7 @@ fn timestamp(epoch: Epoch) -> Result<String, BomError> {
     text.ok_or(BomError::Time(epoch))
 }
 
-/// A UUID that follows from the bill (RFC 9562, version 8: a hash of one's own).
+/// Derives a UUID from the SBOM's hash (RFC 9562, version 8).
 fn serial(bom: &[u8]) -> String {
     let mut id = [0; 16];
     id.copy_from_slice(&Digest::of(bom).as_bytes()[..16]);

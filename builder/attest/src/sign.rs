@@ -1,9 +1,9 @@
-//! Signatures in minisign's format (jedisct1.github.io/minisign, "Signature format"), and over
-//! envelopes, with one Ed25519 key.
+//! Ed25519 signing, with one key for both minisign signature files (jedisct1.github.io/minisign,
+//! "Signature format") and envelopes.
 //!
-//! The `minisign` crate reads keys and checks signatures. It mixes chance into the ones it
-//! makes; a release must come out alike every time, so they are made here: Ed25519 as in RFC
-//! 8032 has none.
+//! The `minisign` crate reads keys and verifies signatures, but the signatures that it creates are
+//! randomised. Releases must be reproducible, so signing is done here with deterministic Ed25519
+//! (RFC 8032).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,21 +14,22 @@ use std::io::Cursor;
 use std::ops::Range;
 use zeroize::Zeroizing;
 
-/// Where a secret key's record says how the rest is encrypted: by scrypt (`Sc`), or not at all
-/// (two zeros).
+/// Position of the KDF identifier in a secret key record: `Sc` for scrypt, or two zeros if the key
+/// is unencrypted.
 const KDF: Range<usize> = 2..4;
-/// Where the key's number is in it: behind the algorithms' names, the salt and two limits.
-const NUMBER: Range<usize> = 54..62;
-/// Where the secret itself is in it.
+/// Position of the key ID in a secret key record, after the algorithm names, the salt and two
+/// limits.
+const KEY_ID: Range<usize> = 54..62;
+/// Position of the seed in a secret key record.
 const SEED: Range<usize> = 62..94;
-/// Where the public key is in it.
+/// Position of the public key in a secret key record.
 const PUBLIC: Range<usize> = 94..126;
-/// Where a public key's own bytes are in its record.
+/// Position of the key bytes in a public key record.
 const POINT: Range<usize> = 10..42;
 /// Bytes in an Ed25519 signature (RFC 8032).
 const SIGNATURE_LENGTH: usize = 64;
 
-/// The number by which a key is told from others; it proves nothing.
+/// A minisign key ID. It only identifies a key and proves nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct KeyId([u8; 8]);
 
@@ -40,7 +41,7 @@ impl KeyId {
 }
 
 impl fmt::Display for KeyId {
-    /// As minisign prints it: 16 hexadecimal digits.
+    /// Formats the ID as 16 hexadecimal digits, as minisign does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016X}", u64::from_le_bytes(self.0))
     }
@@ -52,7 +53,7 @@ impl fmt::Debug for KeyId {
     }
 }
 
-/// Why a text is not a key that can be used.
+/// An error reading a key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SigningKeyError {
     #[error("the key is encrypted, and no passphrase was given")]
@@ -85,7 +86,7 @@ impl fmt::Debug for SigningKey {
 }
 
 impl SigningKey {
-    /// Reads minisign's secret key file. Keys without a passphrase ignore the one given.
+    /// Reads a minisign secret key file. `passphrase` is ignored for unencrypted keys.
     pub fn read(text: &str, passphrase: Option<&str>) -> Result<Self, SigningKeyError> {
         let line = text.lines().nth(1).unwrap_or_default().trim();
         let record = STANDARD.decode(line).map(Zeroizing::new);
@@ -103,12 +104,12 @@ impl SigningKey {
         let part = |range: Range<usize>| record.get(range).ok_or_else(|| secret("it is too short"));
         let seed: &[u8; 32] = part(SEED)?.try_into().map_err(secret)?;
         let key = ed25519_dalek::SigningKey::from_bytes(seed);
-        // minisign 0.11 leaves the checksum of a key without a passphrase empty; but the public
-        // key is there, too.
+        // minisign 0.11 leaves the checksum of an unencrypted key empty, so check against the
+        // embedded public key instead.
         if key.verifying_key().as_bytes() != part(PUBLIC)? {
             return Err(secret("it is damaged"));
         }
-        let id = KeyId::new(part(NUMBER)?)?;
+        let id = KeyId::new(part(KEY_ID)?)?;
         Ok(Self { id, key })
     }
 
@@ -117,7 +118,7 @@ impl SigningKey {
         self.id
     }
 
-    /// The key that checks what this one signs.
+    /// Returns the matching public key.
     #[must_use]
     pub fn public(&self) -> PublicKey {
         PublicKey {
@@ -126,7 +127,8 @@ impl SigningKey {
         }
     }
 
-    /// The text of a signature file for `content`. `comment` is one line that is signed too.
+    /// Signs `content` and returns the text of the signature file. `comment` is a single line that
+    /// is also signed.
     #[must_use]
     pub fn sign(&self, content: &[u8], comment: &str) -> String {
         let signature = self.key.sign(&Blake2b512::digest(content)).to_bytes();
@@ -144,14 +146,14 @@ impl SigningKey {
         )
     }
 
-    /// The bare Ed25519 signature of `content`.
+    /// Returns the raw Ed25519 signature of `content`.
     #[must_use]
     pub fn sign_bare(&self, content: &[u8]) -> [u8; 64] {
         self.key.sign(content).to_bytes()
     }
 }
 
-/// The first line of a signature file, which is for people and covered by no signature.
+/// Returns the first line of a signature file, an unsigned comment for human readers.
 fn unsigned_line(key: KeyId) -> String {
     format!("untrusted comment: signature by the minisign key {key}")
 }
@@ -160,7 +162,7 @@ fn secret(error: impl fmt::Display) -> SigningKeyError {
     SigningKeyError::Secret(error.to_string())
 }
 
-/// A key that checks.
+/// A key for verifying signatures.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PublicKey {
     id: KeyId,
@@ -174,7 +176,7 @@ impl fmt::Debug for PublicKey {
 }
 
 impl PublicKey {
-    /// Reads a public key: the text of minisign's file, or its second line alone.
+    /// Parses a public key from a minisign key file, or from just its second line.
     pub fn read(text: &str) -> Result<Self, SigningKeyError> {
         let error = |error: &dyn fmt::Display| SigningKeyError::Public(error.to_string());
         let line = text.trim().lines().last().unwrap_or_default();
@@ -193,7 +195,7 @@ impl PublicKey {
         self.id
     }
 
-    /// One line that [`PublicKey::read`] takes.
+    /// Encodes the key as one line that [`PublicKey::read`] accepts.
     #[must_use]
     pub fn to_line(&self) -> String {
         let mut record = Vec::from(b"Ed");
@@ -202,7 +204,7 @@ impl PublicKey {
         STANDARD.encode(record)
     }
 
-    /// Checks the text of a signature file over `content`; gives its signed comment.
+    /// Verifies a signature file against `content` and returns its trusted comment.
     pub fn check(&self, content: &[u8], signature: &str) -> Result<String, SignatureError> {
         let format = |error: minisign::PError| SignatureError::Format(error.to_string());
         let lines = signature.split_terminator('\n').count();
@@ -210,7 +212,7 @@ impl PublicKey {
             let text = format!("it has {lines} lines, expected 4");
             return Err(SignatureError::Format(text));
         }
-        // minisign 0.10 panics where the comment's signature is shorter.
+        // minisign 0.10 panics if the comment's signature is too short.
         let last = signature.lines().last().unwrap_or_default();
         if STANDARD.decode(last.trim()).map(|last| last.len()) != Ok(SIGNATURE_LENGTH) {
             let text = "its last line is not the base64 of 64 bytes".to_owned();
@@ -229,15 +231,15 @@ impl PublicKey {
         Ok(comment)
     }
 
-    /// The first line of a signature file, unless it is the one that [`SigningKey::sign`] writes:
-    /// no signature covers it, so that anybody may have changed it.
+    /// Returns the first line of a signature file if it differs from the one that
+    /// [`SigningKey::sign`] writes. That line is not signed, so it may have been tampered with.
     #[must_use]
     pub fn foreign_first_line<'a>(&self, signature: &'a str) -> Option<&'a str> {
         let line = signature.split('\n').next()?;
         (line != unsigned_line(self.id)).then_some(line)
     }
 
-    /// Checks a bare Ed25519 signature of `content`.
+    /// Verifies a raw Ed25519 signature of `content`.
     #[must_use]
     pub fn holds(&self, content: &[u8], signature: &[u8]) -> bool {
         let signature = Signature::from_slice(signature);
@@ -259,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn signatures_hold_and_are_always_the_same() {
+    fn signatures_verify_and_are_deterministic() {
         let (key, public) = pair();
         assert_eq!(key.public(), public);
         assert_eq!(PublicKey::read(&public.to_line()).unwrap(), public);
@@ -302,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn encrypted_keys_take_their_passphrase() {
+    fn encrypted_key_requires_its_passphrase() {
         let pair = minisign::KeyPair::generate_encrypted_keypair(Some("word".to_owned())).unwrap();
         let text = pair.sk.to_box(None).unwrap().into_string();
         assert_eq!(
@@ -318,9 +320,9 @@ mod tests {
         assert!(key.public().check(b"content", &signature).is_ok());
     }
 
-    /// The `-W` of minisign 0.11.
+    /// minisign 0.11 creates such keys with `-W`.
     #[test]
-    fn a_key_without_a_checksum_is_read_and_a_damaged_one_is_not() {
+    fn accepts_key_without_checksum_but_rejects_corrupt_key() {
         let pair = minisign::KeyPair::generate_unencrypted_keypair().unwrap();
         let mut record = pair.sk.to_bytes();
         record[126..].fill(0);
@@ -334,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_key_is_refused() {
+    fn rejects_malformed_keys() {
         for text in ["", "x", "untrusted comment: x\nAAAA"] {
             assert!(matches!(
                 PublicKey::read(text),
@@ -346,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comment_with_a_short_signature_is_refused() {
+    fn rejects_truncated_comment_signature() {
         let (key, public) = pair();
         let text = key.sign(b"content", "comment");
         let (rest, last) = text.trim_end().rsplit_once('\n').unwrap();
@@ -357,7 +359,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_signature_text_is_checked_or_refused(text in "[a-zA-Z: \n=+/]{0,200}") {
+        fn rejects_arbitrary_signature_text_without_panicking(text in "[a-zA-Z: \n=+/]{0,200}") {
             let (_, public) = pair();
             prop_assert!(public.check(b"content", &text).is_err());
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The digest of every file of a release: the text of `SHA256SUMS`, as sha256sum (GNU coreutils)
-/// writes and checks it, in the order of the paths.
+/// The content of `SHA256SUMS`: the digest of every file in a release, sorted by path, in the
+/// format of sha256sum (GNU coreutils).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sums(BTreeMap<ReleasePath, Digest>);
 
@@ -13,33 +13,32 @@ pub struct Sums(BTreeMap<ReleasePath, Digest>);
 pub enum SumsError {
     #[error("SHA256SUMS, line {line}: {text:?} is not a SHA-256, two spaces and a path")]
     Line {
-        /// Counted from 1.
+        /// One-based.
         line: usize,
         text: String,
     },
     #[error("SHA256SUMS, line {line}")]
     Path {
-        /// Counted from 1.
+        /// One-based.
         line: usize,
         #[source]
         source: ReleasePathError,
     },
     #[error("SHA256SUMS, line {line}: {path} is listed twice")]
     Twice {
-        /// Counted from 1.
+        /// One-based.
         line: usize,
         path: ReleasePath,
     },
 }
 
 impl Sums {
-    /// The digest of a file.
     #[must_use]
     pub fn get(&self, path: &ReleasePath) -> Option<Digest> {
         self.0.get(path).copied()
     }
 
-    /// Every file with its digest, in the order of the paths.
+    /// Iterates over the files and their digests, sorted by path.
     pub fn iter(&self) -> impl Iterator<Item = (&ReleasePath, Digest)> {
         self.0.iter().map(|(path, digest)| (path, *digest))
     }
@@ -88,7 +87,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn reads_and_writes() {
+    fn round_trips() {
         let one = Digest::of(b"1");
         let text = format!("{one}  a\n{one}  layers/b\n");
         let sums: Sums = text.parse().unwrap();
@@ -97,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_bad_lines() {
+    fn rejects_invalid_lines() {
         let one = Digest::of(b"1");
         let parse = |text: String| text.parse::<Sums>();
         let line = parse(format!("{one} a"));
@@ -110,7 +109,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "[a-f0-9]{62,66} {1,3}[a-c./ \n-]{0,12}") {
+        fn arbitrary_text_round_trips_or_is_rejected(text in "[a-f0-9]{62,66} {1,3}[a-c./ \n-]{0,12}") {
             if let Ok(sums) = text.parse::<Sums>() {
                 prop_assert_eq!(sums.to_string().parse::<Sums>(), Ok(sums));
             }

@@ -1,5 +1,4 @@
-//! Bills of materials and provenance against their published schemas, and against what they were
-//! made from.
+//! Validates SBOMs and provenance against their published schemas and their inputs.
 #![allow(
     clippy::unwrap_used,
     reason = "a test ends where something is not as it must be"
@@ -74,7 +73,7 @@ fn schema(text: &str) -> jsonschema::Resource {
     jsonschema::Resource::from_contents(serde_json::from_str(text).unwrap()).unwrap()
 }
 
-/// The published schema of CycloneDX 1.6 with what it refers to.
+/// Builds a validator from the published CycloneDX 1.6 schema and the schemas that it references.
 fn validator() -> jsonschema::Validator {
     let at = |name: &str| format!("http://cyclonedx.org/schema/{name}.SNAPSHOT.schema.json");
     let whole = include_str!("schemas/bom-1.6.schema.json");
@@ -99,7 +98,7 @@ fn assert_valid(bom: &Value) {
 }
 
 #[test]
-fn a_bill_of_materials_is_valid_and_complete() {
+fn sbom_is_valid_and_complete() {
     let text = json(&bom()).unwrap();
     assert_eq!(text, json(&bom()).unwrap(), "the same every time");
     let value: Value = serde_json::from_str(&text).unwrap();
@@ -158,9 +157,9 @@ fn bill_of_an_older_release_has_the_same_contents() {
     assert_eq!(old.contents(), bom().contents());
 }
 
-/// The judge judges: what is not CycloneDX does not pass.
+/// Checks the validator itself: invalid CycloneDX must fail.
 #[test]
-fn the_schema_refuses_what_is_no_bill() {
+fn schema_rejects_an_invalid_sbom() {
     let good = serde_json::to_value(bom()).unwrap();
     let spoil: [(&str, Value); 4] = [
         ("/components/0/type", json!("thing")),
@@ -176,7 +175,7 @@ fn the_schema_refuses_what_is_no_bill() {
 }
 
 #[test]
-fn another_format_is_refused() {
+fn rejects_other_sbom_formats() {
     let text = json(&bom()).unwrap().replace("\"1.6\"", "\"1.4\"");
     assert!(matches!(
         Bom::read(text.as_bytes()),
@@ -207,7 +206,7 @@ fn statement() -> Statement {
     })
 }
 
-/// The protocol buffers that in-toto and SLSA publish instead of JSON schemas.
+/// Compiles the protobuf definitions that in-toto and SLSA publish instead of JSON schemas.
 fn protocol() -> DescriptorPool {
     let schemas = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/schemas");
     let compiled = Command::new("protoc")
@@ -221,8 +220,8 @@ fn protocol() -> DescriptorPool {
     DescriptorPool::decode(compiled.stdout.as_slice()).unwrap()
 }
 
-/// Whether a statement and the predicate in it are of the published forms: no field of another
-/// name, no value of another type.
+/// Checks a statement and its predicate against the published definitions, rejecting unknown fields
+/// and wrong types.
 fn is_as_published(statement: &Value) -> Result<(), serde_json::Error> {
     let pool = protocol();
     let read = |name: &str, value: &Value| {
@@ -235,7 +234,7 @@ fn is_as_published(statement: &Value) -> Result<(), serde_json::Error> {
 }
 
 #[test]
-fn provenance_is_of_the_published_form() {
+fn provenance_matches_the_published_schema() {
     let good = serde_json::to_value(statement()).unwrap();
     is_as_published(&good).unwrap();
     type Change = fn(&mut Value);
@@ -253,8 +252,8 @@ fn provenance_is_of_the_published_form() {
     }
 }
 
-/// What the specifications of in-toto's attestation framework (Statement, ResourceDescriptor,
-/// DigestSet) and of SLSA's provenance, both version 1, require beyond their forms.
+/// Covers the requirements that the schemas do not express, from version 1 of in-toto's attestation
+/// framework (Statement, ResourceDescriptor, DigestSet) and of SLSA provenance.
 #[test]
 fn provenance_has_every_required_field() {
     let value = serde_json::to_value(statement()).unwrap();
@@ -290,12 +289,12 @@ fn provenance_has_every_required_field() {
     let builder = &predicate["runDetails"]["builder"];
     assert!(builder["id"].as_str().unwrap().contains("://"));
     assert!(builder["version"]["imgbuild"].is_string());
-    // Nothing of the run: no clock, no machine.
+    // No run metadata, such as times or host details.
     assert_eq!(predicate["runDetails"].as_object().unwrap().len(), 1);
 }
 
 #[test]
-fn provenance_comes_back_as_it_was() {
+fn provenance_round_trips() {
     let text = serde_json::to_string(&statement()).unwrap();
     let read = Statement::read(text.as_bytes()).unwrap();
     assert_eq!(read, statement());

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A machine architecture, under the name Debian gives it.
+/// A CPU architecture, using Debian's names.
 ///
 /// ```
 /// use imgbuild_base::Arch;
@@ -20,7 +20,7 @@ pub enum Arch {
 }
 
 impl Arch {
-    /// Every architecture, in the order of their names.
+    /// All architectures, sorted by name.
     pub const ALL: [Self; 3] = [Self::Amd64, Self::Arm64, Self::Armhf];
 
     /// Debian's name (Debian Policy 5.6.8).
@@ -43,7 +43,7 @@ impl Arch {
         }
     }
 
-    /// The value of `GOARM`, on the one architecture that has it.
+    /// Returns the value of `GOARM`, which only applies to armhf.
     #[must_use]
     pub const fn goarm(self) -> Option<&'static str> {
         match self {
@@ -69,7 +69,7 @@ impl fmt::Display for Arch {
     }
 }
 
-/// The text is not the name of a supported architecture.
+/// An unsupported architecture name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a supported architecture: expected amd64, arm64 or armhf")]
 pub struct ArchError(pub String);

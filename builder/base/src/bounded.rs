@@ -1,13 +1,13 @@
 use crate::{ByteSize, Classified, ErrorClass, Failure};
 use std::io::{self, Read};
 
-/// More came than may be there: a bomb, a server without an end, or a limit set too low.
+/// An input exceeded its size limit, due to a decompression bomb, an endless response or a limit
+/// that is too low.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what} is too large: expected at most {limit}")]
 pub struct TooLarge {
-    /// What is too large, as "the file list of x.deb".
+    /// Description of the input, such as "the file list of x.deb".
     pub what: String,
-    /// The most that is read of it.
     pub limit: ByteSize,
 }
 
@@ -17,8 +17,8 @@ impl Classified for TooLarge {
     }
 }
 
-/// Reads what has not been verified yet, up to a limit. What is longer gives [`TooLarge`] within
-/// an [`io::Error`], where [`Read::take`] would make it look as if it ended there.
+/// A size-limited reader for unverified input. Exceeding the limit yields [`TooLarge`] inside an
+/// [`io::Error`], whereas [`Read::take`] would silently truncate.
 ///
 /// ```
 /// use imgbuild_base::{Bounded, ByteSize};
@@ -37,7 +37,7 @@ pub struct Bounded<R> {
 }
 
 impl<R: Read> Bounded<R> {
-    /// Reads at most `limit` from `inner`; `what` says in an error what it is.
+    /// Reads at most `limit` from `inner`. `what` describes the input in errors.
     pub fn new(inner: R, limit: ByteSize, what: impl Into<String>) -> Self {
         let what = what.into();
         Self {
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_itself_is_allowed() {
+    fn limit_is_inclusive() {
         assert_eq!(read(5).unwrap(), b"12345");
         assert_eq!(read(9).unwrap(), b"12345");
         for limit in [0, 1, 4] {

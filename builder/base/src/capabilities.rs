@@ -1,23 +1,22 @@
-//! Capabilities of files (capabilities(7), "File capabilities").
+//! File capabilities (capabilities(7), "File capabilities").
 
-/// Says in the attribute's first word that a program's capabilities are in effect at once.
+/// Flag in the attribute's first word that makes the capabilities effective on exec.
 const EFFECTIVE: u32 = 1;
-/// `VFS_CAP_REVISION_2`, the form without a user namespace (linux/capability.h).
+/// `VFS_CAP_REVISION_2`, the format without a user namespace (linux/capability.h).
 const REVISION_2: u32 = 0x0200_0000;
 
-/// What a program may do beyond its user's rights when it is executed. Sets have bit N for the
-/// capability of that number.
+/// Privileges granted to a program when it is executed. In each set, bit N stands for capability N.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct FileCapabilities {
     pub permitted: u64,
-    /// What it may take where the process that executes it has it in its inheritable set.
+    /// Capabilities granted only if they are also in the calling process's inheritable set.
     pub inheritable: u64,
-    /// Whether all of them are in effect from the start.
+    /// Whether the capabilities are effective immediately on exec.
     pub effective: bool,
 }
 
 impl FileCapabilities {
-    /// The extended attribute that holds them.
+    /// The extended attribute that stores file capabilities.
     pub const ATTRIBUTE: &str = "security.capability";
 
     #[must_use]
@@ -34,7 +33,7 @@ impl FileCapabilities {
         value
     }
 
-    /// Reads the attribute's value; `None` for other revisions and lengths.
+    /// Decodes the attribute's value. Returns `None` for other revisions and lengths.
     #[must_use]
     pub fn decode(value: &[u8]) -> Option<Self> {
         let value: [u8; 20] = value.try_into().ok()?;
@@ -55,9 +54,10 @@ impl FileCapabilities {
 mod tests {
     use super::*;
 
-    /// What `setcap cap_net_raw,cap_checkpoint_restore+ep` writes, as `getfattr -e hex` shows it.
+    /// The expected value is from `setcap
+    /// cap_net_raw,cap_checkpoint_restore+ep`, as shown by `getfattr -e hex`.
     #[test]
-    fn the_attribute_is_that_of_setcap() {
+    fn encoding_matches_setcap() {
         let capabilities = FileCapabilities {
             permitted: 1 << 13 | 1 << 40,
             inheritable: 0,

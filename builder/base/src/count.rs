@@ -1,6 +1,6 @@
 use std::fmt::Display;
 
-/// A number of things, in words: `1 node`, `3 nodes`. The noun is one whose plural ends in `s`.
+/// Formats a count with its noun: `1 node`, `3 nodes`. The noun must form its plural with `s`.
 ///
 /// ```
 /// use imgbuild_base::counted;

@@ -1,10 +1,10 @@
-//! Times as people read them.
+//! Human-readable dates.
 
 use crate::Epoch;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-/// A day, as people write it (ISO 8601).
+/// Formats a timestamp as an ISO 8601 date.
 #[must_use]
 pub fn date(epoch: Epoch) -> String {
     i64::try_from(epoch.seconds())

@@ -11,24 +11,23 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
 
-/// A SHA-256 (FIPS 180-4), shown as 64 lower-case hexadecimal digits.
+/// A SHA-256 digest (FIPS 180-4), displayed as 64 lowercase hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest([u8; 32]);
 
 impl Digest {
-    /// A digest computed elsewhere.
+    /// Wraps an already computed digest.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The 32 bytes.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// The first eight hexadecimal digits, for people and for file names.
+    /// Returns the first eight hexadecimal digits, for display and file names.
     #[must_use]
     pub fn short(&self) -> String {
         hex::encode(&self.0[..4])
@@ -83,14 +82,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_digest() {
+    fn matches_known_digest() {
         let text = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!(Digest::of(b"abc").to_string(), text);
         assert_eq!(text.parse(), Ok(Digest::of(b"abc")));
     }
 
     #[test]
-    fn refuses_what_is_no_digest() {
+    fn rejects_malformed_digests() {
         for bad in ["", "abc", &"G".repeat(64), &"A".repeat(64), &"a".repeat(63)] {
             assert_eq!(bad.parse::<Digest>(), Err(DigestError(bad.to_owned())));
         }

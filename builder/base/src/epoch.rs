@@ -1,13 +1,13 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// An instant in whole seconds since 1970-01-01T00:00:00Z, never before it and small enough
-/// for every on-disk format used here (32 unsigned bits: until 2106).
+/// A Unix timestamp in whole seconds. It is limited to 32 unsigned bits (1970 to 2106) so that it
+/// fits every on-disk format used here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u64", into = "u64")]
 pub struct Epoch(u32);
 
-/// The instant does not fit.
+/// A timestamp that is out of range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is out of range for a time: expected seconds since 1970, at most 4294967295")]
 pub struct EpochError(pub String);
@@ -16,19 +16,19 @@ impl Epoch {
     /// 1970-01-01T00:00:00Z.
     pub const ZERO: Self = Self(0);
 
-    /// An instant from 32 unsigned bits of seconds; cannot fail.
+    /// Creates a timestamp from seconds since the Unix epoch.
     #[must_use]
     pub const fn from_u32(seconds: u32) -> Self {
         Self(seconds)
     }
 
-    /// Seconds since 1970.
+    /// Returns the seconds since the Unix epoch.
     #[must_use]
     pub const fn seconds(self) -> u64 {
         self.0 as u64
     }
 
-    /// Seconds since 1970, as the 32-bit formats store them.
+    /// Returns the seconds since the Unix epoch, for 32-bit formats.
     #[must_use]
     pub const fn seconds_u32(self) -> u32 {
         self.0

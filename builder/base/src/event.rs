@@ -1,28 +1,27 @@
-//! What long work reports upwards.
+//! Progress reporting for long-running work.
 //!
-//! Crates below the command line never print: they send [`Event`]s through an [`Events`]
-//! handle, and the one module that owns the terminal decides how each is shown.
+//! Library crates never print. They send [`Event`]s through an [`Events`] handle, and the module
+//! that owns the terminal decides how to display them.
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// One report. A piece of work is named by the number its [`Event::Started`] carries.
+/// A progress event. Tasks are identified by the ID in their [`Event::Started`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Work began. `total` is in `unit`s, when it is known beforehand.
+    /// A task started.
     Started {
-        /// Names this piece of work in later events.
+        /// Identifies the task in later events.
         id: u64,
-        /// What is being done, as a gerund with its object: "fetching libc6".
+        /// Description as a gerund phrase, such as "fetching libc6".
         what: String,
-        /// How much there is to do.
+        /// Amount of work in `unit`s, if known in advance.
         total: Option<u64>,
-        /// What `total` counts.
         unit: Unit,
     },
-    /// That much more of it is done.
+    /// A task progressed by `by` units.
     Advanced {
         id: u64,
         by: u64,
@@ -30,49 +29,48 @@ pub enum Event {
     Finished {
         id: u64,
     },
-    /// It was given up: it failed, or something else did.
+    /// A task was aborted because it or something else failed.
     Stopped {
         id: u64,
     },
-    /// A result was found and nothing had to be done.
+    /// A cached result was reused.
     Cached {
         what: String,
     },
-    /// A step of a build was run. Steps whose results were found are not reported.
+    /// A build step ran. Cached steps are not reported.
     Ran(TimeSpan),
     Warning(String),
-    /// Something worth a line when the user asked for detail.
+    /// A message shown in verbose mode.
     Note(String),
 }
 
-/// When a step ran.
+/// The start and end time of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimeSpan {
-    /// The step's kind, as the store names it: "unpack".
+    /// The store's name for the step kind, such as "unpack".
     pub kind: &'static str,
-    /// What it was about: a package, or the file that was written.
+    /// The step's subject, such as a package or an output file.
     pub subject: String,
-    /// When it began to work: waiting for its turn does not count.
+    /// Start time, excluding any time spent queued.
     pub began: Instant,
-    /// When it was done.
     pub ended: Instant,
 }
 
 impl TimeSpan {
-    /// How long it took.
+    /// Returns the step's duration.
     pub fn took(&self) -> Duration {
         self.ended.saturating_duration_since(self.began)
     }
 }
 
-/// What a progress total counts.
+/// The unit of a task's progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     Bytes,
     Items,
 }
 
-/// A handle through which work reports. Cheap to clone, shared between threads.
+/// A handle for reporting events. Cheap to clone and thread-safe.
 #[derive(Clone)]
 pub struct Events {
     sink: Arc<dyn Fn(Event) + Send + Sync>,
@@ -80,7 +78,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// Reports go to `sink`.
+    /// Creates a handle that sends events to `sink`.
     pub fn new(sink: impl Fn(Event) + Send + Sync + 'static) -> Self {
         Self {
             sink: Arc::new(sink),
@@ -105,13 +103,13 @@ impl Events {
         self.send(Event::Note(text.into()));
     }
 
-    /// Says that a result was available.
+    /// Reports that a cached result was reused.
     pub fn cached(&self, what: impl Into<String>) {
         self.send(Event::Cached { what: what.into() });
     }
 
-    /// Begins a piece of work; the returned [`Task`] reports its progress, and its end by
-    /// [`Task::done`].
+    /// Starts a task. Use the returned [`Task`] to report progress, and call [`Task::done`] on
+    /// success.
     #[must_use]
     pub fn start(&self, what: impl Into<String>, total: Option<u64>, unit: Unit) -> Task {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
@@ -135,7 +133,7 @@ impl fmt::Debug for Events {
     }
 }
 
-/// A piece of work under way. One that is dropped before it is [`done`](Task::done) failed.
+/// A running task. Dropping it without calling [`done`](Task::done) marks it as failed.
 #[derive(Debug)]
 pub struct Task {
     events: Events,
@@ -144,12 +142,12 @@ pub struct Task {
 }
 
 impl Task {
-    /// Reports that `by` more is done.
+    /// Advances the task by `by` units.
     pub fn advance(&self, by: u64) {
         self.events.send(Event::Advanced { id: self.id, by });
     }
 
-    /// Reports that it ended well.
+    /// Marks the task as successful.
     pub fn done(mut self) {
         self.done = true;
     }

@@ -1,37 +1,38 @@
-//! What kind of thing went wrong. An error type says its kind once; the command line makes an
-//! exit code of it.
+//! Error classification. Each error type declares its failure kind, which the CLI maps to an exit
+//! code.
 
 use std::error::Error;
 use std::ops::Deref;
 use std::{fmt, io};
 
-/// The kinds of failure that a caller can tell apart.
+/// The kinds of failure that callers can distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// Anything without its own kind.
+    /// A failure that fits no other kind.
     Other,
     Usage,
-    /// The recipe has mistakes, or there is no such recipe.
+    /// The recipe is invalid or does not exist.
     Recipe,
-    /// The lock is missing or damaged, or does not match its recipe.
+    /// The lock is missing or corrupt, or does not match its recipe.
     Lock,
-    /// An input could not be fetched from anywhere.
+    /// An input could not be fetched from any source.
     Fetch,
-    /// Bytes or signatures are not what they must be.
+    /// A checksum or signature failed verification.
     Verify,
     /// The store or the output directory cannot be used.
     Storage,
-    /// Two builds of the same thing differ: two of ours, or ours and upstream's.
+    /// Two builds that should be identical differ, either two local ones or a local one and
+    /// upstream's.
     Difference,
-    /// The cluster did not reach the state that was asked for.
+    /// The cluster did not reach the requested state.
     Cluster,
-    /// A device must not be written to, or does not hold what was written.
+    /// A device is unsafe to write to, or failed verification after writing.
     Device,
 }
 
 impl Failure {
-    /// This kind of failure, and what the user can do about it: an instruction that adds to the
-    /// error's own text.
+    /// Pairs this failure kind with a hint: an instruction to the user that complements the error
+    /// message.
     #[must_use]
     pub fn hint(self, text: impl Into<String>) -> ErrorClass {
         ErrorClass {
@@ -40,8 +41,8 @@ impl Failure {
         }
     }
 
-    /// An error that no code tells apart from others, made where it happens: from a text, or from
-    /// an error of a type that is not classified.
+    /// Creates an ad hoc error of this kind from a message or an unclassified error. Use this when
+    /// callers do not need to match on it.
     #[must_use]
     pub fn error(self, error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
         AnyError::from(TextError {
@@ -51,7 +52,7 @@ impl Failure {
     }
 }
 
-/// What the command line makes of an error: an exit code, and the line after `help:`.
+/// An error's classification, which determines the exit code and the `help:` line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErrorClass {
     pub failure: Failure,
@@ -67,11 +68,11 @@ impl From<Failure> for ErrorClass {
     }
 }
 
-/// An error that knows its kind and its hint.
+/// An error with a failure kind and an optional hint.
 ///
-/// A type of its own is for errors that other code tells apart, and for constructors that refuse
-/// their input. All others are made by [`Failure::error`]. An enum delegates to the causes that
-/// are classified themselves:
+/// Define a dedicated type only for errors that callers match on, and for constructors that
+/// validate their input. Otherwise use [`Failure::error`]. An enum should delegate to causes that
+/// are already classified:
 ///
 /// ```
 /// use imgbuild_base::{Classified, ErrorClass, Failure, TooLarge};
@@ -99,17 +100,17 @@ pub trait Classified: Error + Send + Sync + 'static {
     fn class(&self) -> ErrorClass;
 }
 
-/// The error names its file where that was opened with `fs_err`.
+/// The message includes the path if the file was opened with `fs_err`.
 impl Classified for io::Error {
     fn class(&self) -> ErrorClass {
         Failure::Storage.into()
     }
 }
 
-/// Any [`Classified`] error, for functions whose callers only pass errors on.
+/// A type-erased [`Classified`] error, for functions whose callers only propagate errors.
 ///
-/// It is shown as the error itself, and as `{:#}` with all causes. A variant of another error can
-/// hold it as its source.
+/// It displays as the wrapped error, and `{:#}` adds all causes. It can be used as the source of
+/// another error.
 ///
 /// ```
 /// use imgbuild_base::{AnyError, Failure};
@@ -127,7 +128,7 @@ impl Classified for io::Error {
 /// ```
 pub struct AnyError {
     error: Box<dyn Classified>,
-    /// These replace the error's own.
+    /// Overrides for the wrapped error's hint and failure kind.
     hint: Option<String>,
     failure: Option<Failure>,
 }
@@ -142,7 +143,7 @@ impl AnyError {
         }
     }
 
-    /// What the user can do about it.
+    /// Sets the hint shown to the user.
     #[must_use]
     pub fn hint(self, text: impl Into<String>) -> Self {
         Self {
@@ -151,7 +152,7 @@ impl AnyError {
         }
     }
 
-    /// The same as another kind of failure, where that follows from what was being done.
+    /// Overrides the failure kind, for cases where the context determines it.
     #[must_use]
     pub fn as_failure(self, failure: Failure) -> Self {
         Self {
@@ -160,7 +161,7 @@ impl AnyError {
         }
     }
 
-    /// Adds what was being done, as a gerund with its object.
+    /// Adds context as a gerund phrase, such as "opening the store".
     #[must_use]
     pub fn while_doing(self, doing: impl Into<String>) -> Self {
         Self::from(ErrorContext {
@@ -239,10 +240,10 @@ impl Classified for ErrorContext {
     }
 }
 
-/// Whether an error is that a disk was full, or this user's part of it, or has that for a cause.
+/// Whether an error or one of its causes is a full disk or an exceeded quota.
 ///
-/// Causes that are [`io::Error`]s are only found if the errors around them name them as their
-/// source: with thiserror by `"{0}"`, since `transparent` leaves them out.
+/// An [`io::Error`] is found only if its wrapper exposes it as a source. With thiserror, use
+/// `"{0}"` rather than `transparent`, which skips it.
 #[must_use]
 pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     let mut next = Some(error);
@@ -256,14 +257,14 @@ pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     false
 }
 
-/// An error and its causes in one line, outermost first: `reading x: permission denied`.
+/// Formats an error and its causes on one line, outermost first: `reading x: permission denied`.
 #[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     let mut chain: Vec<String> = vec![error.to_string()];
     let mut cause = error.source();
     while let Some(error) = cause {
         let text = error.to_string();
-        // Some errors repeat their cause in their own text.
+        // Some errors already include their cause in their message.
         if !chain.last().is_some_and(|last| last.ends_with(&text)) {
             chain.push(text);
         }
@@ -285,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_recognised_behind_other_errors() {
+    fn detects_full_disk_in_the_cause_chain() {
         let full = || io::Error::from(io::ErrorKind::StorageFull);
         assert!(is_full(&full()));
         assert!(is_full(&io::Error::from(io::ErrorKind::QuotaExceeded)));
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_said_once() {
+    fn repeated_cause_is_shown_once() {
         let apart = with_causes(&Outer::Apart(std::fmt::Error));
         assert_eq!(apart, format!("opening x: {}", std::fmt::Error));
         assert_eq!(with_causes(&Outer::Repeated(std::fmt::Error)), apart);

@@ -1,7 +1,7 @@
 use crate::{Digest, Hasher};
 use std::io::{self, Read, Write};
 
-/// Passes bytes on, written or read, and hashes and counts what went through.
+/// A reader or writer adapter that hashes and counts the bytes passing through it.
 pub struct Hashed<T> {
     inner: T,
     hasher: Hasher,
@@ -9,7 +9,6 @@ pub struct Hashed<T> {
 }
 
 impl<T> Hashed<T> {
-    /// Nothing went through yet.
     pub fn new(inner: T) -> Self {
         Self {
             inner,
@@ -18,14 +17,14 @@ impl<T> Hashed<T> {
         }
     }
 
-    /// The SHA-256 of all that went through, and how many bytes that were.
+    /// Returns the SHA-256 and the number of bytes transferred.
     #[must_use]
     pub fn finish(self) -> (Digest, u64) {
         let (digest, length, _) = self.into_parts();
         (digest, length)
     }
 
-    /// The same, and where the bytes went to or came from.
+    /// Like [`Self::finish`], but also returns the inner reader or writer.
     #[must_use]
     pub fn into_parts(self) -> (Digest, u64, T) {
         (self.hasher.finish(), self.length, self.inner)
@@ -59,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_went_through_counts() {
+    fn counts_only_bytes_actually_transferred() {
         let mut room = [0; 3];
         let mut hashed = Hashed::new(&mut room[..]);
         assert_eq!(hashed.write(b"abcde").unwrap(), 3);

@@ -6,13 +6,13 @@ use serde::Serialize;
 pub enum KeyKind {
     /// ECDSA on the curve P-256 (FIPS 186-5), with SHA-256.
     P256,
-    /// RSA with 2048 bits, PKCS #1 v1.5 signatures with SHA-256 (RFC 8017).
+    /// 2048-bit RSA, using PKCS #1 v1.5 signatures with SHA-256 (RFC 8017).
     #[serde(rename = "rsa-2048")]
     Rsa2048,
-    /// RSA with 4096 bits, likewise.
+    /// 4096-bit RSA, with the same signature scheme.
     #[serde(rename = "rsa-4096")]
     Rsa4096,
-    /// Ed25519 (RFC 8032, in certificates by RFC 8410).
+    /// Ed25519 (RFC 8032, and RFC 8410 for certificates).
     Ed25519,
 }
 

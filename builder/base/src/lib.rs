@@ -1,20 +1,21 @@
-//! The words every other crate speaks.
+//! Types shared by all crates.
 //!
 //! - [`Digest`]: a SHA-256; [`Hasher`] and [`Hashed`] compute one while bytes stream by, and
 //!   [`SparseHasher`] computes that of a disk.
-//! - [`Arch`]: the machine architectures an image can be built for.
+//! - [`Arch`]: the CPU architectures that images can be built for.
 //! - [`HostName`], [`NodeName`], [`ClusterName`], [`PackageName`]: checked names.
 //! - [`EtcdVersion`], [`KeyKind`]: values that recipes pass on to other crates.
 //! - [`TreePath`]: a normalised path inside an image; [`Tree`]: files with owners, modes and
 //!   [`FileCapabilities`].
-//! - [`ByteSize`], [`Epoch`]: sizes and the one instant that stands for "now" in every output.
-//! - [`Bounded`] reads and [`Untrusted`] shows what comes from outside.
-//! - [`Failure`]: the kinds of failure; error types that are [`Classified`] know theirs, and
-//!   [`AnyError`] holds any of them.
-//! - [`date()`]: a day for people; [`counted()`]: `1 node`, `3 nodes`; [`quoted()`]: a word for a shell.
-//! - [`event`]: what long work reports upwards; only the command line prints.
+//! - [`ByteSize`], [`Epoch`]: sizes and the timestamps used in outputs.
+//! - [`Bounded`], [`Untrusted`]: safe reading and display of untrusted input.
+//! - [`Failure`]: failure kinds. [`Classified`] errors declare one, and [`AnyError`] wraps any such
+//!   error.
+//! - [`date()`], [`counted()`], [`quoted()`]: formatting of dates, counts (`1 node`, `3 nodes`) and
+//!   shell arguments.
+//! - [`event`]: progress reporting for long-running work. Only the CLI prints.
 //!
-//! Nothing here does I/O, reads a clock or the environment.
+//! This crate does no I/O and never reads the clock or the environment.
 
 mod arch;
 mod bounded;

@@ -15,13 +15,12 @@ pub enum NameError {
     Hyphen(String),
 }
 
-/// One label of a host name: 1 to 63 of `a-z`, `0-9` and inner hyphens (RFC 1123 2.1), in
-/// lower case because etcd, systemd and X.509 all compare it as written.
+/// A host name label: 1 to 63 characters from `a-z`, `0-9` and interior hyphens (RFC 1123 2.1). It
+/// must be lowercase because etcd, systemd and X.509 all compare it verbatim.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostName(String);
 
 impl HostName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -56,7 +55,6 @@ macro_rules! host_like {
         pub struct $name(HostName);
 
         impl $name {
-            /// The name as text.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 self.0.as_str()
@@ -79,9 +77,9 @@ macro_rules! host_like {
 }
 
 host_like!(
-    /// The name of a node: its host name and etcd member name.
+    /// A node's name, used as both its host name and its etcd member name.
     NodeName,
-    /// The name of a cluster; every derived identity starts from it.
+    /// A cluster's name, which is an input to every derived identity.
     ClusterName
 );
 
@@ -109,9 +107,9 @@ macro_rules! text_like {
 }
 
 impl NodeName {
-    /// The hardware address of the node's emulated network card: QEMU's prefix, and three bytes
-    /// of the digest of the name. (QEMU's USB card forces the first byte, so only the others can
-    /// tell nodes apart.)
+    /// Returns the MAC address of the node's emulated NIC: QEMU's prefix followed by three bytes of
+    /// the name's digest. QEMU's USB NIC overrides the first byte, so only the others can
+    /// distinguish nodes.
     #[must_use]
     pub fn mac(&self) -> [u8; 6] {
         let digest = Digest::of(self.as_str().as_bytes());
@@ -127,14 +125,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn accepts_labels() {
+    fn accepts_valid_labels() {
         for name in ["a", "controller-0", "0", "k8s-tutorial", &"x".repeat(63)] {
             assert_eq!(name.parse::<NodeName>().unwrap().as_str(), name);
         }
     }
 
     #[test]
-    fn names_what_is_wrong() {
+    fn invalid_names_get_specific_errors() {
         let parse = |text: &str| text.parse::<HostName>().unwrap_err();
         assert_eq!(parse(""), NameError::Empty);
         assert_eq!(parse("a_b"), NameError::Character("a_b".into(), '_'));

@@ -6,12 +6,12 @@ use std::str::FromStr;
 /// A path inside an image: relative to its root, components separated by single slashes,
 /// none of them empty, `.` or `..`. The root itself is not a `TreePath`.
 ///
-/// The order is by component, so that everything below a directory follows it at once and
-/// siblings stand in the order of their bytes.
+/// Paths are ordered by component, so a directory's contents follow it immediately and siblings are
+/// in byte order.
 #[derive(Clone, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct TreePath(String);
 
-/// Why a text is not a path inside an image.
+/// An error parsing a [`TreePath`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
     #[error("a path inside an image cannot be empty or the root itself")]
@@ -24,11 +24,11 @@ pub enum PathError {
 }
 
 impl TreePath {
-    /// Reads a path, taking a leading `/` or `./`, doubled or trailing slashes and `.`
-    /// components as what they mean.
+    /// Parses a path, normalising a leading `/` or `./`, repeated or trailing slashes, and `.`
+    /// components.
     ///
     /// # Errors
-    /// [`PathError`] when nothing is left, `..` occurs, or a component cannot exist.
+    /// Returns [`PathError`] if the path is empty, contains `..` or has an invalid component.
     pub fn new(text: &str) -> Result<Self, PathError> {
         let mut path = String::with_capacity(text.len());
         for part in text.split('/').filter(|part| !matches!(*part, "" | ".")) {
@@ -67,20 +67,20 @@ impl TreePath {
         self.0.rsplit('/').next().unwrap_or(&self.0)
     }
 
-    /// The directory that holds it; `None` for an entry of the root.
+    /// Returns the parent directory, or `None` for a top-level entry.
     #[must_use]
     pub fn parent(&self) -> Option<Self> {
         self.0.rsplit_once('/').map(|(dir, _)| Self(dir.to_owned()))
     }
 
-    /// Every directory above it, outermost first.
+    /// Iterates over the ancestor directories, outermost first.
     pub fn ancestors(&self) -> impl Iterator<Item = Self> + '_ {
         self.0
             .match_indices('/')
             .map(|(at, _)| Self(self.0[..at].to_owned()))
     }
 
-    /// The path `below` this directory.
+    /// Appends the relative path `below`.
     pub fn join(&self, below: &str) -> Result<Self, PathError> {
         Self::new(&format!("{}/{below}", self.0))
     }
@@ -90,12 +90,12 @@ impl TreePath {
         self.0.split('/')
     }
 
-    /// The least path that comes after this one and everything below it.
+    /// Returns the smallest path that sorts after this one and all of its descendants.
     pub(crate) fn behind(&self) -> Self {
         Self(format!("{}\u{1}", self.0))
     }
 
-    /// Whether it is `dir` or lies below it.
+    /// Whether this path is `dir` or one of its descendants.
     #[must_use]
     pub fn is_within(&self, dir: &str) -> bool {
         self.0
@@ -107,7 +107,7 @@ impl TreePath {
 impl Ord for TreePath {
     fn cmp(&self, other: &Self) -> Ordering {
         let (mine, others) = (self.0.as_bytes(), other.0.as_bytes());
-        // Sorted paths have most of their directories in common.
+        // Skip the common prefix eight bytes at a time, since neighbouring paths share most of it.
         let words = mine
             .as_chunks::<8>()
             .0
@@ -160,14 +160,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn normalises() {
+    fn normalises_slashes_and_dots() {
         for text in ["/usr/lib", "./usr/lib/", "usr//lib", "usr/./lib"] {
             assert_eq!(TreePath::new(text).unwrap().as_str(), "usr/lib");
         }
     }
 
     #[test]
-    fn refuses() {
+    fn rejects_invalid_paths() {
         assert_eq!(TreePath::new("./"), Err(PathError::Empty));
         assert_eq!(
             TreePath::new("a/../b"),
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_is_followed_by_what_it_holds() {
+    fn directory_sorts_directly_before_its_contents() {
         let mut paths: Vec<TreePath> = ["a-b", "a/c", "a", "a/b/d", "a/b"]
             .iter()
             .map(|text| TreePath::new(text).unwrap())
@@ -188,9 +188,9 @@ mod tests {
         assert_eq!(texts, ["a", "a/b", "a/b/d", "a/c", "a-b"]);
     }
 
-    /// However much of them is the same.
+    /// Uses a long common prefix.
     #[test]
-    fn paths_are_ordered_by_their_components() {
+    fn paths_are_ordered_by_component() {
         let texts = [
             "usr/lib/modules/kernel",
             "usr/lib/modules/kernel/a",
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn relations() {
+    fn returns_name_parent_and_ancestors() {
         let path = TreePath::new("usr/lib/x").unwrap();
         assert_eq!(path.name(), "x");
         assert_eq!(path.parent().unwrap().as_str(), "usr/lib");

@@ -1,6 +1,6 @@
 use std::ffi::OsStr;
 
-/// A word for a shell, in quotes where it needs them.
+/// Quotes a shell argument if necessary.
 ///
 /// ```
 /// use imgbuild_base::quoted;
@@ -9,6 +9,6 @@ use std::ffi::OsStr;
 /// ```
 pub fn quoted(word: impl AsRef<OsStr>) -> String {
     let text = word.as_ref().to_string_lossy();
-    // Only a NUL cannot be quoted, and neither paths nor arguments have one.
+    // Quoting only fails on NUL, which paths and arguments never contain.
     shlex::try_quote(&text).map_or_else(|_| text.to_string(), |quoted| quoted.into_owned())
 }

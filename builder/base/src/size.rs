@@ -2,30 +2,29 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
 
-/// A number of bytes. As text: a whole number with an optional unit `B`, `K`, `M`, `G`, `T`
-/// or `KiB`, `MiB`, `GiB`, `TiB`, all powers of 1024.
+/// A size in bytes. Parsed from an integer with an optional unit: `B`, `K`, `M`, `G`, `T`, `KiB`,
+/// `MiB`, `GiB` or `TiB`, all powers of 1024.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ByteSize(u64);
 
-/// The text is not a size.
+/// An error parsing a size.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a size: expected a whole number and a unit, as in \"512M\" or \"2GiB\"")]
 pub struct SizeError(pub String);
 
 impl ByteSize {
-    /// That many bytes.
     #[must_use]
     pub const fn bytes(bytes: u64) -> Self {
         Self(bytes)
     }
 
-    /// That many MiB (of 1,048,576 bytes).
+    /// Creates a size from MiB (1,048,576 bytes each).
     #[must_use]
     pub const fn mib(mib: u32) -> Self {
         Self((mib as u64) << 20)
     }
 
-    /// The number of bytes.
+    /// Returns the size in bytes.
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0
@@ -33,7 +32,7 @@ impl ByteSize {
 }
 
 impl fmt::Display for ByteSize {
-    /// The largest unit with at most one decimal, as in `56.2 MiB`.
+    /// Formats the size in the largest suitable unit with at most one decimal, as in `56.2 MiB`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
         if self.0 < 1024 {
@@ -90,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_and_shows() {
+    fn parses_and_displays_sizes() {
         for (text, bytes, shown) in [
             ("0", 0, "0 B"),
             ("512M", 512 << 20, "512 MiB"),

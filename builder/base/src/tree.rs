@@ -1,8 +1,8 @@
-//! A tree of files as a value: what goes into a layer, an initramfs or an archive.
+//! An in-memory file tree: the content of a layer, an initramfs or an archive.
 //!
-//! A [`Tree`] maps [`TreePath`]s to [`Entry`]s in path order. The bodies of files are shared
-//! ([`bytes::Bytes`]): copying a tree copies no content, and a body may be a window on a
-//! memory-mapped object of the store.
+//! A [`Tree`] maps [`TreePath`]s to [`Entry`]s in path order. File bodies are shared
+//! ([`bytes::Bytes`]), so cloning a tree copies no content, and a body may be a slice of a
+//! memory-mapped store object.
 
 use crate::{Digest, Epoch, FileCapabilities, Hasher, TreePath};
 use bytes::Bytes;
@@ -10,16 +10,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
 
-/// Owner, permissions and time of an entry.
+/// Ownership, permissions and timestamp of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Meta {
-    /// Permission bits with setuid, setgid and sticky: at most 0o7777.
+    /// Permission bits, including setuid, setgid and sticky. At most 0o7777.
     pub mode: u16,
     pub uid: u32,
     pub gid: u32,
-    /// Time of last change.
+    /// Modification time.
     pub mtime: Epoch,
-    /// What a program may do when it is executed; only regular files have it.
+    /// Only regular files can have capabilities.
     pub capabilities: Option<FileCapabilities>,
 }
 
@@ -35,7 +35,7 @@ impl Meta {
         }
     }
 
-    /// The same with other owners.
+    /// Returns a copy with a different owner and group.
     #[must_use]
     pub const fn owned_by(self, uid: u32, gid: u32) -> Self {
         Self { uid, gid, ..self }
@@ -50,7 +50,7 @@ pub struct Body {
 }
 
 impl Body {
-    /// Takes bytes and hashes them.
+    /// Creates a body, hashing `bytes`.
     #[must_use]
     pub fn new(bytes: impl Into<Bytes>) -> Self {
         let bytes = bytes.into();
@@ -58,7 +58,7 @@ impl Body {
         Self { bytes, digest }
     }
 
-    /// Takes bytes whose digest was computed when they were stored.
+    /// Creates a body from bytes whose digest is already known.
     #[must_use]
     pub const fn known(bytes: Bytes, digest: Digest) -> Self {
         Self { bytes, digest }
@@ -76,16 +76,16 @@ impl Body {
 }
 
 impl fmt::Debug for Body {
-    /// Never shows content: it may be a key.
+    /// Omits the content, which may be a key.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Body({} bytes)", self.bytes.len())
     }
 }
 
-/// What an entry is.
+/// The type and content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A directory; its entries are the paths below it.
+    /// A directory. Its children are separate entries in the tree.
     Directory,
     File(Body),
     /// A symbolic link and its target as written.
@@ -96,14 +96,13 @@ pub enum Kind {
     },
 }
 
-/// One entry of a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     pub meta: Meta,
     pub kind: Kind,
 }
 
-/// Two things claim one path.
+/// Two conflicting entries at the same path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("/{path} is {first} and also {second}")]
 pub struct Collision {
@@ -113,7 +112,7 @@ pub struct Collision {
 }
 
 impl Kind {
-    /// What it is, in words.
+    /// Returns a description for messages, such as "a directory".
     #[must_use]
     pub const fn describe(&self) -> &'static str {
         match self {
@@ -132,24 +131,22 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// A tree with nothing below its root.
+    /// Creates an empty tree.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The entry at `path`.
     #[must_use]
     pub fn get(&self, path: &TreePath) -> Option<&Entry> {
         self.entries.get(path)
     }
 
-    /// The entry at `path`, to be changed.
     pub fn get_mut(&mut self, path: &TreePath) -> Option<&mut Entry> {
         self.entries.get_mut(path)
     }
 
-    /// The entry at a path given as text; `None` also when the text is not a path.
+    /// Looks up a path given as a string. An invalid path yields `None`.
     #[must_use]
     pub fn at(&self, path: &str) -> Option<&Entry> {
         TreePath::new(path).ok().and_then(|path| self.get(&path))
@@ -164,8 +161,8 @@ impl Tree {
         }
     }
 
-    /// Puts an entry, replacing what was there; missing parent directories are made 0755
-    /// root with the entry's time.
+    /// Inserts an entry, replacing any existing one. Missing parent directories are created with
+    /// mode 0755, owner root and the entry's timestamp.
     pub fn put(&mut self, path: TreePath, entry: Entry) {
         for dir in path.ancestors() {
             self.entries.entry(dir).or_insert(Entry {
@@ -176,14 +173,13 @@ impl Tree {
         self.entries.insert(path, entry);
     }
 
-    /// Puts an entry whose directory already exists, as those do that go from the root downwards.
-    /// Looking for all directories above each entry takes time that grows with the cube of the
-    /// depth, which a crafted image can choose.
+    /// Inserts an entry whose parent already exists, as in a top-down traversal. This skips the
+    /// ancestor lookups, whose total cost is cubic in the depth, which a crafted image controls.
     pub fn put_in_place(&mut self, path: TreePath, entry: Entry) {
         self.entries.insert(path, entry);
     }
 
-    /// Puts a regular file.
+    /// Inserts a regular file.
     pub fn put_file(&mut self, path: TreePath, meta: Meta, bytes: impl Into<Bytes>) {
         let kind = Kind::File(Body::new(bytes));
         self.put(path, Entry { meta, kind });
@@ -199,29 +195,28 @@ impl Tree {
         );
     }
 
-    /// Puts a symbolic link (mode 0777, owner root).
+    /// Inserts a symbolic link (mode 0777, owner root).
     pub fn put_link(&mut self, path: TreePath, target: impl Into<String>, mtime: Epoch) {
         let kind = Kind::Symlink(target.into());
         let meta = Meta::root(0o777, mtime);
         self.put(path, Entry { meta, kind });
     }
 
-    /// Removes one entry (not what is below it) and returns it.
+    /// Removes and returns one entry, leaving its descendants in place.
     pub fn remove(&mut self, path: &TreePath) -> Option<Entry> {
         self.entries.remove(path)
     }
 
-    /// Keeps the entries for which `keep` holds.
+    /// Keeps only the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&TreePath, &Entry) -> bool) {
         self.entries.retain(|path, entry| keep(path, entry));
     }
 
-    /// Lays `other` over this tree. Directories merge (the later's owner and mode win), files
-    /// of equal content and meta may repeat.
+    /// Merges `other` into this tree. Directories and files with identical content may appear in
+    /// both, in which case the metadata from `other` wins.
     ///
     /// # Errors
-    /// [`Collision`] when both trees have a path and it is not a directory in both, or two
-    /// equal entries.
+    /// Returns [`Collision`] if both trees have a path with a different type or content.
     pub fn merge(&mut self, other: Self) -> Result<(), Collision> {
         for (path, entry) in other.entries {
             match self.entries.get(&path) {
@@ -240,17 +235,17 @@ impl Tree {
         Ok(())
     }
 
-    /// All entries in path order: a directory before what it holds.
+    /// Iterates over all entries in path order, with each directory before its contents.
     pub fn iter(&self) -> impl Iterator<Item = (&TreePath, &Entry)> {
         self.entries.iter()
     }
 
-    /// All entries in path order, to be changed.
+    /// Iterates mutably over all entries in path order.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&TreePath, &mut Entry)> {
         self.entries.iter_mut()
     }
 
-    /// The entries directly in `dir` (`None`: the root), in order.
+    /// Iterates over the direct children of `dir`, or of the root if `None`, in path order.
     pub fn children<'a>(
         &'a self,
         dir: Option<&'a TreePath>,
@@ -259,7 +254,7 @@ impl Tree {
             Some(dir) => self.below(dir).next(),
             None => self.entries.iter().next(),
         };
-        // From one to the next past all that lies below it.
+        // Skip each child's descendants to reach the next sibling.
         let next = |(path, _): &(&TreePath, _)| {
             let behind = (Bound::Included(path.behind()), Bound::Unbounded);
             self.entries.range(behind).next()
@@ -269,7 +264,7 @@ impl Tree {
             .filter(move |(path, _)| path.parent().as_ref() == dir)
     }
 
-    /// The entries below `dir`, at every depth, in path order; `dir` itself is not among them.
+    /// Iterates over all descendants of `dir` in path order, excluding `dir` itself.
     pub fn below<'a>(
         &'a self,
         dir: &'a TreePath,
@@ -279,22 +274,21 @@ impl Tree {
             .take_while(|(path, _)| path.is_within(dir.as_str()))
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Digest of the whole tree: for each entry in path order the fields path, mode, uid,
-    /// gid, mtime (decimal), a letter for its kind (`d`, `f`, `l`, `c`) and its payload (body
-    /// digest, link target, `major:minor`, or empty), in the encoding of [`Hasher::field`]. For
-    /// a file with capabilities the field `capabilities` and their attribute follow.
+    /// Hashes the whole tree. Each entry, in path order, contributes these fields in the encoding
+    /// of [`Hasher::field`]: path, mode, uid, gid, mtime (decimal), a letter for its kind (`d`,
+    /// `f`, `l`, `c`) and its payload (body digest, link target, `major:minor` or empty). A file
+    /// with capabilities adds the field `capabilities` and the encoded attribute.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
@@ -346,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn parents_are_made() {
+    fn creates_missing_parent_directories() {
         let mut tree = Tree::new();
         tree.put_file(path("etc/a/b"), Meta::root(0o644, Epoch::ZERO), "x");
         assert_eq!(tree.at("etc/a").unwrap().kind, Kind::Directory);
@@ -357,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_collision_names_the_path() {
+    fn collision_error_includes_the_path() {
         let (mut one, mut two) = (Tree::new(), Tree::new());
         one.put_file(path("a"), Meta::root(0o644, Epoch::ZERO), "x");
         two.put_link(path("a"), "b", Epoch::ZERO);
@@ -366,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_reaches_the_digest() {
+    fn every_field_affects_the_digest() {
         let mut base = Tree::new();
         base.put_file(path("a"), Meta::root(0o644, Epoch::ZERO), "x");
         let changed = |change: fn(&mut Entry)| {
@@ -395,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn debug_shows_no_content() {
+    fn debug_output_omits_content() {
         assert_eq!(format!("{:?}", Body::new("secret")), "Body(6 bytes)");
     }
 }

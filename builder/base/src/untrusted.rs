@@ -1,8 +1,7 @@
 use std::fmt::{self, Write as _};
 
-/// Text that was read from an image, a release or a server, for showing it: what could command
-/// the terminal, or make a line look like another, is replaced by its escape as in a Rust
-/// string (`\u{1b}`, `\n`).
+/// Displays untrusted text from an image, a release or a server. Characters that could control the
+/// terminal or spoof a line are escaped as in a Rust string (`\u{1b}`, `\n`).
 ///
 /// ```
 /// use imgbuild_base::Untrusted;
@@ -23,19 +22,19 @@ impl<T: fmt::Display> fmt::Display for Untrusted<T> {
 }
 
 impl<T: fmt::Display> Untrusted<T> {
-    /// The text of a message, which may have several lines.
+    /// Escapes a multi-line message, preserving its newlines.
     #[must_use]
     pub fn lines(&self) -> String {
         let mut text = String::new();
-        // Writing to a string does not fail.
+        // Writing to a string cannot fail.
         let _ = write!(Escaping(&mut text, |c| c == '\n'), "{}", self.0);
         text
     }
 }
 
-/// JSON text whose strings have escapes (RFC 8259, section 7) for what a terminal could take for
-/// a command; JSON itself asks that only of characters below U+0020. Outside of strings there
-/// are none of the others.
+/// Escapes characters in JSON text that a terminal could interpret as commands (RFC 8259, section
+/// 7). JSON itself only requires this below U+0020. The other such characters can only occur inside
+/// strings.
 #[must_use]
 pub fn visible_json(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -45,15 +44,15 @@ pub fn visible_json(text: &str) -> String {
             continue;
         }
         for unit in c.encode_utf16(&mut [0; 2]) {
-            // Writing to a string does not fail.
+            // Writing to a string cannot fail.
             let _ = write!(out, "\\u{unit:04x}");
         }
     }
     out
 }
 
-/// Text of a file that is shown with marks below it: what is not visible becomes question marks,
-/// as many as it has bytes, so that every other byte stays in its place.
+/// Sanitises source text for annotated display. Each byte of an invisible character becomes a
+/// question mark, so that byte offsets are preserved.
 ///
 /// ```
 /// let line = "name = \"x\u{1b}[2J\u{9b}1m\"\r\n";
@@ -64,7 +63,7 @@ pub fn visible_in_place(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut letters = text.chars().peekable();
     while let Some(c) = letters.next() {
-        // Alone it would begin the line again and cover what is there.
+        // A lone carriage return would overwrite the current line.
         let ends_line = c == '\r' && letters.peek() == Some(&'\n');
         if is_visible(c) || matches!(c, '\n' | '\t') || ends_line {
             out.push(c);
@@ -75,8 +74,8 @@ pub fn visible_in_place(text: &str) -> String {
     out
 }
 
-/// Whether a character shows as itself: no control character (C0, DEL, C1), none that
-/// changes the direction of what follows (UAX #9), breaks the line or takes no place.
+/// Whether a character is safe to print. Excludes control characters (C0, DEL, C1), bidirectional
+/// controls (UAX #9), line separators and zero-width characters.
 const fn is_visible(c: char) -> bool {
     !matches!(c,
         '\0'..='\u{1f}'
@@ -93,7 +92,7 @@ const fn is_visible(c: char) -> bool {
     )
 }
 
-/// Replaces on the way what is not visible, unless it is let through.
+/// A writer that escapes invisible characters, except those that the predicate allows.
 struct Escaping<'a, F>(&'a mut String, F);
 
 impl<F: Fn(char) -> bool> fmt::Write for Escaping<'_, F> {
@@ -114,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_visible_stays() {
+    fn visible_text_is_unchanged() {
         for text in ["", "etcd-0", "Größe 5 µs", "日本", "a\\b \"c\"", "🙂"] {
             assert_eq!(Untrusted(text).to_string(), text);
             assert_eq!(visible_json(text), text);
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_is_escaped() {
+    fn invisible_characters_are_escaped() {
         for (text, shown) in [
             ("\u{1b}]0;x\u{7}", "\\u{1b}]0;x\\u{7}"),
             ("a\r\nb\tc", "a\\r\\nb\\tc"),
@@ -143,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn json_reads_back_the_same() {
+    fn json_gets_equivalent_unicode_escapes() {
         let text = "\u{9b}2J\u{7f}\u{202e}\u{e0041}x";
         let json = format!("{{\n  \"name\": \"{text}\"\n}}");
         let shown = visible_json(&json);

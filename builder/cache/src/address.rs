@@ -1,4 +1,4 @@
-//! Where a cache is, as the user names it.
+//! Parsing of user-supplied cache addresses.
 
 use object_store::ObjectStoreScheme;
 use object_store::path::Path;
@@ -13,11 +13,11 @@ use url::Url;
 pub struct CacheAddress {
     pub(crate) url: Url,
     pub(crate) scheme: ObjectStoreScheme,
-    /// The way from the storage's root to the cache.
+    /// Path of the cache relative to the storage root.
     pub(crate) prefix: Path,
 }
 
-/// A text is not an address of a cache.
+/// An invalid cache address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{text:?} is not a cache URL: expected https://, http://, s3://, gs://, az:// or file://, \
@@ -51,7 +51,7 @@ impl FromStr for CacheAddress {
 }
 
 impl CacheAddress {
-    /// The directory that is the cache, where it is one.
+    /// Returns the cache's directory if it is on the local file system.
     pub(crate) fn directory(&self) -> Option<PathBuf> {
         let is_file = self.url.scheme() == "file";
         self.url.to_file_path().ok().filter(|_| is_file)
@@ -59,7 +59,7 @@ impl CacheAddress {
 }
 
 impl fmt::Display for CacheAddress {
-    /// Without what may be a password.
+    /// Omits the password and the query, which may contain credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = self.url.clone();
         if shown.password().is_some() {
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_name_a_storage_and_a_way_in_it() {
+    fn parses_storage_and_prefix_from_addresses() {
         let parsed = |text: &str| text.parse::<CacheAddress>();
         let prefix = |text: &str| parsed(text).unwrap().prefix.to_string();
         assert_eq!(prefix("s3://bucket/team/cache/"), "team/cache");

@@ -1,4 +1,4 @@
-//! Asking caches: what steps gave, and objects.
+//! Looks up step results and objects in caches.
 
 use crate::storage::{Storage, StorageFault};
 use crate::{CacheAddress, CacheError, record};
@@ -14,22 +14,22 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
-/// How many requests are under way at once.
-pub(crate) const AT_ONCE: usize = 16;
-/// How long a run may wait for records in all.
-const LOOKUPS: Duration = Duration::from_secs(10);
-/// The size limit for objects of unknown length: a Go toolchain has 80 MB.
+/// Maximum number of concurrent requests.
+pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
+/// Total time that a run may spend waiting for records.
+const LOOKUP_BUDGET: Duration = Duration::from_secs(10);
+/// Size limit for objects of unknown length. A Go toolchain is about 80 MB.
 const LARGEST: u64 = 1 << 30;
 
-/// Which caches, and whom they are believed from.
+/// The caches to use and the keys to trust.
 #[derive(Debug, Default)]
 pub struct CacheOptions {
-    /// Where they are, in the order in which they are asked.
+    /// Cache addresses, in lookup order.
     pub addresses: Vec<CacheAddress>,
     pub trusted: Vec<PublicKey>,
-    /// Signs what is built here, which is then published in the first cache.
+    /// Key for signing local results, which are then published to the first cache.
     pub signer: Option<SigningKey>,
-    /// Whether everything that is wrong with a cache is an error.
+    /// Whether to treat every cache problem as an error.
     pub strict: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct Cache {
     pub(crate) signer: Option<SigningKey>,
     strict: bool,
     events: Events,
-    /// How long this run has waited for records.
+    /// Time spent waiting for records in this run.
     waited: Mutex<Duration>,
 }
 
@@ -56,13 +56,13 @@ impl fmt::Debug for Cache {
 pub struct SignedResult(StepResult);
 
 impl Cache {
-    /// Opens caches. None of them is asked for anything yet.
+    /// Opens the caches without sending any requests.
     ///
     /// # Errors
-    /// [`CacheError::Setup`]; [`CacheError::Faulty`] for an address that cannot work, such as a bucket
-    /// without credentials.
+    /// Returns [`CacheError::Setup`] if initialisation fails, and [`CacheError::Faulty`] for an
+    /// unusable address, such as a bucket without credentials.
     pub fn open(options: CacheOptions, events: &Events) -> Result<Self, CacheError> {
-        // Another part of the program may have installed it.
+        // The provider may already be installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let places = options.addresses.iter().map(|address| {
             Storage::open(address).map_err(|error| CacheError::Faulty {
@@ -84,7 +84,7 @@ impl Cache {
             events: events.clone(),
             waited: Mutex::default(),
         };
-        // The first publisher creates it.
+        // The cache that we publish to need not exist yet, since the first publisher creates it.
         let publishes = usize::from(cache.signer.is_some());
         for place in cache.places.iter().skip(publishes) {
             if !place.is_there() {
@@ -98,15 +98,15 @@ impl Cache {
         &self.events
     }
 
-    /// The caches that still work.
+    /// Iterates over the caches that have not been disabled.
     pub(crate) fn open_places(&self) -> impl Iterator<Item = &Storage> {
         self.places.iter().filter(|place| place.is_open())
     }
 
-    /// What trusted keys say that these steps gave.
+    /// Looks up results for `steps` that are signed by a trusted key.
     ///
     /// # Errors
-    /// When a cache is at fault and that is not to be overlooked.
+    /// Fails on a cache problem in strict mode.
     pub fn results(
         &self,
         steps: &[&StepKey],
@@ -124,7 +124,7 @@ impl Cache {
             let answers = self.records(place, &wanted);
             *self.waited.lock().unwrap_or_else(PoisonError::into_inner) += started.elapsed();
             let Some(answers) = answers else {
-                let seconds = LOOKUPS.as_secs();
+                let seconds = LOOKUP_BUDGET.as_secs();
                 self.disable(place, &format!("no response within {seconds} seconds"))?;
                 continue;
             };
@@ -148,7 +148,7 @@ impl Cache {
         Ok(offers)
     }
 
-    /// The texts of records, as long as there is time for them.
+    /// Fetches the raw records. Returns `None` if the lookup time budget runs out.
     fn records(
         &self,
         place: &Storage,
@@ -160,20 +160,20 @@ impl Cache {
             .map(|(step, key)| record::name(step, &key.id().to_string()));
         let answers = stream::iter(names)
             .map(|name| async move { place.read(&name, record::LARGEST).await })
-            .buffered(AT_ONCE)
+            .buffered(MAX_CONCURRENT_REQUESTS)
             .collect();
-        let left = LOOKUPS.saturating_sub(waited);
+        let left = LOOKUP_BUDGET.saturating_sub(waited);
         let answers = self
             .runtime
             .block_on(async { tokio::time::timeout(left, answers).await });
         answers.ok()
     }
 
-    /// Takes over what was offered: gets the objects into the store, and records the result there. False
-    /// when an object is not available.
+    /// Imports a result by fetching its objects into the store and recording it there. Returns
+    /// false if an object is unavailable.
     ///
     /// # Errors
-    /// When the store cannot be written to, or a cache is at fault and that is not to be overlooked.
+    /// Fails if the store cannot be written to, or on a cache problem in strict mode.
     pub fn import(
         &self,
         store: &Store,
@@ -212,7 +212,7 @@ impl Cache {
         for place in self.open_places() {
             let objects = stream::iter(wanted)
                 .map(|one| async move { (one, self.object(store, place, one).await) })
-                .buffered(AT_ONCE)
+                .buffered(MAX_CONCURRENT_REQUESTS)
                 .collect::<Vec<_>>();
             wanted = Vec::new();
             for (one, object) in self.runtime.block_on(objects) {
@@ -249,7 +249,7 @@ impl Cache {
         }
     }
 
-    /// Something in a cache is not what it must be.
+    /// Reports invalid cache content as a warning, or as an error in strict mode.
     fn complain(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
         self.fault(place, problem)?;
         let address = &place.address;
@@ -259,7 +259,7 @@ impl Cache {
         Ok(())
     }
 
-    /// A cache does not work.
+    /// Disables a faulty cache for the rest of the run, or fails in strict mode.
     pub(crate) fn disable(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
         self.fault(place, problem)?;
         if place.close() {

@@ -1,12 +1,12 @@
-//! Why a cache ends a run.
+//! Fatal cache errors.
 
 use crate::CacheAddress;
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_store::StoreError;
 use std::io;
 
-/// Why a cache ends a run. Where [`crate::CacheOptions::strict`] is not set, only this machine's own
-/// faults do.
+/// A fatal cache error. Unless [`crate::CacheOptions::strict`] is set, only local failures are
+/// fatal.
 #[derive(Debug, thiserror::Error)]
 pub enum CacheError {
     #[error("setting up the cache")]
@@ -19,7 +19,7 @@ pub enum CacheError {
     Store(#[from] StoreError),
     #[error("writing results from a cache to the store")]
     Write(#[source] io::Error),
-    /// A cache does not do what it is for, and that is not to be overlooked.
+    /// A cache is malfunctioning and the problem cannot be ignored.
     #[error("the cache {address}: {problem}")]
     Faulty {
         address: Box<CacheAddress>,

@@ -1,7 +1,7 @@
-//! A shared cache: what one machine built, every other one takes over.
+//! A shared cache that lets machines reuse each other's build results.
 //!
-//! A cache is a directory that machines can reach: on object storage, on a web server, on a disk that
-//! they share. No program of ours runs there. It holds
+//! A cache is a plain directory on object storage, a web server or a shared disk. It needs no
+//! imgbuild server. Its layout is:
 //!
 //! ```text
 //! imgbuild-cache                    "1": which layout this is
@@ -9,28 +9,28 @@
 //! ac/<kind>-<step key>.<signer>     what a step gave: one signed record for each signer
 //! ```
 //!
-//! - An [`CacheAddress`] is where a cache is; [`Cache::open`] opens any number of them, which are asked in
-//!   order.
-//! - [`Cache::results`] tells what steps gave elsewhere, [`Cache::objects`] gets bytes into the store,
-//!   [`Cache::publish`] adds what was built here.
-//! - [`Cache::usage`], [`Cache::check`] and [`Cache::collect`] look after a cache.
+//! - A [`CacheAddress`] locates a cache. [`Cache::open`] opens any number of them, which are
+//!   queried in order.
+//! - [`Cache::results`] looks up step results, [`Cache::objects`] fetches objects into the store,
+//!   and [`Cache::publish`] uploads local results.
+//! - [`Cache::usage`], [`Cache::check`] and [`Cache::collect`] are for maintenance.
 //!
 //! # Trust
 //!
-//! A cache's operator and writers are not trusted. An object is hashed as it comes, and is of no use
-//! unless its digest is the one that was asked for. Which digest a step gives is only believed when
-//! a key says so that the user trusts; the signature covers the step's key, so a record is of no use
-//! for another step. Keys come from the user, never from a recipe. Only what was built here is
-//! signed, never what was taken over.
+//! A cache's operator and writers are not trusted. Objects are hashed during download and discarded
+//! unless they match the requested digest. A step's result is accepted only if it is signed by a
+//! key that the user trusts. The signature covers the step's key, so a record cannot be replayed
+//! for a different step. Keys come from the user, never from a recipe. Only locally built results
+//! are signed, never imported ones.
 //!
-//! **Secrets cannot get here**: all that can be published is results and objects of the
-//! [`Store`](imgbuild_store::Store), which holds none.
+//! **Secrets never reach a cache**: only results and objects from the
+//! [`Store`](imgbuild_store::Store) can be published, and it contains none.
 //!
 //! # When something is wrong
 //!
-//! A cache that does not answer, or not in time, costs one warning and is left alone for the rest of the
-//! run; a record or an object that is not what it must be costs a warning and counts as absent. Then the step
-//! runs here. With [`CacheOptions::strict`] all of these are errors.
+//! A cache that fails or times out triggers one warning and is disabled for the rest of the run. An
+//! invalid record or object triggers a warning and is treated as missing. In both cases the step
+//! runs locally. With [`CacheOptions::strict`], all of these are errors.
 
 mod address;
 mod cache;

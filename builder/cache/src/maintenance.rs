@@ -1,6 +1,6 @@
 //! Maintenance of caches whose files can be listed: object storage, a directory, WebDAV.
 
-use crate::cache::AT_ONCE;
+use crate::cache::MAX_CONCURRENT_REQUESTS;
 use crate::storage::{Storage, StorageFault};
 use crate::{Cache, CacheError, record};
 use futures_util::{StreamExt as _, stream};
@@ -9,28 +9,28 @@ use imgbuild_store::{StepKey, StepKind, StepResult};
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-/// What was uploaded so recently may belong to a record that is still to come.
-const YOUNG: Duration = Duration::from_secs(24 * 3600);
+/// Grace period for new objects, whose record may not have been uploaded yet.
+const UPLOAD_GRACE_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
-/// What a cache holds.
+/// Usage statistics of a cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CacheContents {
-    /// Records of what steps gave.
+    /// Number of step result records.
     pub records: usize,
     pub objects: usize,
     pub bytes: u64,
 }
 
-/// What was found in a cache.
+/// The result of verifying a cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CacheVerifyReport {
-    /// All that was looked at.
+    /// Totals of the files checked.
     pub usage: CacheContents,
-    /// Files with content that does not match their names, each with the reason.
+    /// Files whose content does not match their name, each with the reason.
     pub wrong: Vec<String>,
 }
 
-/// What was removed from a cache.
+/// The result of garbage-collecting a cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CacheGcReport {
     pub removed: CacheContents,
@@ -44,7 +44,7 @@ struct CacheFile {
 }
 
 impl Cache {
-    /// What the first cache holds.
+    /// Returns the usage statistics of the first cache.
     pub fn usage(&self) -> Result<CacheContents, CacheError> {
         self.with_first(async |place| {
             let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
@@ -52,8 +52,8 @@ impl Cache {
         })
     }
 
-    /// Reads every file of the first cache: objects against their names, records of trusted keys against
-    /// their signatures.
+    /// Verifies every file in the first cache: the digests of objects, and the signatures of
+    /// records from trusted keys.
     pub fn check(&self) -> Result<CacheVerifyReport, CacheError> {
         self.with_first(async |place| {
             let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
@@ -65,7 +65,7 @@ impl Cache {
             }
             let mut digests = stream::iter(&objects)
                 .map(|file| async move { (file, digest(place, file).await) })
-                .buffered(AT_ONCE);
+                .buffered(MAX_CONCURRENT_REQUESTS);
             while let Some((file, digest)) = digests.next().await {
                 if digest?.to_string() != file.name {
                     wrong.push(format!(
@@ -81,8 +81,8 @@ impl Cache {
         })
     }
 
-    /// Removes from the first cache what is older than `age`: first records, then objects that no record
-    /// names. Builds that run meanwhile come to no harm: what is gone counts as absent.
+    /// Removes files older than `age` from the first cache: records first, then unreferenced
+    /// objects. This is safe during builds, which treat removed files as cache misses.
     pub fn collect(&self, age: Duration, dry_run: bool) -> Result<CacheGcReport, CacheError> {
         let now = SystemTime::now();
         let is_older = |file: &CacheFile, age: Duration| {
@@ -104,11 +104,12 @@ impl Cache {
                     .await?;
                 named.extend(text.iter().flat_map(|text| record::names(text)));
             }
-            // Listed after the records were read: an object comes before the record that names it.
+            // List objects after reading the records, since an object is uploaded before the record
+            // that references it.
             let (unnamed, objects): (Vec<_>, Vec<_>) = list(place, "cas")
                 .await?
                 .into_iter()
-                .partition(|file| !named.contains(&file.name) && is_older(file, age.max(YOUNG)));
+                .partition(|file| !named.contains(&file.name) && is_older(file, age.max(UPLOAD_GRACE_PERIOD)));
             if !dry_run {
                 for file in &unnamed {
                     place.remove(&format!("cas/{}", file.name)).await?;
@@ -138,7 +139,7 @@ impl Cache {
         })
     }
 
-    /// What is wrong with a record of a trusted key.
+    /// Verifies a record if it is from a trusted key. The inner error describes the problem.
     async fn record(
         &self,
         place: &Storage,
@@ -156,13 +157,13 @@ impl Cache {
             (Some(key), Some(text)) => record::read(&text, &step, key)
                 .map(|_: StepResult| ())
                 .map_err(|error| error.to_string()),
-            // Not ours, or deleted in the meantime.
+            // The signer is not trusted, or the record was deleted in the meantime.
             _ => Ok(()),
         })
     }
 }
 
-/// The step and the signer that a record's name tells.
+/// Parses a record's file name into its step key and signer.
 fn parts(name: &str) -> Option<(StepKey, &str)> {
     let (step, signer) = name.split_once('.')?;
     let (kind, digest) = step.rsplit_once('-')?;

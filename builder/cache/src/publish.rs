@@ -1,6 +1,6 @@
-//! Adding what was built here to a cache.
+//! Publishes local results to a cache.
 
-use crate::cache::AT_ONCE;
+use crate::cache::MAX_CONCURRENT_REQUESTS;
 use crate::storage::{Storage, StorageFault};
 use crate::{Cache, CacheError, record};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -9,18 +9,18 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::with_causes;
 use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, VerifiedObject};
 
-/// The file that says which layout a cache has.
-const MARK: &str = "imgbuild-cache";
+/// The file that holds a cache's layout version.
+const VERSION_FILE: &str = "imgbuild-cache";
 
 impl Cache {
-    /// Publishes results of this machine, and inputs that it fetched, in the first cache. What
-    /// already exists stays. Nothing is published without a key that signs.
+    /// Publishes local results and fetched inputs to the first cache that has not been disabled.
+    /// Existing files are not overwritten. Does nothing without a signing key.
     ///
-    /// Objects come before the record that names them, so that whatever interrupts this leaves a sound
-    /// cache.
+    /// Objects are uploaded before the record that references them, so an interruption leaves the
+    /// cache consistent.
     ///
     /// # Errors
-    /// When the store cannot be read, or the cache is at fault and that is not to be overlooked.
+    /// Fails if the store cannot be read, or on a cache problem in strict mode.
     pub fn publish(
         &self,
         store: &Store,
@@ -49,7 +49,7 @@ impl Cache {
                 task.advance(1);
                 Ok::<_, PublishFault>(())
             });
-            inputs.buffer_unordered(AT_ONCE).try_collect::<()>().await
+            inputs.buffer_unordered(MAX_CONCURRENT_REQUESTS).try_collect::<()>().await
         };
         match self.runtime.block_on(all) {
             Ok(()) => task.done(),
@@ -67,7 +67,7 @@ impl Cache {
     }
 }
 
-/// Whose fault it is that something was not published.
+/// The cause of a failure to publish.
 enum PublishFault {
     Store(imgbuild_store::StoreError),
     Cache(StorageFault),
@@ -81,11 +81,11 @@ impl From<StorageFault> for PublishFault {
     }
 }
 
-/// Says which layout the cache has, or sees that it is this one.
+/// Checks the cache's layout version, writing it if it is missing.
 async fn mark(place: &Storage) -> Result<(), PublishFault> {
     let own = record::FORMAT.to_string();
-    match place.read(MARK, record::LARGEST).await? {
-        None => Ok(place.put(MARK, own.into()).await?),
+    match place.read(VERSION_FILE, record::LARGEST).await? {
+        None => Ok(place.put(VERSION_FILE, own.into()).await?),
         Some(text) if text.trim_ascii() == own.as_bytes() => Ok(()),
         Some(_) => Err(PublishFault::OtherLayout),
     }
@@ -103,7 +103,7 @@ async fn publish(
         return Ok(());
     }
     for output in result.outputs.keys() {
-        // One that was damaged since is created again by the next build, which publishes it.
+        // Skip a corrupt object. The next build recreates and publishes it.
         let Some(object) = store.output(result, output).map_err(PublishFault::Store)? else {
             return Ok(());
         };

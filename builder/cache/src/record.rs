@@ -1,15 +1,14 @@
-//! What a step gave, as a signer says it: one line of JSON, and below it a minisign signature of
-//! that line.
+//! Signed records of step results: one line of JSON followed by its minisign signature.
 
 use imgbuild_attest::PublicKey;
 use imgbuild_attest::sign::SigningKey;
 use imgbuild_store::{StepKey, StepResult};
 use serde::{Deserialize, Serialize};
 
-/// The layout of caches and records that this program reads and writes.
+/// The supported version of the cache layout and record format.
 pub(crate) const FORMAT: u32 = 1;
 
-/// The most that a record can be long: a base layer's names each of its packages.
+/// Size limit of a record. A base layer's record lists all of its packages.
 pub(crate) const LARGEST: u64 = 1 << 20;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -17,7 +16,7 @@ pub(crate) const LARGEST: u64 = 1 << 20;
 struct CacheRecord {
     #[serde(rename = "imgbuild-cache")]
     format: u32,
-    /// For which step: a record under another step's name is of no use.
+    /// The step's key, which stops the record from being reused for a different step.
     step: String,
     result: StepResult,
 }
@@ -34,12 +33,12 @@ pub(crate) enum RecordError {
     Encode(#[from] serde_json::Error),
 }
 
-/// The name of a record in a cache.
+/// Returns a record's path in the cache.
 pub(crate) fn name(step: &StepKey, signer: &str) -> String {
     format!("ac/{}-{}.{signer}", step.kind(), step.digest())
 }
 
-/// The text of a record.
+/// Serialises and signs a record.
 pub(crate) fn write(
     step: &StepKey,
     result: &StepResult,
@@ -58,7 +57,7 @@ pub(crate) fn write(
     Ok(format!("{line}\n{signature}"))
 }
 
-/// What a record says of a step, if this key has signed it.
+/// Verifies that a record is for `step` and signed by `key`, and returns its result.
 pub(crate) fn read(
     text: &[u8],
     step: &StepKey,
@@ -80,7 +79,7 @@ pub(crate) fn read(
     })
 }
 
-/// The objects that a record names, regardless of its signer.
+/// Returns the objects that a record references, regardless of its signer.
 pub(crate) fn names(text: &[u8]) -> Vec<String> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let record = serde_json::from_slice::<CacheRecord>(line);
@@ -120,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_a_trusted_key_says_of_this_step_is_believed() {
+    fn accepts_only_records_signed_by_a_trusted_key_for_this_step() {
         let (key, other) = (key(), key());
         let text = write(&step("a"), &result(), &key).unwrap();
         assert_eq!(text, write(&step("a"), &result(), &key).unwrap());
@@ -141,7 +140,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn anything_is_read_or_refused(text in "\\PC{0,80}\n\\PC{0,80}") {
+        fn rejects_arbitrary_text_without_panicking(text in "\\PC{0,80}\n\\PC{0,80}") {
             prop_assert!(read(text.as_bytes(), &step("a"), &key().public()).is_err());
         }
     }

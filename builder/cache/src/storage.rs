@@ -1,4 +1,4 @@
-//! The storage of one cache: named files, with limits on size and time.
+//! The storage backend of one cache: named files, with size limits and timeouts.
 
 use crate::CacheAddress;
 use bytes::Bytes;
@@ -16,19 +16,19 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// How long a connection may take to come about.
-const CONNECT: Duration = Duration::from_secs(2);
-/// How long a storage may take until it begins to answer.
+/// Timeout for establishing a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for the start of a response.
 const FIRST_BYTE: Duration = Duration::from_secs(5);
-/// How long it may then be silent.
+/// Maximum time without data once a response has started.
 const STALL: Duration = Duration::from_secs(10);
-/// As many bytes must come in that time. At this pace all that a build needs takes a quarter of an hour:
-/// a slower one is of no help.
-const LEAST: usize = 640 << 10;
-/// How long it may take to accept an object.
-const ACCEPT: Duration = Duration::from_secs(600);
+/// Minimum number of bytes per [`STALL`] interval. At this rate a build's downloads take a quarter
+/// of an hour, so a slower cache is not worth using.
+const MIN_BYTES_PER_INTERVAL: usize = 640 << 10;
+/// Timeout for uploading an object.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Why a file is unavailable from a storage, or brought there.
+/// An error downloading or uploading a file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StorageFault {
     #[error(transparent)]
@@ -43,13 +43,13 @@ pub(crate) enum StorageFault {
     Own(#[from] io::Error),
 }
 
-/// A cache that was opened.
+/// An open cache.
 #[derive(Debug)]
 pub(crate) struct Storage {
     pub(crate) address: CacheAddress,
     reader: Box<dyn ObjectStore>,
     writer: Box<dyn ObjectStore>,
-    /// It failed, and is not asked again.
+    /// Set after a failure, so that the cache is not queried again.
     closed: AtomicBool,
 }
 
@@ -58,12 +58,12 @@ impl Storage {
         Ok(Self {
             address: address.clone(),
             reader: storage(address, STALL)?,
-            writer: storage(address, ACCEPT)?,
+            writer: storage(address, UPLOAD_TIMEOUT)?,
             closed: AtomicBool::new(false),
         })
     }
 
-    /// Whether it can be asked at all: a directory may be missing, as one that is not mounted is.
+    /// Whether the cache exists. A directory may be missing, for example if it is not mounted.
     pub(crate) fn is_there(&self) -> bool {
         let directory = self.address.directory();
         directory.is_none_or(|directory| directory.is_dir())
@@ -73,7 +73,7 @@ impl Storage {
         !self.closed.load(Ordering::Relaxed)
     }
 
-    /// Leaves it alone from now on. Whether it was still open.
+    /// Disables the cache and returns whether it was still enabled.
     pub(crate) fn close(&self) -> bool {
         !self.closed.swap(true, Ordering::Relaxed)
     }
@@ -83,7 +83,7 @@ impl Storage {
         self.address.prefix.parts().chain(inside).collect()
     }
 
-    /// Hands a file of at most `most` bytes to `take`, part by part. False when there is none.
+    /// Streams a file of at most `most` bytes to `take`. Returns false if it does not exist.
     pub(crate) async fn get(
         &self,
         name: &str,
@@ -107,7 +107,7 @@ impl Storage {
             take(&part)?;
             came += part.len();
             if since.elapsed() >= STALL {
-                if came < LEAST {
+                if came < MIN_BYTES_PER_INTERVAL {
                     return Err(StorageFault::Slow(came));
                 }
                 (since, came) = (Instant::now(), 0);
@@ -116,7 +116,7 @@ impl Storage {
         Ok(true)
     }
 
-    /// A file of at most `most` bytes.
+    /// Reads a file of at most `most` bytes into memory.
     pub(crate) async fn read(
         &self,
         name: &str,
@@ -130,7 +130,7 @@ impl Storage {
         Ok(self.get(name, most, take).await?.then_some(bytes))
     }
 
-    /// Whether there is such a file.
+    /// Whether the file exists.
     pub(crate) async fn has(&self, name: &str) -> Result<bool, StorageFault> {
         match self.reader.head(&self.path(name)).await {
             Ok(_) => Ok(true),
@@ -139,7 +139,7 @@ impl Storage {
         }
     }
 
-    /// Writes a file, instead of one that may be there: it is whole or not there.
+    /// Writes a file atomically, replacing any existing one.
     pub(crate) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StorageFault> {
         self.writer.put(&self.path(name), bytes.into()).await?;
         Ok(())
@@ -152,7 +152,7 @@ impl Storage {
         }
     }
 
-    /// The files in a directory, each with its name there.
+    /// Lists the files in a directory, with their names relative to it.
     pub(crate) async fn list(
         &self,
         directory: &str,
@@ -167,20 +167,20 @@ impl Storage {
     }
 }
 
-/// The storage at an address. Credentials come from the variables that the storage's own tools
-/// read: `AWS_…`, `GOOGLE_…`, `AZURE_…`.
+/// Creates the backend for an address. Credentials come from each provider's standard environment
+/// variables: `AWS_…`, `GOOGLE_…`, `AZURE_…`.
 fn storage(
     address: &CacheAddress,
     silence: Duration,
 ) -> Result<Box<dyn ObjectStore>, object_store::Error> {
     let url = address.url.as_str();
-    // A URL without TLS is the user's choice; nothing from there is trusted anyway.
+    // Allow plain HTTP if the user asks for it, since cache content is not trusted anyway.
     let client = ClientOptions::new()
         .with_allow_http(true)
-        .with_connect_timeout(CONNECT)
+        .with_connect_timeout(CONNECT_TIMEOUT)
         .with_read_timeout(silence)
         .with_timeout_disabled();
-    // What is not there at once is built here.
+    // Do not retry. Anything that is not available right away is built locally.
     let retry = RetryConfig {
         max_retries: 0,
         ..RetryConfig::default()
@@ -214,7 +214,7 @@ fn storage(
             )
         }
         ObjectStoreScheme::Http => {
-            // The prefix goes before every name.
+            // The prefix is added to each file name instead.
             let root = &address.url[..url::Position::BeforePath];
             let builder = HttpBuilder::new().with_url(root);
             Box::new(

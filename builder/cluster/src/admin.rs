@@ -55,7 +55,7 @@ pub(crate) fn add(
         layer.text(&format!("{name}.crt"), issued.pem())?;
         layer.key(&format!("{name}.key"), Owner::ROOT, &issued.key)?;
         let user = client.common_name.as_str();
-        let power = match recipe.power_of(user) {
+        let power = match recipe.access_of(user) {
             ClientAccess::All => String::new(),
             ClientAccess::Roles([]) => ", which can only read metrics and health".to_owned(),
             ClientAccess::Roles(roles) => {

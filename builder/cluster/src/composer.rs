@@ -436,7 +436,7 @@ impl<'a> Composer<'a> {
         let issuing = self.issuing();
         let leaves = std::iter::once(recipe.pki.leaf)
             .chain(recipe.nodes.iter().map(|node| node.pki.leaf))
-            .chain(recipe.pki.further_leaves());
+            .chain(recipe.pki.extra_leaves());
         let mut until = self.authority.certificate().validity().not_after();
         for leaf in leaves {
             until = until.min(issuing.validity(leaf)?.not_after());

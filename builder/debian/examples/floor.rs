@@ -1,9 +1,9 @@
-//! The least that unpacking packages can cost on this machine: decompress the data member of
-//! every `.deb` named on the command line with the liblzma that imgbuild links, on all
-//! processors, the longest first, and forget what comes out.
+//! Measures the lower bound for unpacking packages on this machine. Decompresses the data member of
+//! every `.deb` on the command line and discards the output, using the liblzma that imgbuild links,
+//! on all CPUs, largest package first.
 //!
-//! `benches/run` measures imgbuild against it. Prints the number of packages, the bytes that
-//! went in and came out, and the seconds it took.
+//! `benches/run` uses this as the baseline for imgbuild. Prints the number of packages, the input
+//! and output sizes in bytes, and the elapsed seconds.
 
 use liblzma::bufread::XzDecoder;
 use liblzma::stream::{MtStreamBuilder, Stream};
@@ -22,7 +22,7 @@ fn main() -> Result<(), Failure> {
     }
     let read = packages.len();
     let bytes_in: usize = packages.iter().map(Vec::len).sum();
-    // Taken from the end: the longest package first.
+    // Workers pop from the end, so the largest package goes first.
     packages.sort_by_key(Vec::len);
     let waiting = Mutex::new(packages);
     let threads = std::thread::available_parallelism()?.get();
@@ -43,7 +43,7 @@ fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Decompresses packages until none is left; the bytes that came out.
+/// Decompresses packages until the queue is empty. Returns the number of bytes produced.
 fn work(waiting: &Mutex<Vec<Vec<u8>>>) -> Result<u64, Failure> {
     let mut out = 0;
     loop {
@@ -75,7 +75,7 @@ fn decompress(package: &[u8]) -> Result<u64, Failure> {
     Err("a .deb without a data member".into())
 }
 
-/// A large member in several blocks (the kernel's) keeps all processors busy by itself.
+/// Creates an xz decoder. A large multi-block member, such as the kernel's, is decoded on all CPUs.
 fn decoder(member: &[u8]) -> Result<Stream, Failure> {
     if member.len() < LARGE {
         return Ok(Stream::new_stream_decoder(u64::MAX, 0)?);
@@ -88,7 +88,7 @@ fn decoder(member: &[u8]) -> Result<Stream, Failure> {
         .decoder()?)
 }
 
-/// From this size on members are decompressed by several threads, in bytes.
+/// Minimum member size for multithreaded decompression, in bytes.
 const LARGE: usize = 16 << 20;
 
 fn drain(from: impl Read) -> Result<u64, Failure> {

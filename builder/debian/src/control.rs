@@ -1,7 +1,7 @@
 //! Control files: stanzas of `Name: value` fields (Debian Policy 5.1).
 //!
-//! [`stanzas`] walks a file of many stanzas (an index has seventy thousand) without copying;
-//! a [`StanzaRef`] is a window on the text, [`Stanza`] owns its own.
+//! [`stanzas`] iterates over a multi-stanza file (an index has about 70,000) without copying. A
+//! [`StanzaRef`] borrows its text and a [`Stanza`] owns it.
 
 use imgbuild_base::counted;
 use std::fmt;
@@ -10,18 +10,18 @@ use std::fmt;
 pub enum ControlError {
     #[error("line {line} of the control file is not UTF-8")]
     NotUtf8 {
-        /// The line, counted from 1.
+        /// 1-based line number.
         line: usize,
     },
     #[error("line {line} of the control file is {text:?}: expected \"Name: value\"")]
     Line {
-        /// The line, counted from 1.
+        /// 1-based line number.
         line: usize,
         text: String,
     },
     #[error("line {line} of the control file is a continuation line without a field")]
     Continuation {
-        /// The line, counted from 1.
+        /// 1-based line number.
         line: usize,
     },
     #[error("the control file has {}: expected exactly one", counted(*.0, "stanza"))]
@@ -29,12 +29,12 @@ pub enum ControlError {
     #[error("the stanza beginning at line {line} has no field {field}")]
     Missing {
         field: &'static str,
-        /// The stanza's first line, counted from 1.
+        /// 1-based line number of the start of the stanza.
         line: usize,
     },
 }
 
-/// Reads bytes as the UTF-8 text a control file has to be.
+/// Decodes a control file, which must be UTF-8.
 pub fn text(bytes: &[u8]) -> Result<&str, ControlError> {
     std::str::from_utf8(bytes).map_err(|error| {
         let before = &bytes[..error.valid_up_to()];
@@ -44,7 +44,7 @@ pub fn text(bytes: &[u8]) -> Result<&str, ControlError> {
     })
 }
 
-/// One checked stanza, borrowed from the file it stands in.
+/// A validated stanza, borrowed from its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StanzaRef<'a> {
     text: &'a str,
@@ -52,25 +52,25 @@ pub struct StanzaRef<'a> {
 }
 
 impl<'a> StanzaRef<'a> {
-    /// The line of the file on which it begins, counted from 1.
+    /// Returns the 1-based line number at which the stanza starts.
     #[must_use]
     pub const fn line(&self) -> usize {
         self.line
     }
 
-    /// The stanza as written, without the empty line after it.
+    /// Returns the raw text, without the trailing blank line.
     #[must_use]
     pub const fn as_str(&self) -> &'a str {
         self.text
     }
 
-    /// Its fields in order: the name as written, and the value without surrounding blanks.
-    /// A value of several lines keeps its line breaks and leading blanks.
+    /// Iterates over the fields in order, yielding the name as written and the trimmed value.
+    /// Multi-line values keep their line breaks and indentation.
     pub fn fields(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         ControlFields(self.text)
     }
 
-    /// The value of a field; names are compared without regard to case (Policy 5.1).
+    /// Returns the value of a field. Names are case-insensitive (Policy 5.1).
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.fields()
@@ -78,7 +78,7 @@ impl<'a> StanzaRef<'a> {
             .map(|(_, value)| value)
     }
 
-    /// The value of a field that must be there.
+    /// Returns the value of a required field.
     pub fn require(&self, field: &'static str) -> Result<&'a str, ControlError> {
         self.get(field).ok_or(ControlError::Missing {
             field,
@@ -87,7 +87,7 @@ impl<'a> StanzaRef<'a> {
     }
 }
 
-/// The fields of a text whose form was checked.
+/// Iterator over the fields of an already validated stanza.
 struct ControlFields<'a>(&'a str);
 
 impl<'a> Iterator for ControlFields<'a> {
@@ -96,7 +96,7 @@ impl<'a> Iterator for ControlFields<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let text = self.0;
         let mut from = 0;
-        // A field ends before the first line that does not begin with a blank.
+        // A field ends at the first line that does not start with whitespace.
         let end = loop {
             match text[from..].find('\n') {
                 None => break text.len(),
@@ -115,7 +115,8 @@ impl<'a> Iterator for ControlFields<'a> {
     }
 }
 
-/// The stanzas of a control file, in order. A malformed stanza yields one error, and the next follows.
+/// Iterates over the stanzas of a control file. A malformed stanza yields one error, and iteration
+/// continues with the next.
 pub fn stanzas(text: &str) -> impl Iterator<Item = Result<StanzaRef<'_>, ControlError>> {
     Stanzas {
         rest: text,
@@ -145,7 +146,7 @@ impl<'a> Stanzas<'a> {
                 .bytes()
                 .all(|byte| matches!(byte, b' ' | b'\t' | b'\r'))
             {
-                // Policy: stanzas are separated by lines of nothing but blanks.
+                // Per Policy, stanzas are separated by whitespace-only lines.
                 if let Some(error) = error {
                     self.rest = &text[next..];
                     return Err(error);
@@ -185,8 +186,8 @@ impl<'a> Stanzas<'a> {
     }
 }
 
-/// Whether a line begins a field: a name of printable ASCII without blanks or colons, not
-/// beginning with `#` or `-`, then a colon.
+/// Whether a line starts a field: a name followed by a colon. The name is printable ASCII without
+/// spaces or colons, and does not start with `#` or `-`.
 fn is_field(line: &str) -> bool {
     let bytes = line.as_bytes();
     let Some(colon) = bytes.iter().position(|&byte| byte == b':') else {
@@ -203,15 +204,15 @@ impl<'a> Iterator for Stanzas<'a> {
     }
 }
 
-/// One checked stanza that owns its text.
+/// A validated stanza that owns its text.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Stanza(String);
 
 impl Stanza {
-    /// Reads a file that holds exactly one stanza, as a package's `control` does.
+    /// Parses a file with exactly one stanza, such as a package's `control`.
     ///
     /// # Errors
-    /// [`ControlError`] when the form is wrong, or there is not exactly one stanza.
+    /// Returns [`ControlError`] if the syntax is invalid or there is not exactly one stanza.
     pub fn parse(bytes: &[u8]) -> Result<Self, ControlError> {
         let all = stanzas(text(bytes)?).collect::<Result<Vec<_>, _>>()?;
         match all.as_slice() {
@@ -220,7 +221,7 @@ impl Stanza {
         }
     }
 
-    /// The stanza to read fields of.
+    /// Borrows the stanza as a [`StanzaRef`].
     #[must_use]
     pub fn view(&self) -> StanzaRef<'_> {
         StanzaRef {
@@ -229,13 +230,13 @@ impl Stanza {
         }
     }
 
-    /// The value of a field; names are compared without regard to case.
+    /// Returns the value of a field. Names are case-insensitive.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.view().get(name)
     }
 
-    /// The stanza as written.
+    /// Returns the raw text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -260,7 +261,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn fields_and_continuations() {
+    fn parses_fields_and_continuation_lines() {
         let text = "\n\nPackage: a\nDescription: short\n long\n .\n more\n\n \nPackage:b\n";
         let all: Vec<StanzaRef<'_>> = stanzas(text).map(Result::unwrap).collect();
         assert_eq!(all.len(), 2);
@@ -277,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_line() {
+    fn errors_include_the_line_number() {
         let error = |text: &str| stanzas(text).find_map(Result::err);
         assert_eq!(
             error("A: b\nnonsense\nC: d\n"),
@@ -313,7 +314,7 @@ mod tests {
         }
 
         #[test]
-        fn what_was_written_is_read(fields in prop::collection::vec(
+        fn fields_round_trip(fields in prop::collection::vec(
             ("[A-Za-z][A-Za-z-]{0,8}", "[a-z0-9]([a-z :]{0,8}[a-z0-9])?"), 1..8))
         {
             let text: String = fields.iter().map(|(n, v)| format!("{n}: {v}\n")).collect();

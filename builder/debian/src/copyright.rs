@@ -1,11 +1,12 @@
-//! Licences in a package's copyright file, where a machine can read it (Debian's "Machine-readable
-//! debian/copyright file", version 1.0, once called DEP 5).
+//! Extracts licences from a package's copyright file, if it follows Debian's "Machine-readable
+//! debian/copyright file" format, version 1.0 (formerly DEP 5).
 
 use crate::control;
 use std::collections::BTreeSet;
 
-/// The synopses of the licences of all the package's files, as `GPL-2+` or `GPL-2+ or Artistic`.
-/// `None` where the file is in no such form: then only a person can tell.
+/// Returns the licence synopses of all files in the package, such as `GPL-2+` or
+/// `GPL-2+ or Artistic`. Returns `None` if the file is not machine-readable and needs manual
+/// review.
 #[must_use]
 pub fn licences(text: &[u8]) -> Option<BTreeSet<String>> {
     let text = control::text(text).ok()?;
@@ -17,7 +18,7 @@ pub fn licences(text: &[u8]) -> Option<BTreeSet<String>> {
     let mut found = BTreeSet::new();
     for stanza in stanzas {
         let stanza = stanza.ok()?;
-        // Stanzas without files hold the full text of licences that others name.
+        // Stanzas without `Files` only contain the full text of licences referenced elsewhere.
         if stanza.get("Files").is_some() {
             let synopsis = stanza.get("License")?.lines().next()?.trim();
             if !synopsis.is_empty() {
@@ -37,7 +38,7 @@ mod tests {
         "Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/\n";
 
     #[test]
-    fn every_stanza_with_files_counts() {
+    fn collects_licences_from_all_files_stanzas() {
         let text = format!(
             "{FORMAT}Upstream-Name: x\nLicense: Overall\n\nFiles: *\nCopyright: a\nLicense: GPL-2+ or \
              Artistic\n\nFiles: b\nCopyright: b\nLicense: Expat\n Permission is granted.\n .\n \
@@ -49,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_is_for_people() {
+    fn non_machine_readable_file_yields_none() {
         assert_eq!(licences(b"This package was debianized by a.\n"), None);
         assert_eq!(licences(b""), None);
         assert_eq!(licences(&[0xff]), None);
@@ -59,7 +60,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_left(text in "(Format: copyright-format\n|Files: a\n|License: b\n| c\n|\n|.){0,12}") {
+        fn synopses_are_never_empty_or_multiline(text in "(Format: copyright-format\n|Files: a\n|License: b\n| c\n|\n|.){0,12}") {
             if let Some(found) = licences(text.as_bytes()) {
                 prop_assert!(found.iter().all(|one| !one.is_empty() && !one.contains('\n')));
             }

@@ -1,4 +1,4 @@
-//! Indexes: the list of packages of one component and architecture (`Packages`, mostly compressed).
+//! Package indexes: the `Packages` file of one component and architecture, usually compressed.
 
 use crate::control::{self, ControlError, StanzaRef};
 use crate::lock::{Component, SuiteName};
@@ -16,10 +16,10 @@ pub enum PackageIndexError {
     Mismatch {
         path: String,
         expected: Digest,
-        /// The size it should have, in bytes.
+        /// Expected size in bytes.
         expected_size: u64,
         found: Digest,
-        /// The size it has, in bytes.
+        /// Actual size in bytes.
         found_size: usize,
     },
     #[error("decompressing {path}: {source}")]
@@ -33,7 +33,7 @@ pub enum PackageIndexError {
     Field {
         path: String,
         package: String,
-        /// First line of the stanza, counted from 1.
+        /// 1-based line number of the start of the stanza.
         line: usize,
         field: &'static str,
         value: String,
@@ -56,10 +56,11 @@ pub struct VerifiedIndex {
 }
 
 impl IndexRef {
-    /// Checks downloaded bytes against size and hash, and decompresses them.
+    /// Verifies the size and hash of a downloaded index, and decompresses it.
     ///
     /// # Errors
-    /// [`PackageIndexError::Mismatch`] when they are others, [`PackageIndexError`] when they cannot be decompressed.
+    /// Returns [`PackageIndexError::Mismatch`] if the size or hash differs, or another
+    /// [`PackageIndexError`] if decompression fails.
     pub fn verify(&self, compressed: &[u8]) -> Result<VerifiedIndex, PackageIndexError> {
         let found = Digest::of(compressed);
         if found != self.sha256 || u64::try_from(compressed.len()).ok() != Some(self.size.get()) {
@@ -77,7 +78,7 @@ impl IndexRef {
                 source,
             }
         })?;
-        // Some makers' descriptions and names are in Latin-1. The fields that matter are ASCII.
+        // Some vendors use Latin-1 in descriptions and names. The fields that matter are ASCII.
         let text = String::from_utf8(bytes)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
         Ok(VerifiedIndex {
@@ -104,7 +105,7 @@ fn decompress(compressed: &[u8], compression: Compression) -> io::Result<Vec<u8>
     Ok(bytes)
 }
 
-/// The importance of a package (Debian Policy 2.5), the most important first.
+/// Package priority (Debian Policy 2.5), highest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Priority {
     /// Needed for a system to work at all.
@@ -114,7 +115,7 @@ pub enum Priority {
     /// Part of a small but not too limited system.
     Standard,
     Optional,
-    /// Deprecated name for optional; also any unknown word.
+    /// Deprecated alias for optional. Unknown values also map to this.
     Extra,
 }
 
@@ -130,8 +131,8 @@ impl Priority {
     }
 }
 
-/// One package of an index. Texts are windows on the index; relations are as written
-/// ([`crate::relation::parse_list`] reads them), an absent field is empty.
+/// A package in an index. Strings borrow from the index and are empty for absent fields. Relations
+/// are left unparsed (see [`crate::relation::parse_list`]).
 #[derive(Clone, Copy, Debug)]
 pub struct IndexRecord<'a> {
     /// `Package`.
@@ -158,9 +159,9 @@ pub struct IndexRecord<'a> {
     pub priority: Priority,
     /// `Multi-Arch`.
     pub multi_arch: &'a str,
-    /// `Source` without a version in parentheses; the package's own name where absent.
+    /// `Source` without the parenthesized version. Defaults to the package name.
     pub source: &'a str,
-    /// `Filename`: path below the archive's root.
+    /// `Filename`, relative to the archive root.
     pub filename: &'a str,
     /// `Size` of the .deb.
     pub size: ByteSize,
@@ -168,7 +169,7 @@ pub struct IndexRecord<'a> {
     pub sha256: Digest,
 }
 
-/// The fields of an [`IndexRecord`], as Debian spells them.
+/// Canonical spelling of the fields of an [`IndexRecord`].
 const FIELDS: [&str; 16] = [
     "Package",
     "Version",
@@ -204,8 +205,9 @@ fn bad_field(
 }
 
 impl<'a> IndexRecord<'a> {
-    /// Reads a stanza that Debian's tools did not write: names may have any case, and the version is checked.
-    /// Both would be too slow for Debian's own seventy thousand.
+    /// Parses a stanza that was not written by Debian's tools, matching field names
+    /// case-insensitively and validating the version. Both would be too slow for Debian's 70,000
+    /// stanzas.
     fn read_foreign(stanza: StanzaRef<'a>, path: &str) -> Result<Self, PackageIndexError> {
         let fields = stanza.fields().filter_map(|(name, value)| {
             let name = FIELDS
@@ -220,7 +222,7 @@ impl<'a> IndexRecord<'a> {
         }
     }
 
-    /// Reads one stanza in one pass over its fields.
+    /// Parses a stanza in a single pass over its fields.
     fn read(
         stanza: StanzaRef<'a>,
         fields: impl Iterator<Item = (&'a str, &'a str)>,
@@ -261,7 +263,7 @@ impl<'a> IndexRecord<'a> {
                 "Priority" => record.priority = Priority::read(value),
                 "Multi-Arch" => record.multi_arch = value,
                 "Source" => record.source = value.split(' ').next().unwrap_or(value),
-                // So written in repositories without suites.
+                // Flat repositories prefix the path with `./`.
                 "Filename" => record.filename = value.strip_prefix("./").unwrap_or(value),
                 "Size" => size = Some(value.parse().map_err(|_| bad("Size", value))?),
                 "SHA256" => sha256 = Some(value.parse().map_err(|_| bad("SHA256", value))?),
@@ -290,26 +292,26 @@ impl<'a> IndexRecord<'a> {
 /// All packages of one index.
 #[derive(Clone, Debug)]
 pub struct Index<'a> {
-    /// The suite as it was asked for.
+    /// The suite name as requested.
     pub suite: SuiteName,
     pub component: Component,
-    /// Whether its packages are chosen only when nothing else will do, or they are pinned.
+    /// Whether these packages are only selected as a last resort or when pinned.
     pub not_automatic: bool,
-    /// The packages, in the index's order.
+    /// The packages, in index order.
     pub records: Vec<IndexRecord<'a>>,
 }
 
 impl VerifiedIndex {
-    /// What it is the content of.
+    /// Returns the reference that this index was verified against.
     #[must_use]
     pub const fn source(&self) -> &IndexRef {
         &self.source
     }
 
-    /// Reads every stanza. Nothing is copied: the records borrow from this index.
+    /// Parses all stanzas without copying. The records borrow from this index.
     ///
     /// # Errors
-    /// [`PackageIndexError`] names the line of the first malformed stanza.
+    /// Returns [`PackageIndexError`] with the line of the first malformed stanza.
     pub fn parse(&self) -> Result<Index<'_>, PackageIndexError> {
         let records = self
             .stanzas()
@@ -321,8 +323,8 @@ impl VerifiedIndex {
         Ok(self.index_of(records))
     }
 
-    /// Reads another maker's index. Malformed stanzas are skipped and returned as errors, so that a package that
-    /// the recipe does not use cannot stop a lock.
+    /// Parses a third-party index. Malformed stanzas are skipped and returned as errors, so a
+    /// package that the recipe does not use cannot break locking.
     pub fn parse_foreign(&self) -> (Index<'_>, Vec<PackageIndexError>) {
         let (mut records, mut skipped) = (Vec::new(), Vec::new());
         for stanza in self.stanzas() {

@@ -1,19 +1,20 @@
-//! Debian as data. Pure functions over bytes: no network, no file system, no clock; "now" is
-//! a parameter.
+//! Debian archive formats, as pure functions over bytes. Nothing here uses the network, the file
+//! system or the clock; the current time is a parameter.
 //!
-//! From a mirror's bytes to chosen packages, each step giving a type that only it can make:
+//! Getting from a mirror's files to resolved packages takes three steps, each returning a type that
+//! only that step can construct:
 //!
-//! 1. [`release::verify_inrelease`]: signed bytes and a [`release::Keyring`] become a
-//!    [`release::DebianRelease`], which names indexes by hash ([`release::IndexRef`]).
-//! 2. [`release::IndexRef::verify`]: downloaded bytes become an [`index::VerifiedIndex`], read
-//!    into [`index::IndexRecord`]s that borrow from it.
-//! 3. [`resolve::resolve`]: indexes and wanted packages become [`lock::LockedPackage`]s: what
-//!    a lock remembers.
+//! 1. [`release::verify_inrelease`] turns signed bytes and a [`release::Keyring`] into a
+//!    [`release::DebianRelease`], which lists indexes by hash ([`release::IndexRef`]).
+//! 2. [`release::IndexRef::verify`] turns downloaded bytes into an [`index::VerifiedIndex`], which
+//!    is parsed into [`index::IndexRecord`]s that borrow from it.
+//! 3. [`resolve::resolve`] turns indexes and requested packages into the [`lock::LockedPackage`]s
+//!    recorded in a lock.
 //!
-//! From a package's bytes to files: [`deb::unpack`].
+//! [`deb::unpack`] extracts the files of a package.
 //!
-//! The vocabulary: [`version::Version`] with dpkg's order, [`relation`] (the grammar of
-//! `Depends`), [`control`] (stanzas of fields).
+//! Supporting types: [`version::Version`] (ordered like dpkg), [`relation`] (the grammar of
+//! `Depends`) and [`control`] (stanzas of fields).
 
 pub mod control;
 pub mod copyright;

@@ -1,5 +1,5 @@
-//! What a lock remembers of a chosen package: enough to fetch it from any mirror and to know
-//! that it is the right one.
+//! Lock entries for resolved packages: enough information to fetch a package from any mirror and
+//! verify it.
 
 use crate::relation::PackageName;
 use crate::version::Version;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// Why a text is not a name used in locks.
+/// An invalid name in a lock.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not {what}: expected a-z 0-9 and - . _ / inside")]
 pub struct LockNameError {
@@ -24,7 +24,6 @@ macro_rules! archive_name {
         pub struct $name(String);
 
         impl $name {
-            /// The name as text.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
@@ -59,17 +58,18 @@ macro_rules! archive_name {
 }
 
 archive_name!(
-    /// A suite or codename, as in `trixie-updates`; becomes part of URLs.
+    /// A suite or codename, such as `trixie-updates`. Used in URLs.
     SuiteName,
     "the name of a suite"
 );
 archive_name!(
-    /// A component, as in `main` or `non-free-firmware`; becomes part of URLs.
+    /// A component, such as `main` or `non-free-firmware`. Used in URLs.
     Component,
     "the name of a component"
 );
 
-/// Slash-separated parts, each beginning with a letter or digit: never `..`, never absolute.
+/// Whether `text` consists of slash-separated parts that each start with a letter or digit. This
+/// rules out `..` and absolute paths.
 fn is_archive_name(text: &str) -> bool {
     text.split('/').all(|part| {
         part.starts_with(|c: char| c.is_ascii_lowercase() || c.is_ascii_digit())
@@ -79,13 +79,13 @@ fn is_archive_name(text: &str) -> bool {
     })
 }
 
-/// The architecture of one package.
+/// The architecture of a package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum PackageArch {
-    /// Runs anywhere (`all`).
+    /// Architecture-independent (`all`).
     All,
-    /// Made for one architecture.
+    /// Built for a single architecture.
     Only(Arch),
 }
 
@@ -134,7 +134,7 @@ pub struct LockedPackage {
     pub arch: PackageArch,
     pub suite: SuiteName,
     pub component: Component,
-    /// Its path below the archive's root, as in `pool/main/b/bash/…`.
+    /// Path relative to the archive root, such as `pool/main/b/bash/…`.
     pub path: TreePath,
     /// The size of the .deb in bytes.
     pub size: ByteSize,
@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_cannot_lead_elsewhere() {
+    fn suite_names_reject_path_traversal() {
         for fine in ["trixie", "trixie-updates", "stable/updates", "13.1"] {
             assert_eq!(fine.parse::<SuiteName>().unwrap().as_str(), fine);
         }
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn architectures() {
+    fn parses_package_architectures() {
         assert_eq!("all".parse(), Ok(PackageArch::All));
         assert_eq!("armhf".parse(), Ok(PackageArch::Only(Arch::Armhf)));
         assert!("mips".parse::<PackageArch>().is_err());

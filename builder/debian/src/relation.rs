@@ -1,7 +1,7 @@
-//! Relations between packages: the grammar of `Depends` and its kin (Debian Policy 7.1).
+//! Relations between packages: the grammar of `Depends` and similar fields (Debian Policy 7.1).
 //!
 //! A field is a comma-separated list of [`Dependency`]s, each a choice between [`Relation`]s
-//! separated by `|`. Fields are kept as they stand in an index and parsed when asked for.
+//! separated by `|`. Fields are kept as raw index text and parsed on demand.
 
 use crate::version::{Version, VersionError};
 use imgbuild_base::{Arch, PackageNameError};
@@ -11,7 +11,7 @@ use std::str::FromStr;
 pub use imgbuild_base::PackageName;
 
 impl From<&PackageName> for Dependency {
-    /// Any version of the package.
+    /// Creates a dependency on any version of the package.
     fn from(name: &PackageName) -> Self {
         Self(vec![Relation {
             name: name.clone(),
@@ -29,14 +29,13 @@ pub enum RelationError {
     #[error("in the relation {relation:?}: {source}")]
     Version {
         relation: String,
-        /// What is wrong with the version.
         source: VersionError,
     },
     #[error("the relation {relation:?} is malformed: {why}")]
     Form { relation: String, why: &'static str },
 }
 
-/// How a version must compare.
+/// Comparison operator of a version constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VersionOperator {
     /// `<<`
@@ -52,7 +51,7 @@ pub enum VersionOperator {
 }
 
 impl VersionOperator {
-    /// Whether `version` compares so with `bound`.
+    /// Whether `version` satisfies this comparison against `bound`.
     #[must_use]
     pub fn holds(self, version: &Version, bound: &Version) -> bool {
         match self {
@@ -75,7 +74,7 @@ impl VersionOperator {
     }
 }
 
-/// One package, perhaps of certain versions or architectures.
+/// A reference to a package, optionally restricted by version or architecture.
 ///
 /// ```
 /// use imgbuild_debian::relation::Relation;
@@ -90,12 +89,13 @@ pub struct Relation {
     /// The architecture after the colon, as in `perl:any`.
     pub qualifier: Option<String>,
     pub version: Option<(VersionOperator, Version)>,
-    /// On which architectures it applies: names, or all of them negated with `!`; empty: all.
+    /// Architectures that the relation applies to: either all plain names or all negated with `!`.
+    /// Empty means every architecture.
     pub architectures: Vec<String>,
 }
 
 impl Relation {
-    /// Whether it applies when packages for `arch` are chosen.
+    /// Whether the relation applies when resolving for `arch`.
     #[must_use]
     pub fn applies_to(&self, arch: Arch) -> bool {
         let name = arch.debian();
@@ -110,8 +110,8 @@ impl Relation {
         listed != negated
     }
 
-    /// Whether a package of this version satisfies it; without a version only a relation that
-    /// names none is satisfied (as by an unversioned `Provides`).
+    /// Whether `version` satisfies the relation. `None`, as for an unversioned `Provides`, only
+    /// satisfies an unversioned relation.
     #[must_use]
     pub fn accepts(&self, version: Option<&Version>) -> bool {
         match (&self.version, version) {
@@ -190,7 +190,7 @@ impl FromStr for Relation {
     }
 }
 
-/// What stands in the parentheses.
+/// Parses the version constraint inside the parentheses.
 fn constraint(inner: &str, relation: &str) -> Result<(VersionOperator, Version), RelationError> {
     let symbols = [
         ("<<", VersionOperator::Earlier),
@@ -221,7 +221,7 @@ fn constraint(inner: &str, relation: &str) -> Result<(VersionOperator, Version),
 pub struct Dependency(Vec<Relation>);
 
 impl Dependency {
-    /// The alternatives; at least one.
+    /// Returns the alternatives. Never empty.
     #[must_use]
     pub fn alternatives(&self) -> &[Relation] {
         &self.0
@@ -255,10 +255,7 @@ impl fmt::Display for Dependency {
     }
 }
 
-/// Reads a whole field, as in `Depends: a, b (>= 1) | c`. A comma at the end is allowed.
-///
-/// # Errors
-/// [`RelationError`] names the malformed relation.
+/// Parses a whole field, such as `Depends: a, b (>= 1) | c`. A trailing comma is allowed.
 pub fn parse_list(field: &str) -> Result<Vec<Dependency>, RelationError> {
     field
         .split(',')
@@ -274,7 +271,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn reads_a_field() {
+    fn parses_a_dependency_list() {
         let list =
             parse_list("libc6 (>= 2.38), default-mta|mail-agent ,\n perl:any(<<6),").unwrap();
         let shown: Vec<String> = list.iter().map(ToString::to_string).collect();
@@ -290,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses() {
+    fn rejects_malformed_relations() {
         for bad in [
             "",
             "a",
@@ -311,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn architectures() {
+    fn applies_architecture_restrictions() {
         let applies = |text: &str| text.parse::<Relation>().unwrap().applies_to(Arch::Amd64);
         assert!(applies("ab") && applies("ab [amd64 i386]") && applies("ab [!armhf]"));
         assert!(applies("ab [linux-any]"));
@@ -319,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_is_only_met_by_a_version() {
+    fn versioned_relation_requires_a_version() {
         let relation: Relation = "ab (>= 2)".parse().unwrap();
         let v = |text: &str| text.parse::<Version>().unwrap();
         assert!(relation.accepts(Some(&v("2"))) && !relation.accepts(Some(&v("1.9"))));

@@ -1,4 +1,4 @@
-//! Versions and their order (Debian Policy 5.6.12).
+//! Debian versions and their ordering (Debian Policy 5.6.12).
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::cmp::Ordering;
@@ -24,7 +24,7 @@ use std::str::FromStr;
 pub struct Version {
     text: String,
     epoch: u32,
-    /// Where the upstream version begins and ends in `text`.
+    /// Start and end offsets of the upstream version in `text`.
     upstream: (usize, usize),
 }
 
@@ -42,7 +42,7 @@ impl Version {
         &self.text
     }
 
-    /// The epoch; 0 where none is written.
+    /// Returns the epoch, or 0 if there is none.
     #[must_use]
     pub const fn epoch(&self) -> u32 {
         self.epoch
@@ -53,7 +53,7 @@ impl Version {
         &self.text[self.upstream.0..self.upstream.1]
     }
 
-    /// The Debian revision; empty where none is written (which orders as `0`).
+    /// Returns the Debian revision, or an empty string (which sorts as `0`) if there is none.
     #[must_use]
     pub fn revision(&self) -> &str {
         self.text.get(self.upstream.1 + 1..).unwrap_or_default()
@@ -100,11 +100,12 @@ impl FromStr for Version {
     }
 }
 
-/// Orders one part as dpkg does: runs of non-digits and of digits in turn.
+/// Compares one part of a version like dpkg, alternating between runs of non-digits and digits.
 fn compare(left: &str, right: &str) -> Ordering {
     let (mut left, mut right) = (left.as_bytes(), right.as_bytes());
     while !left.is_empty() || !right.is_empty() {
-        // Non-digits, byte by byte; the end of the run weighs between '~' and everything else.
+        // Compare non-digits byte by byte. The end of a run sorts after '~' and before everything
+        // else.
         loop {
             let head = |bytes: &[u8]| bytes.first().copied().filter(|b| !b.is_ascii_digit());
             let (a, b) = (head(left), head(right));
@@ -116,7 +117,7 @@ fn compare(left: &str, right: &str) -> Ordering {
                 other => return other,
             }
         }
-        // Digits, as a number of any length.
+        // Compare digits as a number of arbitrary length.
         let number = |bytes: &mut &[u8]| {
             let len = bytes.iter().take_while(|b| b.is_ascii_digit()).count();
             let (digits, rest) = bytes.split_at(len);
@@ -157,7 +158,7 @@ impl PartialOrd for Version {
 }
 
 impl PartialEq for Version {
-    /// Equal in the order, which is not always equal as text.
+    /// Compares by version order, so equal versions may differ as text.
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn parts() {
+    fn splits_epoch_upstream_and_revision() {
         let version = v("2:1.2-3-4~bpo1");
         assert_eq!(version.epoch(), 2);
         assert_eq!(version.upstream(), "1.2-3");
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses() {
+    fn rejects_malformed_versions() {
         for bad in [
             "",
             ":1",
@@ -227,9 +228,9 @@ mod tests {
         }
     }
 
-    /// dpkg itself as judge, on every pair of a list of difficult versions.
+    /// Checks every pair from a list of tricky versions against dpkg.
     #[test]
-    fn dpkg_agrees() {
+    fn ordering_matches_dpkg() {
         let list = [
             "1",
             "1.0",
@@ -268,7 +269,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_order_is_total(a in VERSION, b in VERSION, c in VERSION) {
+        fn ordering_is_total(a in VERSION, b in VERSION, c in VERSION) {
             let (a, b, c) = (v(&a), v(&b), v(&c));
             prop_assert_eq!(a.cmp(&b), b.cmp(&a).reverse());
             prop_assert_eq!(a.cmp(&a), Ordering::Equal);

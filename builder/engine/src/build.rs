@@ -1,4 +1,4 @@
-//! From a recipe to its images: the list of verbs.
+//! Top-level steps of a build, from a recipe to its images.
 
 use crate::built::Built;
 use crate::checks::compare;
@@ -24,7 +24,7 @@ pub fn build(request: &Request) -> Result<Built, AnyError> {
     build_into(request, |private| keep_out_of_git(private, &request.events))
 }
 
-/// Builds the images; `private` is told what must not be committed when it is made.
+/// Builds the images, calling `private` for each newly created path that must not be committed.
 fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Built, AnyError> {
     let started = Instant::now();
     check_overlay(request)?;
@@ -84,7 +84,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     })
 }
 
-/// Writes the public keys of Secure Boot, for platforms that enrol them from outside.
+/// Writes the Secure Boot public keys, for platforms that enrol them externally.
 fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError> {
     let Some(keys) = assembly.boot_keys() else {
         return Ok(());
@@ -97,7 +97,8 @@ fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError
     Ok(())
 }
 
-/// Refuses overlay archives where no node wanted is a member: they are what makes a machine one.
+/// Rejects the overlay format if no selected node is a member, since an overlay archive only serves
+/// to make a machine a member.
 fn check_overlay(request: &Request) -> Result<(), AnyError> {
     let nodes = request.nodes();
     let has_member = nodes.iter().any(|node| node.member().is_some());
@@ -112,11 +113,11 @@ fn check_overlay(request: &Request) -> Result<(), AnyError> {
     Err(error.hint("build images instead, for example with `--format img`"))
 }
 
-/// The directory of the admin bundle in an output directory.
+/// Subdirectory of the output directory that holds the admin bundle.
 pub const ADMIN: &str = "admin";
 
-/// Writes the admin bundle into the output directory. Returns the paths of its files that are new or were
-/// others, of which machines elsewhere may have copies.
+/// Writes the admin bundle to the output directory. Returns the paths of new or changed files,
+/// since other machines may hold copies of them.
 pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<String>, AnyError> {
     let admin = request.composer(secret)?.admin()?;
     if !request.out.exists() {
@@ -138,7 +139,8 @@ pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<Stri
     Ok(new)
 }
 
-/// The disks of the nodes wanted, of a cluster whose secret is there. Nothing but the store is written.
+/// Returns the disks of the selected nodes. Requires an existing cluster secret and writes only to
+/// the store.
 pub fn node_disks(request: &Request) -> Result<Vec<NodeDisk<'_>>, AnyError> {
     let secret = request
         .secret()
@@ -146,8 +148,8 @@ pub fn node_disks(request: &Request) -> Result<Vec<NodeDisk<'_>>, AnyError> {
     disks(request, &secret, &JoinMode::Founds)
 }
 
-/// What the nodes wanted run after a build: the same as from its images, where `origin` is that of a
-/// new cluster.
+/// Returns the system that each selected node runs after a build. If `origin` is that of a new
+/// cluster, this matches the built images.
 pub fn systems(
     request: &Request,
     secret: &ClusterSecret,
@@ -172,7 +174,8 @@ fn disks<'a>(
     assembly.node_disks(&composer.with_origin(origin.clone()), secret)
 }
 
-/// Builds everything a second time from the inputs, looking nothing up, and compares.
+/// Rebuilds everything from the inputs, without cached results, and compares it with the first
+/// build.
 pub fn check(request: &Request, first: &Built) -> Result<(), AnyError> {
     let task = request
         .events

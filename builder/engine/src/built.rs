@@ -11,28 +11,27 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// A finished image, or another file in one of the formats.
+/// A built image or other output file.
 #[derive(Clone, Debug)]
 pub struct BuiltImage {
-    /// Whose it is, if it is one node's.
+    /// `None` if the file is shared by several nodes.
     pub owner: Option<OwningNode>,
     pub format: Format,
-    /// The file's name in the output directory.
+    /// File name in the output directory.
     pub name: String,
     pub path: PathBuf,
-    /// Its SHA-256.
     pub sha256: Digest,
-    /// Its size in bytes.
+    /// In bytes.
     pub size: u64,
     /// Allocated size in bytes, without the holes of the sparse file.
     pub content: u64,
-    /// Its block map, if it is an image that has one.
+    /// Path of the block map, for images that have one.
     pub block_map: Option<PathBuf>,
     /// Whether the file already existed with this content.
     pub unchanged: bool,
 }
 
-/// The node that a file is for.
+/// The node that a file belongs to.
 #[derive(Clone, Debug)]
 pub struct OwningNode {
     pub node: NodeName,
@@ -51,15 +50,15 @@ pub struct Built {
     pub recipe: Recipe,
     pub out: PathBuf,
     pub names: OutputNames,
-    /// The images and other files: by format, in the order of the recipe.
+    /// Images and other output files, grouped by format, in recipe order.
     pub images: Vec<BuiltImage>,
     /// The nodes by the Raspberry Pi models that their images boot, in words.
     pub boards: BTreeMap<String, Vec<NodeName>>,
     pub admin: PathBuf,
-    /// The secret's file, and whether this build made it.
+    /// Path of the secret file, and whether this build created it.
     pub secret: (PathBuf, bool),
     pub facts: ClusterSummary,
-    /// How many steps were done, and how many found.
+    /// Number of steps run and reused.
     pub steps: StepCount,
     pub took: Duration,
 }

@@ -1,8 +1,8 @@
-//! Many clusters, spread over workers that know nothing of each other.
+//! Distributes many clusters across independent workers.
 //!
-//! Each worker is told which part of how many it does. It finds its clusters from the recipes
-//! alone, always the same ones, and leaves a [`WorkerRecord`] of what it built; [`check`] tells from
-//! the records of all whether every cluster is there, once, and of the same recipes.
+//! Each worker is assigned a shard. It derives its clusters deterministically from the recipes and
+//! writes a [`WorkerRecord`] of what it built. [`check`] uses all the records to verify that every
+//! cluster was built exactly once, and from the same recipes.
 
 use crate::project::Project;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher, counted};
@@ -13,17 +13,17 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// The layout of records.
+/// Version of the record format.
 const FORMAT: u32 = 1;
-/// What a record's name begins with.
-const RECORD: &str = "fleet-";
-/// The checksums that a build leaves.
+/// File name prefix of worker records.
+const RECORD_PREFIX: &str = "fleet-";
+/// Name of the checksum file that a build writes.
 const SUMS: &str = "SHA256SUMS";
 
-/// A worker's part: the first of three is `1/3`.
+/// A worker's share of the fleet, such as `1/3` for the first of three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// Counted from 0.
+    /// Zero-based.
     index: usize,
     count: NonZeroUsize,
 }
@@ -33,7 +33,7 @@ pub struct Shard {
 pub struct ShardError(String);
 
 impl Shard {
-    /// All parts of so many.
+    /// Iterates over all `count` shards.
     pub fn all(count: NonZeroUsize) -> impl Iterator<Item = Self> {
         (0..count.get()).map(move |index| Self { index, count })
     }
@@ -64,11 +64,11 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// The recipes in a directory, or the one in a file. What is there only for others to extend is
-    /// not a cluster.
+    /// Loads the recipes in a directory, or a single recipe file. Base recipes that others extend
+    /// do not count as clusters.
     ///
     /// # Errors
-    /// When there are none, or two of one name; `find` says what is wrong with a recipe.
+    /// Fails if there are no recipes or two share a name. Errors from `find` are passed on.
     pub fn find(
         place: &Path,
         find: impl Fn(&str) -> Result<Project, AnyError>,
@@ -108,7 +108,8 @@ impl Fleet {
         &self.projects
     }
 
-    /// The clusters of a part, by name: the largest first, each to whom has the least so far.
+    /// Returns a shard's clusters, sorted by name. Clusters are assigned largest first, each to the
+    /// least loaded worker.
     #[must_use]
     pub fn part(&self, shard: Shard) -> Vec<&Project> {
         let sizes = self
@@ -122,7 +123,7 @@ impl Fleet {
             .collect()
     }
 
-    /// A digest of all recipes and locks: workers that have another one build another fleet.
+    /// Hashes all recipes and locks. Workers with different digests are building different fleets.
     fn digest(&self) -> io::Result<Digest> {
         let mut hasher = Hasher::new();
         for project in &self.projects {
@@ -135,10 +136,10 @@ impl Fleet {
         Ok(hasher.finish())
     }
 
-    /// Writes down what a worker built: `out` has a directory for each of its clusters.
+    /// Writes a worker's record. `out` must contain a directory for each of the worker's clusters.
     ///
     /// # Errors
-    /// When a cluster's checksums cannot be read, or the record not be written.
+    /// Fails if a cluster's checksums cannot be read or the record cannot be written.
     pub fn record(&self, shard: Shard, out: &Path) -> Result<PathBuf, AnyError> {
         let built = self.part(shard).into_iter().map(|project| {
             let sums = fs_err::read(out.join(project.name()).join(SUMS))?;
@@ -156,17 +157,17 @@ impl Fleet {
                 .collect(),
             built: built.collect::<io::Result<_>>()?,
         };
-        let path = out.join(format!("{RECORD}{}-of-{}.json", record.shard, record.of));
+        let path = out.join(format!("{RECORD_PREFIX}{}-of-{}.json", record.shard, record.of));
         let text = serde_json::to_vec_pretty(&record).map_err(io::Error::from)?;
         fs_err::write(&path, text)?;
         Ok(path)
     }
 }
 
-/// Which worker does each piece, of these sizes.
+/// Returns the worker assigned to each of `sizes`.
 fn spread(sizes: &[usize], workers: NonZeroUsize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..sizes.len()).collect();
-    // The sort is stable: of equal ones the first in the alphabet comes first.
+    // The sort is stable, so ties stay in alphabetical order.
     order.sort_by_key(|&piece| std::cmp::Reverse(sizes[piece]));
     let mut loads = vec![0; workers.get()];
     let mut whose = vec![0; sizes.len()];
@@ -179,41 +180,41 @@ fn spread(sizes: &[usize], workers: NonZeroUsize) -> Vec<usize> {
     whose
 }
 
-/// What a worker built.
+/// A record of the clusters that one worker built.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WorkerRecord {
     #[serde(rename = "imgbuild-fleet")]
     format: u32,
     plan: Digest,
-    /// Which part, counted from 1.
+    /// One-based.
     shard: usize,
     of: NonZeroUsize,
     /// The names of all clusters.
     all: BTreeSet<String>,
-    /// The digest of the checksums of each cluster that it built.
+    /// Digest of the checksum file of each cluster that this worker built.
     built: BTreeMap<String, Digest>,
 }
 
-/// A fleet that is whole.
+/// A fleet in which every cluster has been built.
 #[derive(Debug)]
 pub struct CompleteFleet {
     pub clusters: usize,
-    /// The checksums of all their files, by their paths in the directory.
+    /// Combined checksum file for all clusters, with paths relative to the output directory.
     pub sums: PathBuf,
 }
 
-/// Tells whether a directory, into which all workers' were put together, has every cluster of one fleet;
-/// writes the checksums of all their files.
+/// Checks that the merged output of all workers contains every cluster of one fleet, and writes a
+/// combined checksum file.
 ///
 /// # Errors
-/// The error names what is missing or of other recipes.
+/// Fails if anything is missing or was built from different recipes, and reports which.
 pub fn check(out: &Path) -> Result<CompleteFleet, AnyError> {
     let mut records = Vec::new();
     for entry in fs_err::read_dir(out)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if name.starts_with(RECORD) && name.ends_with(".json") {
+        if name.starts_with(RECORD_PREFIX) && name.ends_with(".json") {
             let text = fs_err::read(&path)?;
             let record: WorkerRecord = serde_json::from_slice(&text).map_err(|error| {
                 let doing = format!("{} is not a fleet record", path.display());
@@ -284,7 +285,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn parts_are_counted_from_one() {
+    fn shards_are_numbered_from_one() {
         let part = |text: &str| text.parse::<Shard>();
         assert_eq!(
             part("1/1"),
@@ -301,7 +302,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_worker_has_much_more_than_another(
+        fn load_is_balanced_across_workers(
             sizes in prop::collection::vec(1usize..8, 0..60),
             workers in 1usize..9,
         ) {

@@ -1,4 +1,4 @@
-//! From a recipe to disk images: what turns a request into results.
+//! The build engine, which turns a recipe into disk images.
 //!
 //! In the order of the data: [`project`] finds recipe, lock and secret and decides what to build, [`plan`]
 //! puts [`steps`] into a [`graph`] (pure), [`realise`] runs those whose results the store lacks, [`images`] puts layers
@@ -7,15 +7,16 @@
 //! [`install_check`] installs them before the lock is written, and [`checks`] compares results: with other
 //! builds, with upstream's programs, with what a shared cache gave.
 //!
-//! There is no command line here and no terminal: every option is a field of a plain struct
-//! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), work is reported through
-//! [`imgbuild_base::Events`], results are values ([`built::Built`]), and errors know what kind of
-//! failure they are ([`imgbuild_base::AnyError`]).
+//! This crate has no command line or terminal code. Options are plain structs
+//! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), progress is reported
+//! through [`imgbuild_base::Events`], results are returned as values ([`built::Built`]), and errors
+//! carry their failure kind ([`imgbuild_base::AnyError`]).
 //!
 //! # Example
 //!
-//! Builds the archive that makes a node of a machine with its own operating system. Recipe and lock
-//! are files; etcd comes from a mirror in a directory, so the network is not needed.
+//! Build the overlay archive that turns a machine with an existing operating system into a node.
+//! The recipe and lock are files and etcd comes from a local mirror directory, so no network is
+//! needed.
 //!
 //! ```
 //! use imgbuild_base::Events;

@@ -15,24 +15,25 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
-/// The caller's choice of store, network and threads.
+/// Options for the store, network access and threads.
 #[derive(Clone, Debug, Default)]
 pub struct ResourceOptions {
-    /// The store's directory; the user's cache when none is given.
+    /// Store directory. Defaults to the user's cache directory.
     pub store: Option<PathBuf>,
     /// Debian mirrors to try first: URLs or directories.
     pub mirrors: Vec<String>,
     /// Debian mirrors from the user's settings, tried after those of the environment.
     pub user_mirrors: Vec<String>,
-    /// Where etcd's release archives are, laid out as upstream's download site; upstream's when
-    /// none is given.
+    /// Mirror of etcd's release archives, laid out like upstream's download site. Defaults to
+    /// upstream.
     pub etcd_mirror: Option<String>,
-    /// Whether nothing may be taken from the network.
+    /// Whether network access is forbidden.
     pub offline: bool,
     /// The number of worker threads; one per processor by default.
     pub jobs: Option<NonZeroUsize>,
     pub cache: Option<Arc<Cache>>,
-    /// Whether only clusters' own parts are made here, and everything else has to be there.
+    /// Whether to build only cluster-specific parts, and require everything else from the store or
+    /// a cache.
     pub only_own: bool,
 }
 
@@ -41,28 +42,28 @@ pub struct ResourceOptions {
 pub struct Resources {
     /// The store of inputs and results.
     pub store: Store,
-    /// A second store to take inputs from before they are fetched.
+    /// A second store to check for inputs before fetching them.
     pub inputs: Option<Store>,
     pub fetcher: Arc<Fetcher>,
     /// Debian's mirrors, in the order in which they are tried.
     pub mirrors: Vec<Mirror>,
-    /// The addresses of the recipe's other repositories, by their names.
+    /// URLs of the recipe's third-party repositories, by name.
     pub repositories: BTreeMap<String, Location>,
-    /// Where etcd's releases are downloaded from.
+    /// Download locations of etcd releases.
     pub etcd: Locations,
-    /// Whether the network must not be used.
+    /// Whether network access is forbidden.
     pub offline: bool,
     pub jobs: NonZeroUsize,
-    /// What other machines have built; nothing is asked there when the network must not be used.
+    /// Shared cache of results built on other machines. Not used when offline.
     pub cache: Option<Arc<Cache>>,
-    /// Whether nothing may be made here that a cache could have.
+    /// Whether building cacheable results locally is forbidden.
     pub only_own: bool,
     snapshot_note: Arc<Once>,
 }
 
 impl Resources {
-    /// Opens the store and settles where things come from. `snapshot` is the time of the
-    /// snapshot archive that serves as the last resort.
+    /// Opens the store and resolves the download sources. `snapshot` is the time to use with the
+    /// snapshot archive, the mirror of last resort.
     pub fn new(
         options: &ResourceOptions,
         recipe: &Recipe,
@@ -73,7 +74,7 @@ impl Resources {
             .jobs
             .or_else(|| std::thread::available_parallelism().ok())
             .unwrap_or(NonZeroUsize::MIN);
-        // Fails only when a pool was set up before, which has as many threads.
+        // This only fails if the pool was already set up, with the same number of threads.
         let _ = rayon::ThreadPoolBuilder::new()
             .num_threads(jobs.get())
             .build_global();
@@ -136,8 +137,8 @@ impl Resources {
         Ok(self)
     }
 
-    /// The same with an empty store at `path`, whose inputs come from this one, and without a cache:
-    /// everything is created again.
+    /// Returns a copy with an empty store at `path` and no cache, so that everything is rebuilt.
+    /// Inputs are taken from the current store.
     pub fn with_empty_store(&self, path: &Path, events: &Events) -> Result<Self, AnyError> {
         Ok(Self {
             store: open_store(path, events)?,
@@ -148,8 +149,8 @@ impl Resources {
         })
     }
 
-    /// A copy of an input in the store that a second build takes its inputs from. One that is
-    /// damaged there is not available.
+    /// Copies an input from the original store into a second build's store. A corrupt input counts
+    /// as missing.
     pub(crate) fn copy_of_input(
         &self,
         expected: &ExpectedObject<'_>,
@@ -188,12 +189,12 @@ impl Resources {
         });
     }
 
-    /// The addresses of a file of Debian's archive.
+    /// Returns the candidate URLs of a file in the Debian archive.
     pub fn debian(&self, archive: Archive, path: &str) -> Result<Vec<Location>, LocationError> {
         mirrors::candidates(&self.mirrors, archive, [path])
     }
 
-    /// The addresses of a file that mirrors have at one of several paths.
+    /// Returns the candidate URLs of a file that may be at any of `paths`.
     pub fn debian_any(
         &self,
         archive: Archive,
@@ -203,8 +204,8 @@ impl Resources {
     }
 }
 
-/// The store's directory: the option, or the user's cache directory (XDG Base Directory
-/// Specification).
+/// Returns the store directory: `option` if set, otherwise one in the user's cache directory (XDG
+/// Base Directory Specification).
 pub fn store_path(option: Option<&Path>) -> Result<PathBuf, AnyError> {
     let absolute = |name: &str| {
         std::env::var_os(name)
@@ -222,7 +223,7 @@ pub fn store_path(option: Option<&Path>) -> Result<PathBuf, AnyError> {
         })
 }
 
-/// A store that cannot be written to still serves a build that needs nothing new.
+/// Opens the store. A read-only store is enough for a build that needs nothing new.
 fn open_store(path: &Path, events: &Events) -> Result<Store, AnyError> {
     Store::open(path, events).map_err(|error| {
         Failure::Storage
@@ -256,7 +257,7 @@ fn mirrors(
     mirrors::mirrors(&config)
 }
 
-/// A directory may be given relative to the working directory.
+/// Makes a mirror directory absolute. URLs are left unchanged.
 fn absolute(text: &str) -> String {
     if text.contains("://") {
         return text.to_owned();

@@ -7,13 +7,13 @@ use imgbuild_golang::{BuildInfo, GoVersion, H1};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The programs every source has to give.
+/// The binaries that every source must provide.
 pub const PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 
-/// The time of programs that name none: that of the files in Go's modules, 1980-01-01.
+/// Fallback timestamp for binaries without one: 1980-01-01, the timestamp of files in Go modules.
 const UNDATED: Epoch = Epoch::from_u32(315_532_800);
 
-/// What binaries were made from. It holds nothing that differs between two builds of one lock.
+/// Provenance of the binaries. Identical across builds from the same lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "source", rename_all = "lowercase")]
 pub enum BinaryOrigin {
@@ -28,7 +28,7 @@ pub enum BinaryOrigin {
         go: GoVersion,
         /// SHA-256 of the bundle of modules, as in the lock.
         modules: Digest,
-        /// Every module compiled in, `path version`, and its hash in go.sum.
+        /// Maps each compiled-in module (`path version`) to its go.sum hash.
         module_hashes: BTreeMap<String, H1>,
     },
     Debian {
@@ -65,8 +65,8 @@ pub enum BinariesError {
 }
 
 impl EtcdBinaries {
-    /// Takes programs by name and checks each. Only Debian's may need the system's libraries,
-    /// which their packages' dependencies bring.
+    /// Validates binaries, keyed by name. Only Debian's may be dynamically linked, since their
+    /// package dependencies provide the libraries.
     pub fn new(
         arch: Arch,
         programs: BTreeMap<String, Bytes>,
@@ -78,7 +78,7 @@ impl EtcdBinaries {
         Self::from_hashed(arch, hashed.collect(), origin)
     }
 
-    /// As [`Self::new`], for programs whose digests are known.
+    /// Like [`Self::new`], but for binaries that are already hashed.
     pub fn from_hashed(
         arch: Arch,
         mut programs: BTreeMap<String, Body>,
@@ -110,27 +110,26 @@ impl EtcdBinaries {
         })
     }
 
-    /// The machine they are for.
+    /// Returns the target architecture.
     #[must_use]
     pub const fn arch(&self) -> Arch {
         self.arch
     }
 
-    /// What they were made from.
     #[must_use]
     pub const fn origin(&self) -> &BinaryOrigin {
         &self.origin
     }
 
-    /// Each program's name and content, in the order of [`PROGRAMS`].
+    /// Iterates over each binary's name and contents, in the order of [`PROGRAMS`].
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &Bytes)> {
         self.programs
             .iter()
             .map(|(name, body)| (*name, body.bytes()))
     }
 
-    /// A time that follows from the programs alone, and so changes with them only: that of the newest
-    /// commit that they are made of, as far as their build information tells.
+    /// Returns the time of the newest commit recorded in the binaries' build information. It
+    /// depends only on the binaries, so it changes only when they do.
     #[must_use]
     pub fn time(&self) -> Epoch {
         let programs = self.iter();
@@ -139,7 +138,7 @@ impl EtcdBinaries {
         newest.unwrap_or(UNDATED)
     }
 
-    /// The note of their origin: JSON with the source and each program's SHA-256.
+    /// Renders the origin note: JSON with the source and the SHA-256 of each binary.
     #[must_use]
     pub fn note(&self) -> String {
         #[derive(Serialize)]
@@ -157,14 +156,14 @@ impl EtcdBinaries {
                 .map(|(name, body)| (*name, body.digest()))
                 .collect(),
         };
-        // Maps with text keys and plain values: it is empty that JSON cannot hold.
+        // Serialization cannot fail: there are only string-keyed maps and plain values.
         serde_json::to_string_pretty(&note).map_or_else(|error| error.to_string(), |t| t + "\n")
     }
 
     /// The programs in `dir` (0755) and the note at [`EtcdNote::PATH`], all of root's and of time `epoch`.
     ///
     /// # Errors
-    /// [`PathError`] never in practice: it needs a `dir` whose name is too long.
+    /// Returns [`PathError`] only if `dir` is too long, which does not happen in practice.
     pub fn layer_tree(&self, dir: &TreePath, epoch: Epoch) -> Result<Tree, PathError> {
         let mut tree = Tree::new();
         for (name, body) in &self.programs {
@@ -201,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_layer_holds_programs_and_their_origin() {
+    fn layer_contains_binaries_and_origin_note() {
         let binaries =
             EtcdBinaries::new(Arch::Arm64, programs(Arch::Arm64, true), origin()).unwrap();
         let dir = TreePath::new("usr/local/bin").unwrap();
@@ -221,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_missing_and_dynamic_programs_are_refused() {
+    fn rejects_invalid_missing_and_dynamic_binaries() {
         let new = |arch, programs| {
             EtcdBinaries::new(arch, programs, origin())
                 .map(|_| ())

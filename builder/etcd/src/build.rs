@@ -1,10 +1,9 @@
-//! What to ask of the Go compiler for a version of etcd.
+//! Go build inputs for a version of etcd.
 //!
-//! Each of etcd's programs is its own module on Go's module proxy; the newest Go that one of the
-//! three names in its `toolchain` line is the one upstream builds the release with. `etcd
-//! --version` prints the version from a constant in the code. The commit that upstream's own build
-//! adds at link time is not part of a module, so it stays at the text the code itself has for that
-//! case.
+//! Each etcd binary is a separate module on the Go module proxy. Upstream builds a release with the
+//! newest Go version in the three modules' `toolchain` lines. `etcd --version` prints the version
+//! from a constant in the code. The commit that upstream injects at link time is not part of any
+//! module, so it keeps the code's placeholder value.
 
 use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries};
 use imgbuild_base::{Arch, EtcdVersion};
@@ -12,17 +11,17 @@ use imgbuild_golang::{Compiled, GoLock, ResolveRequest};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The path of the main module that selects etcd's modules; it is never published.
+/// Path of the synthetic main module that requires etcd's modules. It is never published.
 const MAIN: &str = "imgbuild.invalid/etcd";
 
-/// The programs' names and their packages, which are modules too.
+/// Binary names and their packages, each of which is also a module.
 const PACKAGES: [(&str, &str); 3] = [
     ("etcd", "go.etcd.io/etcd/server/v3"),
     ("etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
     ("etcdutl", "go.etcd.io/etcd/etcdutl/v3"),
 ];
 
-/// A version of etcd and all that decides what is compiled.
+/// An etcd version and everything that determines the compiler's output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BuildLock {
@@ -30,7 +29,7 @@ pub struct BuildLock {
     pub go: GoLock,
 }
 
-/// The modules of a version, for [`request`].
+/// Returns the modules of a version, for [`request`].
 #[must_use]
 pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
     let mut modules: Vec<_> = PACKAGES
@@ -41,7 +40,7 @@ pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
     modules
 }
 
-/// What to lock for these [`modules`].
+/// Builds the request that locks these [`modules`].
 #[must_use]
 pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
     ResolveRequest {
@@ -56,7 +55,7 @@ pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
 }
 
 impl BuildLock {
-    /// Where binaries made from this lock come from.
+    /// Returns the origin of binaries built from this lock.
     #[must_use]
     pub fn origin(&self) -> BinaryOrigin {
         BinaryOrigin::Build {
@@ -71,7 +70,7 @@ impl BuildLock {
         }
     }
 
-    /// Checks what the compiler made.
+    /// Validates the compiler's output.
     pub fn binaries(&self, arch: Arch, compiled: Compiled) -> Result<EtcdBinaries, BinariesError> {
         let programs: BTreeMap<_, _> = compiled
             .programs
@@ -87,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_request_names_every_program() {
+    fn request_includes_every_binary() {
         let modules = modules(EtcdVersion::new(3, 6, 16));
         let request = request(&modules);
         assert!(

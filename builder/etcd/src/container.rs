@@ -1,8 +1,8 @@
-//! etcd's programs as a container image, with the small image that holds a pod together.
+//! Container images for etcd and for the pod's pause container.
 //!
-//! Both are made here, so that a node asks no registry. The programs need nothing but the
-//! kernel, so that the image has nothing but them; Debian's, which need Debian's libraries,
-//! cannot be in it.
+//! Both images are built here, so nodes never contact a registry. The binaries depend only on the
+//! kernel, so the image contains nothing else. Debian's binaries need Debian's libraries and cannot
+//! be used.
 
 use crate::binaries::EtcdBinaries;
 use crate::elf::{self, ElfError};
@@ -10,22 +10,21 @@ use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, PathError, Tree, TreePath};
 use imgbuild_formats::oci::{self, ImageReference, OciError, OciImage, ReferenceError};
 
-/// The directory of images that come with the system, as distributions have it; storage.conf
-/// names it.
+/// The conventional directory for images shipped with the system. Referenced in storage.conf.
 pub const STORE: &str = "usr/lib/containers/storage";
 
-/// The directory above [`STORE`], in which there is nothing else.
+/// The parent of [`STORE`], which contains nothing else.
 pub const STORE_HOME: &str = "usr/lib/containers";
 
-/// The image that holds a pod together; containers.conf names it.
+/// The pod's pause image. Referenced in containers.conf.
 pub const PAUSE: &str = "localhost/pause:1";
 
-/// The Debian package whose program does nothing but wait and reap, and where it is.
+/// The Debian package that provides the pause binary, which only waits and reaps children.
 pub const PAUSE_PACKAGE: &str = "catatonit";
-/// The program of [`PAUSE_PACKAGE`].
+/// Path of the binary in [`PAUSE_PACKAGE`].
 pub const PAUSE_PROGRAM: &str = "usr/bin/catatonit";
 
-/// Where the programs are in etcd's image.
+/// Directory of the binaries in etcd's image.
 const BIN: &str = "usr/local/bin";
 
 #[derive(Debug, thiserror::Error)]
@@ -50,8 +49,7 @@ pub enum ContainerError {
     Image(#[from] OciError),
 }
 
-/// The store with etcd's image, called `name`, and the one around `pause`, the program that
-/// waits.
+/// Builds the image store, with etcd's image tagged `name` and a pause image that runs `pause`.
 pub fn store(
     binaries: &EtcdBinaries,
     pause: &Bytes,
@@ -79,7 +77,7 @@ pub fn store(
     };
     let images = [
         image(name, root, &["/usr/local/bin/etcd"]),
-        // catatonit -P only waits, and reaps what it is left with.
+        // catatonit -P only waits and reaps orphaned processes.
         image(PAUSE.parse()?, waiting, &["/pause", "-P"]),
     ];
     Ok(oci::store(&images, &TreePath::new(STORE)?, epoch)?)
@@ -124,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn both_images_are_in_the_store() {
+    fn store_contains_both_images() {
         let tree = made(true, Arch::Arm64).unwrap();
         let index = tree.file(&format!("{STORE}/overlay-images/images.json"));
         let index: serde_json::Value = serde_json::from_slice(index.unwrap()).unwrap();
@@ -135,16 +133,16 @@ mod tests {
     }
 
     #[test]
-    fn programs_must_stand_alone() {
+    fn binaries_must_be_static_and_match_the_architecture() {
         let error = made(false, Arch::Arm64).unwrap_err();
         assert!(matches!(error, ContainerError::Dynamic(_)), "{error}");
         let error = made(true, Arch::Amd64).unwrap_err();
         assert!(matches!(error, ContainerError::Arch { .. }), "{error}");
     }
 
-    /// What podman is configured with on a node, and what is made here, have the same names.
+    /// The node's podman configuration uses the same names as this module.
     #[test]
-    fn configuration_names_what_is_made() {
+    fn podman_config_matches_image_and_store_names() {
         let containers = include_str!("../../../overlays/etcd/containers.conf");
         assert!(containers.contains(&format!("infra_image = \"{PAUSE}\"")));
         let storage = include_str!("../../../overlays/etcd/storage.conf");

@@ -1,5 +1,5 @@
-//! Debian's packages of etcd: `etcd-server` has etcd and (from Debian 13 on) etcdutl,
-//! `etcd-client` has etcdctl, all in `/usr/bin` and linked against the system's libc.
+//! Debian's etcd packages. `etcd-server` contains etcd and, since Debian 13, etcdutl; `etcd-client`
+//! contains etcdctl. All are in `/usr/bin` and link against the system libc.
 
 use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
 use imgbuild_base::{Arch, Digest, Tree};
@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 /// The packages to install.
 pub const PACKAGES: [&str; 2] = ["etcd-server", "etcd-client"];
 
-/// The directory of the programs.
+/// Directory of the binaries.
 pub const DIRECTORY: &str = "usr/bin";
 
-/// Takes the programs from the tree of the unpacked packages. `packages` are their names with
-/// `=version`, and the digests of the package files.
+/// Extracts the binaries from the tree of unpacked packages. `packages` maps each `name=version` to
+/// the digest of its package file.
 ///
 /// # Errors
-/// [`BinariesError`] when one is missing or for another machine.
+/// Returns [`BinariesError`] if a binary is missing or has the wrong architecture.
 pub fn binaries(
     tree: &Tree,
     arch: Arch,
@@ -38,7 +38,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta, TreePath};
 
     #[test]
-    fn programs_are_found_in_usr_bin() {
+    fn finds_binaries_in_usr_bin() {
         let mut tree = Tree::new();
         for name in PROGRAMS {
             let path = TreePath::new(&format!("usr/bin/{name}")).unwrap();

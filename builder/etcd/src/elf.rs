@@ -1,19 +1,19 @@
-//! For which machine an ELF program is, and whether it needs a loader.
+//! Detects an ELF executable's architecture and whether it needs a dynamic loader.
 
 use imgbuild_base::Arch;
 use object::elf::{FileHeader32, FileHeader64, PT_INTERP};
 use object::read::elf::{FileHeader, ProgramHeader as _};
 use object::{FileKind, LittleEndian};
 
-/// What an executable says of itself.
+/// Properties read from an executable's headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Executable {
     pub arch: Arch,
-    /// It names no program interpreter: it runs without the system's libraries.
+    /// Whether it has no program interpreter, and so runs without system libraries.
     pub is_static: bool,
 }
 
-/// Why bytes are not an executable for one of our machines.
+/// The input is not an executable for a supported architecture.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ElfError {
     #[error("not an ELF executable, or truncated")]
@@ -63,7 +63,7 @@ pub(crate) mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// The smallest file that passes for a program of `arch`.
+    /// Builds a minimal file that parses as an executable for `arch`.
     pub(crate) fn program(arch: Arch, is_static: bool) -> Vec<u8> {
         let (class, machine, table, fields, entry) = match arch {
             Arch::Amd64 => (2, 62_u16, 64_u8, (32, 54), 56),
@@ -81,7 +81,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn tells_machines_and_loaders_apart() {
+    fn detects_architecture_and_static_linking() {
         for arch in Arch::ALL {
             for is_static in [true, false] {
                 let found = inspect(&program(arch, is_static));
@@ -98,7 +98,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn this_very_test_needs_a_loader() {
+    fn test_binary_is_detected_as_dynamic() {
         let own = std::env::current_exe().unwrap();
         let found = inspect(&fs_err::read(own).unwrap());
         if cfg!(all(target_arch = "x86_64", target_env = "gnu")) {
@@ -116,7 +116,7 @@ pub(crate) mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_panic(mut bytes in proptest::collection::vec(any::<u8>(), 0..128), cut in 0_usize..120) {
+        fn arbitrary_bytes_never_panic(mut bytes in proptest::collection::vec(any::<u8>(), 0..128), cut in 0_usize..120) {
             let _ = inspect(&bytes);
             let head = program(Arch::Armhf, true);
             bytes.splice(..cut.min(bytes.len()), head[..cut].iter().copied());

@@ -1,14 +1,13 @@
-//! Where etcd's binaries come from: upstream's release, our own cross-compilation, or
-//! Debian's packages.
+//! Sources of etcd binaries: upstream releases, our own cross-compilation, or Debian packages.
 //!
 //! Each ends in the same [`EtcdBinaries`]: etcd, etcdctl and
 //! etcdutl for one architecture, checked to be programs of that architecture, with a
 //! [`BinaryOrigin`] that says what they were made from. [`EtcdBinaries::layer_tree`] lays them out.
 //!
-//! - [`release`]: upstream's archives, at two locations, pinned by SHA-256.
+//! - [`release`]: upstream's archives, hosted at two locations and pinned by SHA-256.
 //! - [`build`]: what to ask of [`imgbuild_golang`] for a given version.
-//! - [`reproduce`]: upstream's programs held against ones built as upstream builds them.
-//! - [`debian`]: the names of Debian's packages and what must be in them.
+//! - [`reproduce`]: compares upstream's binaries with ones rebuilt the same way.
+//! - [`debian`]: the names and required contents of Debian's packages.
 
 mod binaries;
 pub mod build;

@@ -1,8 +1,8 @@
 //! Upstream's release archives.
 //!
-//! Each release has, at two locations, `etcd-vX-linux-<arch>.tar.gz` and a `SHA256SUMS` over
-//! all archives. They are not signed: when locking, the sum is taken from `SHA256SUMS` over
-//! TLS; from then on only the digest in the lock counts, and any location will do.
+//! Each release publishes `etcd-vX-linux-<arch>.tar.gz` and a `SHA256SUMS` covering all archives,
+//! at two locations. Neither is signed. Locking reads the checksum from `SHA256SUMS` over TLS;
+//! after that only the digest in the lock is trusted, so any location works.
 
 use crate::binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
 use bytes::Bytes;
@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// The largest program that is taken from an archive, in bytes; today's are below 30 MiB.
-const LARGEST: u64 = 256 << 20;
+/// Maximum size of a binary extracted from an archive, in bytes. Current ones are under 30 MiB.
+const MAX_BINARY_SIZE: u64 = 256 << 20;
 
-/// Where upstream's releases are: addresses under which there is a directory per tag.
+/// Base URLs of upstream's releases, each with one directory per tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locations(Vec<String>);
 
@@ -24,14 +24,13 @@ pub struct Locations(Vec<String>);
 #[serde(deny_unknown_fields)]
 pub struct ReleaseLock {
     pub version: EtcdVersion,
-    /// SHA-256 of the archive of each architecture.
+    /// SHA-256 of each architecture's archive.
     pub archives: BTreeMap<Arch, Digest>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinnedArchive {
     pub name: String,
-    /// Its SHA-256.
     pub sha256: Digest,
 }
 
@@ -48,7 +47,7 @@ pub enum EtcdReleaseError {
          Go's modules) or source = \"debian\""
     )]
     Unreachable { version: EtcdVersion, tried: String },
-    /// `SHA256SUMS` is not what it should be.
+    /// `SHA256SUMS` is malformed or incomplete.
     #[error("etcd {version}'s SHA256SUMS: {why}")]
     Sums { version: EtcdVersion, why: String },
     #[error("the lock has no etcd {version} archive for {arch}: lock the recipe again")]
@@ -76,14 +75,14 @@ impl Locations {
         ])
     }
 
-    /// Others, tried in order: a mirror laid out as upstream's.
+    /// Uses custom locations, tried in order. Each must mirror upstream's layout.
     #[must_use]
     pub fn at(bases: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let trim = |base: String| base.trim_end_matches('/').to_owned();
         Self(bases.into_iter().map(|base| trim(base.into())).collect())
     }
 
-    /// The addresses of one file of a release.
+    /// Returns the candidate URLs of a release file.
     #[must_use]
     pub fn urls(&self, version: EtcdVersion, file: &str) -> Vec<String> {
         let tag = version.tag();
@@ -92,10 +91,10 @@ impl Locations {
     }
 }
 
-/// The file name of the archive for an architecture.
+/// Returns the archive's file name for an architecture.
 ///
 /// # Errors
-/// [`EtcdReleaseError::NoArchive`] for 32-bit ARM.
+/// Returns [`EtcdReleaseError::NoArchive`] for 32-bit ARM.
 pub fn archive_name(version: EtcdVersion, arch: Arch) -> Result<String, EtcdReleaseError> {
     match arch {
         Arch::Amd64 | Arch::Arm64 => Ok(format!("etcd-v{version}-linux-{}.tar.gz", arch.goarch())),
@@ -103,8 +102,8 @@ pub fn archive_name(version: EtcdVersion, arch: Arch) -> Result<String, EtcdRele
     }
 }
 
-/// Pins the archives of a version for some architectures by upstream's `SHA256SUMS`, which is
-/// fetched into the existing directory `scratch`.
+/// Pins a version's archives for the given architectures using upstream's `SHA256SUMS`, which is
+/// downloaded into the existing directory `scratch`.
 pub fn resolve(
     version: EtcdVersion,
     arches: &[Arch],
@@ -144,7 +143,7 @@ pub fn resolve(
     })
 }
 
-/// Reads the output of sha256sum: 64 digits, two spaces (or a space and `*`), a name.
+/// Parses sha256sum output: 64 hex digits, two spaces (or a space and `*`), and a name.
 fn parse_sums(
     version: EtcdVersion,
     text: &str,
@@ -178,10 +177,7 @@ fn parse_sums(
 }
 
 impl ReleaseLock {
-    /// The archive for an architecture.
-    ///
-    /// # Errors
-    /// [`EtcdReleaseError`] when there is none.
+    /// Returns the pinned archive for an architecture.
     pub fn archive(&self, arch: Arch) -> Result<PinnedArchive, EtcdReleaseError> {
         let version = self.version;
         let name = archive_name(version, arch)?;
@@ -190,8 +186,8 @@ impl ReleaseLock {
         Ok(PinnedArchive { name, sha256 })
     }
 
-    /// Checks an archive and takes the programs out of it. Documentation is passed over;
-    /// anything else in it is refused.
+    /// Verifies an archive and extracts the binaries. Documentation is skipped, and any other entry
+    /// is rejected.
     pub fn unpack(&self, arch: Arch, bytes: &[u8]) -> Result<EtcdBinaries, EtcdReleaseError> {
         let PinnedArchive {
             name: archive,
@@ -215,7 +211,7 @@ impl ReleaseLock {
     }
 }
 
-/// The programs in an archive whose one directory is named as the archive is.
+/// Extracts the binaries from an archive with a single top-level directory named after it.
 fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, EtcdReleaseError> {
     let refuse = |why: String| EtcdReleaseError::Archive {
         archive: archive.to_owned(),
@@ -242,10 +238,10 @@ fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, Etcd
                 if Path::new(file).extension().is_some_and(|end| end == "md") => {}
             (tar::EntryType::Regular, [file]) if PROGRAMS.contains(file) => {
                 let mut program = Vec::new();
-                let mut limited = entry.take(LARGEST + 1);
+                let mut limited = entry.take(MAX_BINARY_SIZE + 1);
                 limited.read_to_end(&mut program).map_err(broken)?;
-                if program.len() as u64 > LARGEST {
-                    return Err(refuse(format!("{name} is larger than {LARGEST} bytes")));
+                if program.len() as u64 > MAX_BINARY_SIZE {
+                    return Err(refuse(format!("{name} is larger than {MAX_BINARY_SIZE} bytes")));
                 }
                 if programs
                     .insert((*file).to_owned(), program.into())
@@ -296,7 +292,7 @@ mod tests {
             header.set_entry_type(kind);
             header.set_mode(0o755);
             header.set_size(body.len() as u64);
-            // Written raw: the library itself refuses some of the names below.
+            // Write the name directly, because the tar crate rejects some of the names below.
             header.as_gnu_mut().unwrap().name[..name.len()].copy_from_slice(name.as_bytes());
             header.set_cksum();
             tar.append(&header, &body[..]).unwrap();
@@ -312,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_is_unpacked() {
+    fn unpacks_a_release() {
         let bytes = archive(&[]);
         let binaries = lock(&bytes).unpack(Arch::Arm64, &bytes).unwrap();
         assert_eq!(binaries.iter().count(), 3);
@@ -320,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_belong_is_refused() {
+    fn rejects_unexpected_entries() {
         for (name, kind) in [
             (&*format!("{TOP}/../etcd"), EntryType::Regular),
             ("other/etcd", EntryType::Regular),
@@ -340,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_pinned_archive_of_the_right_machine_is_taken() {
+    fn accepts_only_the_pinned_archive_for_the_architecture() {
         let bytes = archive(&[]);
         let error = lock(b"")
             .unpack(Arch::Arm64, &bytes)
@@ -367,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn the_second_location_is_asked_when_the_first_is_silent() {
+    fn falls_back_to_the_second_location() {
         let dir = tempfile::tempdir().unwrap();
         let digest = Digest::of(b"archive");
         let fetch = |url: &str, to: &Path| {
@@ -398,19 +394,19 @@ mod tests {
     }
 
     #[test]
-    fn locations_are_laid_out_as_upstreams() {
+    fn custom_locations_use_the_upstream_layout() {
         let urls = Locations::at(["http://mirror/etcd/"]).urls(EtcdVersion::new(3, 6, 16), "x");
         assert_eq!(urls, ["http://mirror/etcd/v3.6.16/x"]);
     }
 
     proptest! {
         #[test]
-        fn any_sums_are_read_or_refused(text in "([0-9a-f]{62,65}[ *]{1,3}[a-z./]{0,5}\n){0,3}.{0,20}") {
+        fn checksum_parser_never_panics(text in "([0-9a-f]{62,65}[ *]{1,3}[a-z./]{0,5}\n){0,3}.{0,20}") {
             let _ = parse_sums(EtcdVersion::new(3, 6, 16), &text);
         }
 
         #[test]
-        fn any_bytes_are_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn rejects_arbitrary_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             prop_assert!(lock(&bytes).unpack(Arch::Arm64, &bytes).is_err());
         }
     }

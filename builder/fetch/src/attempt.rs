@@ -1,9 +1,9 @@
-//! One attempt to get a file from one place.
+//! A single attempt to fetch a file from one location.
 
 use crate::error::MirrorFault;
 use std::io;
 
-/// How an attempt ends badly: by the place's fault, or by ours.
+/// A failed attempt, caused either by the mirror or by the local sink.
 pub(crate) enum AttemptError {
     Fault(MirrorFault),
     Sink(io::Error),

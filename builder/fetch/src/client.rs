@@ -1,5 +1,5 @@
-//! The HTTP client, made when the network is first needed: reading the machine's CA certificates
-//! takes longer than all the rest of a build that finds everything in the store.
+//! The HTTP client, created on first use. Loading the system's CA certificates takes longer than an
+//! entire fully cached build.
 
 use crate::error::MirrorFault;
 use crate::options::FetchOptions;
@@ -8,7 +8,7 @@ use reqwest::Client;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// One client for all downloads, or why there is none.
+/// The client shared by all downloads, or the error from creating it.
 #[derive(Default)]
 pub(crate) struct LazyClient(OnceLock<Result<Client, String>>);
 
@@ -30,12 +30,12 @@ fn build(options: &FetchOptions, events: &Events) -> Result<Client, String> {
         Client::builder()
             .user_agent(options.user_agent.clone())
             .connect_timeout(options.connect_timeout)
-            // They are followed one by one, so that each can be judged.
+            // Redirects are followed manually so that each one can be validated.
             .redirect(reqwest::redirect::Policy::none())
             .tcp_keepalive(Duration::from_secs(30))
     };
     client().build().or_else(|error| {
-        // A machine without CA certificates can still use http: hashes are what counts.
+        // Without CA certificates, plain http still works, since integrity comes from the hashes.
         let built = client().tls_certs_only([]).build();
         if built.is_ok() {
             events.warn(format!(

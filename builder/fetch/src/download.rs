@@ -1,4 +1,4 @@
-//! One file: its places, in order and again, until the right bytes have come.
+//! Downloads one file, trying its locations in order and retrying until the content is correct.
 
 use crate::attempt::AttemptError;
 use crate::client::LazyClient;
@@ -17,10 +17,10 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-/// How often one place may break off in one round as long as each time enough came.
-const RESUMES: u32 = 20;
+/// Maximum number of resumes per location and round, provided each attempt makes enough progress.
+const MAX_RESUMES: u32 = 20;
 
-/// What every download shares.
+/// State shared by all downloads.
 pub(crate) struct DownloadContext {
     pub(crate) client: LazyClient,
     pub(crate) options: FetchOptions,
@@ -30,8 +30,8 @@ pub(crate) struct DownloadContext {
     pub(crate) throttles: Throttles,
 }
 
-/// Servers to which there was no connection in any round of some file. They are asked for each other file
-/// once, without waiting for them again: a machine without a network would wait for every package.
+/// Servers that were unreachable in every round for some file. Later files try them once without
+/// retrying, so an offline machine does not wait for every package.
 #[derive(Default)]
 pub(crate) struct Unreachable(Mutex<BTreeSet<String>>);
 
@@ -40,27 +40,27 @@ impl Unreachable {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the place may have the file later, after this fault.
+    /// Whether retrying the location may succeed after this fault.
     fn may_recover(&self, place: &Location, fault: &MirrorFault) -> bool {
         let is_known = matches!(fault, MirrorFault::Connect(_))
             && place
                 .server()
                 .is_some_and(|server| self.servers().contains(&server));
-        // Throttled places have their own schedule.
-        fault.is_passing() && !fault.is_throttled() && !is_known
+        // Throttled locations are retried on a separate schedule.
+        fault.is_transient() && !fault.is_throttled() && !is_known
     }
 }
 
-/// A file that is looked for.
+/// A file to download.
 pub(crate) struct DownloadRequest<'a> {
     pub(crate) what: &'a str,
     pub(crate) places: &'a [Location],
     pub(crate) length: Length,
-    /// Whether its digest is known: only then may it be put together from several answers.
+    /// Whether the digest is known. Only then may the file be assembled from several responses.
     pub(crate) pinned: bool,
 }
 
-/// What is known of the places of one file.
+/// Attempt count and last fault for each location of a file.
 struct MirrorHistory(Vec<(Location, u32, Option<MirrorFault>)>);
 
 impl MirrorHistory {
@@ -73,7 +73,7 @@ impl MirrorHistory {
         )
     }
 
-    /// The servers to which there was no connection.
+    /// Returns the servers that could not be reached.
     fn unreached(&self) -> impl Iterator<Item = String> {
         let places = self.0.iter();
         places
@@ -136,11 +136,11 @@ impl DownloadContext {
         if !at_hand {
             self.rounds(&wanted, &mut target, check).await?;
         }
-        // Synchronising to the disk takes its time; other downloads go on meanwhile.
+        // Syncing to disk is slow, so let other downloads continue in the meantime.
         tokio::task::block_in_place(|| target.commit()).map_err(sink)
     }
 
-    /// Fills `target` from the first place that satisfies `check`; says which.
+    /// Fills `target` from the first location that satisfies `check`, and returns that location.
     pub(crate) async fn rounds<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
@@ -158,7 +158,7 @@ impl DownloadContext {
             .with_min_delay(self.options.pause)
             .with_max_times(self.options.retries)
             .build();
-        let mut ask_again: fn(&MirrorFault) -> bool = MirrorFault::is_passing;
+        let mut ask_again: fn(&MirrorFault) -> bool = MirrorFault::is_transient;
         loop {
             for (place, times, fault) in &mut history.0 {
                 let offline = self.options.offline && !place.is_local();
@@ -173,7 +173,8 @@ impl DownloadContext {
                         let from = place.clone();
                         task.done();
                         for (place, _, fault) in &history.0 {
-                            // That the same server has it under another name only is usual.
+                            // It is normal for the same server to have the file only under a
+                            // different name.
                             let usual = |fault: &MirrorFault| {
                                 fault.is_missing() && place.server() == from.server()
                             };
@@ -195,7 +196,7 @@ impl DownloadContext {
                 ask_again = MirrorFault::is_throttled;
                 continue;
             }
-            ask_again = MirrorFault::is_passing;
+            ask_again = MirrorFault::is_transient;
             let hope = history.0.iter().any(|(place, _, fault)| {
                 let fault = fault.as_ref();
                 fault.is_some_and(|fault| self.unreachable.may_recover(place, fault))
@@ -214,7 +215,8 @@ impl DownloadContext {
         }
     }
 
-    /// Of the servers that throttled this file and are worth waiting for, the one with the shortest pause.
+    /// Returns the throttle that reopens first, among the servers that throttled this file and are
+    /// worth waiting for.
     fn first_to_reopen(&self, history: &MirrorHistory) -> Option<Arc<Throttle>> {
         history
             .0
@@ -228,7 +230,7 @@ impl DownloadContext {
             .map(|(_, throttle)| throttle)
     }
 
-    /// Asks one place, within its server's rate limit.
+    /// Tries one location, respecting its server's rate limit.
     async fn place<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
@@ -257,7 +259,7 @@ impl DownloadContext {
         result
     }
 
-    /// Asks one place, again at once while that brings more of the file.
+    /// Downloads from one location, resuming immediately as long as it makes progress.
     async fn transfer<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
@@ -268,7 +270,7 @@ impl DownloadContext {
         task: &Task,
     ) -> Result<(), AttemptError> {
         let length = wanted.length;
-        let mut resumes = if wanted.pinned { 0 } else { RESUMES };
+        let mut resumes = if wanted.pinned { 0 } else { MAX_RESUMES };
         loop {
             if !wanted.pinned && !target.is_empty() {
                 target.restart().map_err(AttemptError::Sink)?;
@@ -285,12 +287,12 @@ impl DownloadContext {
                 }
                 (None, None) => Err(AttemptError::Fault(MirrorFault::Offline)),
             };
-            // Not until the file is complete is there a word on whether what an earlier
-            // attempt left, perhaps from another place, was right.
+            // Data from an earlier attempt, possibly from a different location, can only be
+            // verified once the file is complete.
             let tried = tried.and_then(|()| check(target));
             match tried {
                 Err(AttemptError::Fault(MirrorFault::Cut { .. } | MirrorFault::Stalled { .. }))
-                    if self.is_progress(target.len(), before, begun) && resumes < RESUMES =>
+                    if self.is_progress(target.len(), before, begun) && resumes < MAX_RESUMES =>
                 {
                     resumes += 1;
                 }
@@ -298,9 +300,9 @@ impl DownloadContext {
                     MirrorFault::WrongBytes { .. }
                     | MirrorFault::WrongPart
                     | MirrorFault::TooLong { .. },
-                )) if before > 0 && resumes < RESUMES => {
+                )) if before > 0 && resumes < MAX_RESUMES => {
                     target.restart().map_err(AttemptError::Sink)?;
-                    resumes = RESUMES;
+                    resumes = MAX_RESUMES;
                 }
                 Err(AttemptError::Fault(
                     fault @ (MirrorFault::WrongBytes { .. }
@@ -315,7 +317,7 @@ impl DownloadContext {
         }
     }
 
-    /// Whether an attempt brought enough for its time to be made again at the same place.
+    /// Whether an attempt was fast enough to justify resuming from the same location.
     fn is_progress(&self, now: u64, before: u64, begun: Instant) -> bool {
         let millis = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         let least = self.options.slowest.saturating_mul(millis) / 1000;

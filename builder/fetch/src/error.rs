@@ -4,14 +4,14 @@ use std::fmt;
 use std::io;
 use std::time::Duration;
 
-/// What went wrong at one place.
+/// A failure at one location.
 #[derive(Debug, thiserror::Error)]
 pub enum MirrorFault {
     #[error("the server answered {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
     Status {
-        /// The status (RFC 9110, section 15).
+        /// The status code (RFC 9110, section 15).
         code: u16,
-        /// Its name, if it has one.
+        /// The canonical reason phrase, if any.
         reason: Option<String>,
     },
     /// Status 429, or 503 with `Retry-After`.
@@ -23,23 +23,23 @@ pub enum MirrorFault {
         code: u16,
         retry_after: Option<Duration>,
     },
-    /// There is no connection: no such host, no server, an untrusted certificate.
+    /// The connection failed: unknown host, no server listening, or an untrusted certificate.
     #[error("cannot connect: {0}")]
     Connect(String),
     #[error("the connection was lost after {got} bytes: {why}")]
     Cut {
-        /// How many bytes of the file there were by then.
+        /// Bytes of the file received so far.
         got: u64,
         why: String,
     },
     #[error("no data for {} s", limit.as_secs_f64())]
     Stalled {
-        /// How long is too long.
+        /// The stall timeout.
         limit: Duration,
     },
     #[error("received only {} in {:.0} s", ByteSize::bytes(*got), took.as_secs_f64())]
     TooSlow {
-        /// How many bytes came.
+        /// Bytes received.
         got: u64,
         took: Duration,
     },
@@ -49,17 +49,17 @@ pub enum MirrorFault {
     WrongLength { expected: u64, found: u64 },
     #[error("received more than {}; stopped reading", ByteSize::bytes(*limit))]
     TooLong {
-        /// How many bytes it should have been at most.
+        /// Maximum size in bytes.
         limit: u64,
     },
     #[error("wrong bytes: expected SHA-256 {expected}, got {found} ({len} bytes)")]
     WrongBytes {
         expected: Digest,
         found: Digest,
-        /// How many bytes came.
+        /// Bytes received.
         len: u64,
     },
-    /// A part of the file was asked for, and another part was sent.
+    /// The response contains a different range than requested.
     #[error("the server sent a different range of the file than requested")]
     WrongPart,
     #[error("{0}")]
@@ -71,7 +71,7 @@ pub enum MirrorFault {
 }
 
 impl MirrorFault {
-    /// The same word for faults that differ only in which file they are about.
+    /// Returns a key that groups faults of the same kind across files.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::Status { .. } => "status",
@@ -88,15 +88,16 @@ impl MirrorFault {
         }
     }
 
-    /// Whether it is the server's, whichever file it is asked for.
-    const fn is_of_the_server(&self) -> bool {
+    /// Whether the fault affects the whole server, not just one file.
+    const fn is_server_wide(&self) -> bool {
         matches!(
             self,
             Self::Throttled { .. } | Self::Connect(_) | Self::Stalled { .. } | Self::Offline
         )
     }
 
-    /// Whether the place has no such file. Object storage says 403 where listing is not allowed.
+    /// Whether the location does not have the file. Object storage returns 403 if listing is not
+    /// allowed.
     pub(crate) const fn is_missing(&self) -> bool {
         match self {
             Self::Status { code, .. } => matches!(code, 403 | 404 | 410),
@@ -105,8 +106,8 @@ impl MirrorFault {
         }
     }
 
-    /// Whether the place had a file, but not the one that was asked for.
-    const fn is_another_file(&self) -> bool {
+    /// Whether the location served a different file than requested.
+    const fn is_wrong_content(&self) -> bool {
         matches!(
             self,
             Self::WrongBytes { .. } | Self::WrongLength { .. } | Self::TooLong { .. }
@@ -117,8 +118,8 @@ impl MirrorFault {
         matches!(self, Self::Throttled { .. })
     }
 
-    /// Whether it is worth asking this place again.
-    pub(crate) const fn is_passing(&self) -> bool {
+    /// Whether the fault is transient and worth a retry.
+    pub(crate) const fn is_transient(&self) -> bool {
         match self {
             Self::Status { code, .. } => matches!(code, 408 | 425 | 500..=599),
             Self::Throttled { .. }
@@ -138,12 +139,12 @@ impl MirrorFault {
     }
 }
 
-/// A place that was tried, and what came of it at last.
+/// A location that was tried, and its final outcome.
 #[derive(Debug)]
 pub struct Attempt {
     pub location: Location,
     pub times: u32,
-    /// Its last fault.
+    /// The most recent fault.
     pub fault: MirrorFault,
 }
 
@@ -154,7 +155,7 @@ impl fmt::Display for Attempt {
 }
 
 impl Attempt {
-    /// The last fault, and how often there was one.
+    /// Describes the last fault and the number of tries.
     fn outcome(&self) -> String {
         match self.times {
             0 | 1 => self.fault.to_string(),
@@ -168,22 +169,22 @@ pub enum ItemError {
     #[error("cannot fetch {what}{}", lines(tries))]
     Failed {
         what: String,
-        /// Every place, in order. Empty when the item has none.
+        /// All locations, in order. Empty if the item has none.
         tries: Vec<Attempt>,
     },
-    /// No local place had it, and the network is not to be used.
+    /// The file is not available locally, and network access is disabled.
     #[error(
         "{what} is not available locally, and --offline is set{}",
         lines(tries)
     )]
     Offline {
         what: String,
-        /// Every place, in order.
+        /// All locations, in order.
         tries: Vec<Attempt>,
     },
     #[error("cannot save {what}")]
     Sink { what: String, source: io::Error },
-    /// The download did not run to its end because the program has a fault.
+    /// The download was aborted by an internal error.
     #[error("fetching {what} ended unexpectedly: {why}")]
     Broken {
         /// The item, or the whole list.
@@ -193,12 +194,12 @@ pub enum ItemError {
 }
 
 impl Classified for ItemError {
-    /// Bytes that are not what was asked for are another matter than none at all.
+    /// Classifies wrong content separately from a failed download.
     fn class(&self) -> ErrorClass {
         let failure = match self {
             Self::Sink { .. } => Failure::Storage,
             Self::Failed { tries, .. } | Self::Offline { tries, .. } => {
-                match tries.iter().any(|one| one.fault.is_another_file()) {
+                match tries.iter().any(|one| one.fault.is_wrong_content()) {
                     true => Failure::Verify,
                     false => Failure::Fetch,
                 }
@@ -210,12 +211,12 @@ impl Classified for ItemError {
 }
 
 impl ItemError {
-    /// The item and its places, when the fault of each is its server's.
+    /// Returns the item and its attempts if all of them failed at the server level.
     fn unreached(&self) -> Option<(&str, &[Attempt])> {
         match self {
             Self::Failed { what, tries } | Self::Offline { what, tries } => {
                 let server = |one: &Attempt| {
-                    one.fault.is_of_the_server() || matches!(one.fault, MirrorFault::Local(_))
+                    one.fault.is_server_wide() || matches!(one.fault, MirrorFault::Local(_))
                 };
                 let any = tries.iter().any(|one| one.location.server().is_some());
                 let all = any && tries.iter().all(server);
@@ -226,9 +227,9 @@ impl ItemError {
     }
 }
 
-/// Several items that no server gave, because none could be reached.
+/// Formats one message for several items that failed because no server was reachable.
 fn together(errors: &[&ItemError]) -> String {
-    /// How many are named.
+    /// Maximum number of items listed by name.
     const NAMED: usize = 5;
     let all: Vec<(&str, &[Attempt])> = errors.iter().filter_map(|one| one.unreached()).collect();
     let named = all.iter().take(NAMED).map(|(what, _)| *what);
@@ -259,7 +260,7 @@ fn lines(tries: &[Attempt]) -> String {
 
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// Some items were not available; the others were fetched and kept. In the items' order.
+    /// The items that failed, in request order. The others were fetched and kept.
     #[error("{}", each(.0))]
     Items(Vec<ItemError>),
     #[error("cannot set up downloads: {0}")]
@@ -267,14 +268,14 @@ pub enum FetchError {
 }
 
 impl FetchError {
-    /// Whether something was not looked for because the network is not to be used.
+    /// Whether any item was skipped because network access is disabled.
     #[must_use]
     pub fn is_offline(&self) -> bool {
         let offline = |error: &ItemError| matches!(error, ItemError::Offline { .. });
         matches!(self, Self::Items(errors) if errors.iter().any(offline))
     }
 
-    /// Whether a server limited requests for longer than the fetcher waits.
+    /// Whether a server throttled requests for longer than the fetcher waits.
     pub fn is_throttled(&self) -> bool {
         let Self::Items(errors) = self else {
             return false;
@@ -284,15 +285,15 @@ impl FetchError {
         })
     }
 
-    /// Whether some place was there without the file, and none had different bytes in its place: the same
-    /// content may be there in another form.
+    /// Whether some location reported the file as missing and none served different content. If so,
+    /// the same content may be available in another format.
     #[must_use]
     pub fn is_missing(&self) -> bool {
         let missing = |tries: &[Attempt]| {
-            // A server that limits requests may well have the file.
+            // A throttling server may still have the file.
             let different = tries
                 .iter()
-                .any(|one| one.fault.is_another_file() || one.fault.is_throttled());
+                .any(|one| one.fault.is_wrong_content() || one.fault.is_throttled());
             !different && tries.iter().any(|one| one.fault.is_missing())
         };
         let Self::Items(errors) = self else {
@@ -306,7 +307,7 @@ impl FetchError {
 }
 
 impl Classified for FetchError {
-    /// A full disk counts before wrong bytes, and these before a missing file.
+    /// A full disk takes precedence over wrong content, which takes precedence over a missing file.
     fn class(&self) -> ErrorClass {
         let Self::Items(items) = self else {
             return Failure::Fetch.into();
@@ -318,8 +319,8 @@ impl Classified for FetchError {
     }
 }
 
-/// Every item with its places; those that failed because no server could be reached together, with
-/// each server once.
+/// Formats every failed item with its locations. Items that failed because no server was reachable
+/// are grouped, listing each server once.
 fn each(errors: &[ItemError]) -> String {
     let (unreached, others): (Vec<_>, Vec<_>) =
         errors.iter().partition(|error| error.unreached().is_some());

@@ -23,7 +23,8 @@ impl FaultLog {
         }
     }
 
-    /// A file came from elsewhere after this fault. That a directory does not have it is usual.
+    /// Reports a fault at a location that was skipped in favour of another. Misses in local
+    /// directories are normal and not reported.
     pub(crate) fn passed_over(&self, what: &str, place: &Location, fault: &MirrorFault) {
         let Some(server) = place.server() else {
             return;
@@ -34,7 +35,7 @@ impl FaultLog {
                 "{server} did not provide {what}, so it was fetched from another server: {fault}"
             );
             match fault {
-                // Mirrors keep the newest versions only; locks are older than that.
+                // Mirrors only keep the newest versions, and locks often refer to older ones.
                 MirrorFault::Status {
                     code: 404 | 410, ..
                 } => self.events.note(text),
@@ -43,7 +44,7 @@ impl FaultLog {
         }
     }
 
-    /// No place had a file so far; they are asked for the `round`th time.
+    /// Reports that no location has served a file yet and that attempt `round` is starting.
     pub(crate) fn retrying(&self, what: &str, round: usize, of: usize) {
         let mut told = self.rounds.lock().unwrap_or_else(PoisonError::into_inner);
         if round > *told {

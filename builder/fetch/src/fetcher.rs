@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// Fetches files; the crate's documentation says how.
+/// Downloads files. See the crate documentation for details.
 pub struct Fetcher {
     runtime: Runtime,
     context: Arc<DownloadContext>,
@@ -32,10 +32,10 @@ impl std::fmt::Debug for Fetcher {
 }
 
 impl Fetcher {
-    /// Sets up the runtime; nothing is asked for yet. Call it from
-    /// ordinary threads only, as everything else here: not from within a runtime.
+    /// Sets up the runtime without making any requests. Like all other methods here, this must not
+    /// be called from within an async runtime.
     pub fn new(options: FetchOptions, events: &Events) -> Result<Self, FetchError> {
-        // Fails only when there is one already, which serves as well.
+        // This only fails if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
@@ -55,10 +55,10 @@ impl Fetcher {
         })
     }
 
-    /// Fetches all items into the sink, side by side; gives what each became, in their order.
+    /// Fetches all items into the sink concurrently, and returns the results in order.
     ///
     /// # Errors
-    /// [`FetchError::Items`] with every item that failed; the others were fetched and kept.
+    /// Returns [`FetchError::Items`] with every item that failed. The others were fetched and kept.
     pub fn fetch_all<S: Sink>(
         &self,
         items: Vec<FetchItem>,
@@ -72,7 +72,8 @@ impl Fetcher {
                 let (context, sink) = (self.context.clone(), sink.clone());
                 let slots = slots.clone();
                 tasks.spawn(async move {
-                    // The semaphore is never closed; if it were, there would be no limit.
+                    // The semaphore is never closed. If it were, downloads would just run without a
+                    // limit.
                     let _slot = slots.acquire().await.ok();
                     let begun = tokio::task::block_in_place(|| sink.begin(&item));
                     let fetched = match begun {
@@ -109,17 +110,17 @@ impl Fetcher {
         })
     }
 
-    /// Fetches items into memory; gives their bytes, in their order.
+    /// Fetches items into memory and returns their contents in order.
     pub fn fetch_bytes(&self, items: Vec<FetchItem>) -> Result<Vec<Bytes>, FetchError> {
         self.fetch_all(items, Arc::new(MemorySink))
     }
 
-    /// Fetches a file of at most `max_size` bytes of unknown digest, from the first
-    /// place that has it; says which that was. To reject what one place gave and ask the next,
-    /// call it with one candidate at a time.
+    /// Fetches a file with an unknown digest and at most `max_size` bytes from the first location
+    /// that has it, and returns that location too. To reject one location's response and try the
+    /// next, pass one candidate at a time.
     ///
     /// # Errors
-    /// [`FetchError::Items`] with one item.
+    /// Returns [`FetchError::Items`] with a single item.
     pub fn get_unpinned(
         &self,
         what: &str,
@@ -129,10 +130,10 @@ impl Fetcher {
         self.unpinned(what, candidates, max_size, MemoryFile::default())
     }
 
-    /// As [`Self::get_unpinned`], but into a new file at `path` instead of memory.
+    /// Like [`Self::get_unpinned`], but writes to a new file at `path` instead of memory.
     ///
     /// # Errors
-    /// [`FetchError::Items`] with one item.
+    /// Returns [`FetchError::Items`] with a single item.
     pub fn get_unpinned_file(
         &self,
         what: &str,

@@ -1,4 +1,4 @@
-//! One file from one server: a request, the redirects that answer it, the body.
+//! Downloads one file from one server: sends the request, follows redirects and reads the body.
 
 use crate::attempt::AttemptError;
 use crate::error::MirrorFault;
@@ -12,12 +12,12 @@ use reqwest::{Client, Response, StatusCode, Url};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::time::timeout;
 
-/// How many redirects in a row are followed (RFC 9110, section 15.4, leaves the number to us).
-const MOST_REDIRECTS: usize = 10;
+/// Maximum number of consecutive redirects. RFC 9110, section 15.4, leaves this to the client.
+const MAX_REDIRECTS: usize = 10;
 
-/// Fetches into `target` what it does not have yet.
+/// Downloads the part of the file that `target` is still missing.
 ///
-/// `client` must not follow redirects by itself.
+/// `client` must not follow redirects automatically.
 pub(crate) async fn get<T: PartialFile>(
     client: &Client,
     options: &FetchOptions,
@@ -39,7 +39,7 @@ pub(crate) async fn get<T: PartialFile>(
                 target.restart().map_err(AttemptError::Sink)?;
             }
         }
-        // What we have is longer than what the server has.
+        // Our partial file is longer than the server's file.
         StatusCode::RANGE_NOT_SATISFIABLE if offset > 0 => {
             return Err(MirrorFault::WrongPart.into());
         }
@@ -97,7 +97,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     Some(until.duration_since(now).unwrap_or_default())
 }
 
-/// The first answer that is not a redirect.
+/// Follows redirects and returns the final response.
 async fn follow(
     client: &Client,
     stall: Duration,
@@ -105,7 +105,7 @@ async fn follow(
     offset: u64,
 ) -> Result<Response, MirrorFault> {
     let mut url = asked.clone();
-    for _ in 0..=MOST_REDIRECTS {
+    for _ in 0..=MAX_REDIRECTS {
         let mut request = client.get(url.clone());
         if offset > 0 {
             request = request.header(RANGE, format!("bytes={offset}-"));
@@ -121,11 +121,11 @@ async fn follow(
     }
     Err(MirrorFault::Redirect {
         to: url.to_string(),
-        why: format!("there were more than {MOST_REDIRECTS} redirects"),
+        why: format!("there were more than {MAX_REDIRECTS} redirects"),
     })
 }
 
-/// Where a response sends us, if it is a redirect.
+/// Returns the redirect target, if the response is a redirect.
 fn target_of(response: &Response) -> Result<Option<Url>, MirrorFault> {
     if !matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308) {
         return Ok(None);
@@ -144,11 +144,11 @@ fn target_of(response: &Response) -> Result<Option<Url>, MirrorFault> {
     }
 }
 
-/// Whether a server that is reached by `asked` may send us to `to`.
+/// Checks that a request for `asked` may be redirected to `to`.
 ///
-/// It may not make us read this machine's files, or ask what only this machine and its network
-/// can reach; unless the place that the user named is itself in there. It may not lead out of TLS
-/// either, which is all that upstream's checksums are trusted for.
+/// A redirect must not point to local files, or to this machine or its private network unless the
+/// user's original URL is also internal. It must not downgrade from TLS either, since TLS is the
+/// only basis for trusting upstream's checksums.
 async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
     let why = if !matches!(to.scheme(), "http" | "https") {
         "only http and https are followed"
@@ -165,7 +165,7 @@ async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
     })
 }
 
-/// Watches that a body does not trickle.
+/// Enforces a minimum transfer rate for a response body.
 struct MinimumRate {
     window: Duration,
     least: u64,
@@ -177,7 +177,7 @@ impl MinimumRate {
     fn new(options: &FetchOptions) -> Self {
         Self {
             window: options.stall_timeout,
-            least: options.least_in_a_window(),
+            least: options.min_bytes_per_window(),
             begun: Instant::now(),
             got: 0,
         }
@@ -205,7 +205,7 @@ const fn stalled(limit: Duration) -> MirrorFault {
     MirrorFault::Stalled { limit }
 }
 
-/// Where the part in a response begins (RFC 9110, section 14.4).
+/// Returns the start offset of a partial response (RFC 9110, section 14.4).
 fn range_start(response: &Response) -> Option<u64> {
     let value = response.headers().get(CONTENT_RANGE)?.to_str().ok()?;
     let (start, _) = value.strip_prefix("bytes ")?.split_once('-')?;
@@ -220,7 +220,7 @@ fn sending(error: &reqwest::Error) -> MirrorFault {
     }
 }
 
-/// The innermost cause: the outer ones only say that there was an error.
+/// Returns the root cause, since the outer errors add no information.
 fn reason(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn redirects_stay_encrypted() {
+    async fn rejects_redirects_from_https_to_http() {
         let may = async |asked: &str, to: &str| {
             let (asked, to) = (asked.parse().unwrap(), to.parse().unwrap());
             allow(&asked, &to).await.is_ok()

@@ -1,13 +1,13 @@
-//! Addresses that only this machine or its own network can reach.
+//! Detection of local and private network addresses.
 
 use reqwest::Url;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Whether a URL's host is this machine or in a private network. A name is looked up; one that
-/// cannot be (behind a proxy, for example) is taken for a public one.
+/// Whether a URL's host is this machine or on a private network. Host names are resolved, and those
+/// that cannot be (behind a proxy, for example) count as public.
 ///
-/// A name server could give another answer when the connection is made. What comes is checked
-/// against a digest or a signature in any case.
+/// DNS could return a different address at connection time. The download is verified against a
+/// digest or signature regardless.
 pub(crate) async fn is(url: &Url) -> bool {
     let Some(host) = url.host_str() else {
         return false;
@@ -37,7 +37,7 @@ fn is_internal(address: IpAddr) -> bool {
     }
 }
 
-/// IANA's registry of special-purpose IPv4 addresses (RFC 6890): what is not global.
+/// Whether the address is non-global according to IANA's special-purpose IPv4 registry (RFC 6890).
 fn is_internal_v4(address: Ipv4Addr) -> bool {
     let [a, b, c, _] = address.octets();
     address.is_loopback()
@@ -46,13 +46,14 @@ fn is_internal_v4(address: Ipv4Addr) -> bool {
         || address.is_multicast()
         || a == 0
         || a >= 240
-        // Shared by carriers (RFC 6598), protocol assignments, benchmarks (RFC 2544).
+        // Carrier-grade NAT (RFC 6598), protocol assignments, benchmarking (RFC 2544).
         || (a == 100 && b & 0xc0 == 64)
         || (a, b, c) == (192, 0, 0)
         || (a == 198 && b & 0xfe == 18)
 }
 
-/// Loopback, unspecified, unique local (RFC 4193), link-local, site-local, multicast.
+/// Whether the address is loopback, unspecified, unique local (RFC 4193), link-local, site-local or
+/// multicast.
 fn is_internal_v6(address: Ipv6Addr) -> bool {
     let first = address.segments()[0];
     address.is_loopback()
@@ -62,8 +63,8 @@ fn is_internal_v6(address: Ipv6Addr) -> bool {
         || first & 0xff80 == 0xfe80
 }
 
-/// The IPv4 address that an IPv6 address stands for: mapped (RFC 4291 2.5.5.2), translated
-/// (RFC 6052 2.1), or of a 6to4 site (RFC 3056).
+/// Extracts the IPv4 address from a mapped (RFC 4291 2.5.5.2), translated (RFC 6052 2.1) or 6to4
+/// (RFC 3056) IPv6 address.
 fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let of = |high: u16, low: u16| {
         let ([a, b], [c, d]) = (high.to_be_bytes(), low.to_be_bytes());
@@ -83,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses() {
+    fn classifies_internal_and_public_addresses() {
         for internal in [
             "127.0.0.1",
             "127.8.9.1",
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn urls() {
+    async fn classifies_internal_and_public_urls() {
         for internal in [
             "http://localhost/x",
             "http://LOCALHOST./x",

@@ -2,15 +2,15 @@ use crate::length::Length;
 use crate::location::Location;
 use imgbuild_base::Digest;
 
-/// A file that is wanted.
+/// A file to fetch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchItem {
-    /// What it is, for people: "libc6 2.41-12 (arm64)".
+    /// Human-readable description, such as "libc6 2.41-12 (arm64)".
     pub what: String,
-    /// Its URLs, tried in this order.
+    /// Locations to try, in order.
     pub candidates: Vec<Location>,
-    /// Its SHA-256.
+    /// Expected SHA-256.
     pub digest: Digest,
-    /// How long it is; a longer body is cut off at once.
+    /// Expected length. A longer body is aborted immediately.
     pub length: Length,
 }

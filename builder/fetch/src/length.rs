@@ -1,17 +1,17 @@
 use crate::error::MirrorFault;
 
-/// How long a file is, as far as that is known before it comes. There is always a limit: what
-/// a server sends is unverified until its end.
+/// The expected length of a file. There is always a limit, because a response cannot be verified
+/// until it is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Length {
-    /// So many bytes.
+    /// The exact size in bytes.
     Exactly(u64),
-    /// At most so many bytes.
+    /// An upper bound in bytes.
     AtMost(u64),
 }
 
 impl Length {
-    /// The number of bytes, when it is known.
+    /// Returns the exact size in bytes, if known.
     #[must_use]
     pub const fn exact(self) -> Option<u64> {
         match self {
@@ -20,7 +20,7 @@ impl Length {
         }
     }
 
-    /// The server says how long the whole file is.
+    /// Checks the total length announced by the server.
     pub(crate) const fn announced(self, found: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(expected) if found != expected => {
@@ -31,7 +31,7 @@ impl Length {
         }
     }
 
-    /// So many bytes have come so far.
+    /// Checks the number of bytes received so far.
     pub(crate) const fn after(self, len: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(limit) | Self::AtMost(limit) if len > limit => {
@@ -41,7 +41,7 @@ impl Length {
         }
     }
 
-    /// The body has ended, and the transport found nothing wrong with it.
+    /// Checks the final length after the body ended without a transport error.
     pub(crate) fn ended(self, got: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(expected) if got < expected => Err(MirrorFault::Cut {

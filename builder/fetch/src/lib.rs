@@ -1,36 +1,35 @@
-//! Downloads of files whose SHA-256 is known beforehand.
+//! Downloads files with a known SHA-256.
 //!
-//! Where a file comes from does not matter when its digest is pinned: a mirror of somebody
-//! else's, plain http, a directory on a stick. This crate tries one place after the other until
-//! the right bytes have come, and lets no others through.
+//! With a pinned digest, the source of a file does not matter: it can be a third-party mirror,
+//! plain http, or a directory on a USB drive. This crate tries each location in turn until one has
+//! the expected content, and rejects anything else.
 //!
-//! - A [`Location`] is one place: an `http`, `https` or `file` URL, or an absolute path.
-//! - [`mirrors`] makes the ordered list of Debian's mirrors.
+//! - A [`Location`] is an `http`, `https` or `file` URL, or an absolute path.
+//! - [`mirrors`] builds the ordered list of Debian mirrors.
 //! - A [`FetchItem`] is one file wanted: its digest, its length, its places.
-//! - A [`Fetcher`] fetches many items side by side into a [`Sink`], which the caller plugs into
-//!   its store; [`Fetcher::fetch_bytes`] keeps small ones in memory.
-//! - [`Fetcher::get_unpinned`] is for the one kind of file that no digest is known of, a signed
-//!   index: it comes as [`Unverified`] and is of no use before it is checked.
+//! - A [`Fetcher`] downloads many items concurrently into a [`Sink`], which the caller connects to
+//!   its store. [`Fetcher::fetch_bytes`] keeps small items in memory.
+//! - [`Fetcher::get_unpinned`] fetches signed indexes, the only files without a known digest. The
+//!   result is wrapped in [`Unverified`] and cannot be used until it is checked.
 //!
-//! No server is trusted until its bytes are: every file has a [`Length`] or a limit, a body that
-//! trickles counts as silent, and a redirect leads neither to a file nor, unless the place that
-//! was named lies there itself, to this machine or a private network.
+//! Servers are untrusted until their content is verified. Every file has a [`Length`] or a size
+//! limit, and a very slow body counts as stalled. Redirects may not point to a local file, nor to
+//! this machine or a private network unless the original location is also internal.
 //!
-//! The calls block; a tokio runtime lives inside the [`Fetcher`] and nowhere else. Proxies are
-//! taken from the environment (`http_proxy`, `https_proxy`, `no_proxy`, `all_proxy`), CA
-//! certificates from the system or from `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+//! All calls block; the tokio runtime is confined to the [`Fetcher`]. Proxies are read from the
+//! environment (`http_proxy`, `https_proxy`, `no_proxy`, `all_proxy`), and CA certificates from the
+//! system or from `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 //!
 //! # How a file is fetched
 //!
-//! Its places are tried in order. A connection that is cut off, or silent for too long, is taken
-//! up again where it stopped (RFC 9110, section 14), at the same place while it makes progress,
-//! then at the next: bytes of one digest are the same everywhere. A place that does not have the
-//! file, sends more than was asked for or the wrong bytes is not asked again. When all have
-//! failed and one of them could still recover, there is a pause and another round. The
-//! error lists every place and what it did.
+//! Locations are tried in order. An interrupted or stalled transfer is resumed (RFC 9110,
+//! section 14) from the same location as long as it makes progress, and then from the next, since
+//! the digest guarantees identical content. A location is not retried if it lacks the file, sends
+//! too much data or sends the wrong content. If all locations fail but one might recover, another
+//! round starts after a delay. The error lists every location and its failure.
 //!
-//! A server that limits requests is skipped for as long as its `Retry-After` asks. Files that no
-//! other place has wait for it, up to [`FetchOptions::patience`].
+//! A server that throttles requests is skipped until its `Retry-After` has elapsed. Files that are
+//! not available elsewhere wait for it, up to [`FetchOptions::patience`].
 
 mod attempt;
 mod client;

@@ -1,4 +1,4 @@
-//! Reading from a directory instead of a server.
+//! Reads files from a local directory instead of a server.
 
 use crate::attempt::AttemptError;
 use crate::error::MirrorFault;
@@ -8,7 +8,7 @@ use imgbuild_base::event::Task;
 use std::io::Read as _;
 use std::path::Path;
 
-/// Copies the file at `path` into `target`, from its beginning.
+/// Copies the whole file at `path` into `target`.
 pub(crate) fn copy(
     path: &Path,
     target: &mut impl PartialFile,
@@ -24,7 +24,7 @@ pub(crate) fn copy(
     if !target.is_empty() {
         target.restart().map_err(AttemptError::Sink)?;
     }
-    // Before it is opened: opening a pipe waits for its other end.
+    // Check before opening, because opening a FIFO blocks until there is a writer.
     let metadata = fs_err::metadata(path).map_err(fault)?;
     if !metadata.is_file() {
         return Err(MirrorFault::Local(format!("{} is not a file", path.display())).into());

@@ -3,8 +3,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// A place a file or a directory of files can be read from. As text: an `http`, `https` or
-/// `file` URL, or an absolute path. A password in a URL is used but never shown.
+/// The location of a file or directory: an `http`, `https` or `file` URL, or an absolute path. A
+/// password in a URL is used but never displayed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Location(LocationKind);
 
@@ -14,7 +14,7 @@ enum LocationKind {
     Local(PathBuf),
 }
 
-/// Why a text is not a place to fetch from.
+/// An invalid location.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LocationError {
     #[error("{0:?} is neither a URL (http, https, file) nor an absolute path")]
@@ -23,17 +23,17 @@ pub enum LocationError {
     Scheme(String),
     #[error("{0:?} is not a plain relative path: expected names separated by single '/'")]
     Path(String),
-    /// A tab, a line end or another control character. URL parsers drop some of them, so that
-    /// `..\r` would become `..` after it was checked (WHATWG URL, section 4.4).
+    /// The text contains a tab, line break or other control character. URL parsers strip some of
+    /// these, which would turn `..\r` into `..` after validation (WHATWG URL, section 4.4).
     #[error("{0:?} contains a control character, such as a tab or a line end: remove it")]
     Control(String),
 }
 
 impl Location {
-    /// The file or directory at an absolute path.
+    /// Creates a location from an absolute path.
     ///
     /// # Errors
-    /// [`LocationError::Unreadable`] when it is not absolute.
+    /// Returns [`LocationError::Unreadable`] if the path is not absolute.
     pub fn local(path: impl Into<PathBuf>) -> Result<Self, LocationError> {
         let path = path.into();
         if path.is_absolute() {
@@ -43,18 +43,17 @@ impl Location {
         }
     }
 
-    /// What lies at `path` below this place. The path's characters stand for themselves: they
-    /// are escaped where a URL needs it.
+    /// Appends a relative path. It is taken literally, and escaped as needed for URLs.
     ///
     /// # Errors
-    /// [`LocationError::Path`] when it is absolute, empty, or has empty, `.` or `..` parts;
-    /// [`LocationError::Control`] when it contains a control character.
+    /// Returns [`LocationError::Path`] if the path is absolute, empty, or has an empty, `.` or `..`
+    /// component, and [`LocationError::Control`] if it contains a control character.
     pub fn join(&self, path: &str) -> Result<Self, LocationError> {
         let bad = |part: &str| matches!(part, "" | "." | "..") || part.contains('\\');
         if path.split('/').any(bad) {
             return Err(LocationError::Path(path.to_owned()));
         }
-        refuse_control_characters(path)?;
+        reject_control_characters(path)?;
         match &self.0 {
             LocationKind::Local(base) => Ok(Self(LocationKind::Local(base.join(path)))),
             LocationKind::Web(base) => join_url(base, path)
@@ -63,13 +62,13 @@ impl Location {
         }
     }
 
-    /// Whether it can be reached without a network.
+    /// Whether the location is reachable without a network.
     #[must_use]
     pub const fn is_local(&self) -> bool {
         matches!(self.0, LocationKind::Local(_))
     }
 
-    /// The path of a local place.
+    /// Returns the path of a local location.
     #[must_use]
     pub fn as_path(&self) -> Option<&Path> {
         match &self.0 {
@@ -78,7 +77,7 @@ impl Location {
         }
     }
 
-    /// The URL of a place in the network.
+    /// Returns the URL of a remote location.
     pub(crate) const fn as_url(&self) -> Option<&Url> {
         match &self.0 {
             LocationKind::Web(url) => Some(url),
@@ -86,12 +85,12 @@ impl Location {
         }
     }
 
-    /// The server of a place in the network, as `https://mirror.example`.
+    /// Returns the origin of a remote location, such as `https://mirror.example`.
     pub(crate) fn server(&self) -> Option<String> {
         Some(self.as_url()?.origin().ascii_serialization())
     }
 
-    /// The last part of its path: "debian".
+    /// Returns the last path component, such as "debian".
     pub(crate) fn last_part(&self) -> Option<&str> {
         match &self.0 {
             LocationKind::Local(path) => path.file_name()?.to_str(),
@@ -99,7 +98,7 @@ impl Location {
         }
     }
 
-    /// The place next to this one with another last part.
+    /// Returns the sibling location with the last path component replaced by `name`.
     pub(crate) fn beside(&self, name: &str) -> Self {
         match &self.0 {
             LocationKind::Local(path) => Self(LocationKind::Local(path.with_file_name(name))),
@@ -114,15 +113,15 @@ impl Location {
     }
 }
 
-fn refuse_control_characters(text: &str) -> Result<(), LocationError> {
+fn reject_control_characters(text: &str) -> Result<(), LocationError> {
     if text.contains(char::is_control) {
         return Err(LocationError::Control(text.to_owned()));
     }
     Ok(())
 }
 
-/// Appends the parts of `path` to a URL. `None` when the URL parser made anything else of them
-/// than one segment for each, below the segments of `base`.
+/// Appends `path` to a URL. Returns `None` unless the URL parser keeps each component as exactly
+/// one segment under `base`.
 fn join_url(base: &Url, path: &str) -> Option<Url> {
     let mut url = base.clone();
     url.path_segments_mut()
@@ -150,12 +149,12 @@ impl FromStr for Location {
         if text.starts_with('/') {
             return Self::local(text.trim_end_matches('/')).or_else(|_| Self::local("/"));
         }
-        refuse_control_characters(text)?;
+        reject_control_characters(text)?;
         let mut url: Url = text.parse().map_err(|_| unreadable())?;
         match url.scheme() {
             "http" | "https" => {
                 url.set_fragment(None);
-                // One spelling of a base, so that lists of them can be rid of doubles.
+                // Normalize the trailing slash so that lists of base URLs can be deduplicated.
                 if let Ok(mut parts) = url.path_segments_mut() {
                     parts.pop_if_empty();
                 }
@@ -202,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_base_and_a_path_make_a_place() {
+    fn joins_a_base_and_a_relative_path() {
         for (base, path, expected) in [
             (
                 "http://host/debian/",
@@ -230,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn control_characters_cannot_hide_a_way_out() {
+    fn rejects_control_characters() {
         for bad in [
             "..\r\r", ".\t./x", "a/.\n.", "a\r\nb", "a\0", "a\u{7f}", "a\u{85}b",
         ] {
@@ -245,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused() {
+    fn rejects_unsupported_schemes_and_malformed_locations() {
         let scheme = LocationError::Scheme("ftp".to_owned());
         assert_eq!("ftp://host/x".parse::<Location>(), Err(scheme));
         for bad in ["", "debian", "./x", "http://", "file://host/x"] {
@@ -255,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_not_shown() {
+    fn passwords_are_redacted() {
         let secret = location("http://me:hunter2@host/debian");
         assert_eq!(secret.to_string(), "http://me:…@host/debian");
         assert!(!format!("{secret:?}").contains("hunter2"));
@@ -263,18 +262,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_panics(text in ".*") {
+        fn parsing_never_panics(text in ".*") {
             if let Ok(place) = text.parse::<Location>() {
                 prop_assert!(!place.to_string().is_empty());
             }
         }
 
         #[test]
-        fn what_is_joined_stays_below_its_base(path in "[a./%\\\\\r\t:?#]{0,9}|.*") {
+        fn joined_path_stays_under_its_base(path in "[a./%\\\\\r\t:?#]{0,9}|.*") {
             let base = location("http://host/debian");
             if let Ok(place) = base.join(&path) {
                 prop_assert!(place.to_string().starts_with("http://host/debian/"), "{place}");
-                // What is sent is what another parser reads: nothing is dropped on the way.
+                // The URL must survive reparsing unchanged, with no characters dropped.
                 prop_assert_eq!(location(&place.to_string()), place);
             }
         }

@@ -1,10 +1,10 @@
-//! The ordered list of mirrors of Debian's archive.
+//! The ordered list of Debian archive mirrors.
 //!
-//! Locks name packages by their path in the archive and by their hash, never a host, so every
-//! mirror will do. The order is the user's will first: what the recipe names, then the command
-//! line, the environment and the user's settings, then what this very machine installs its packages
-//! from (usually near, perhaps the only one that a firewall lets through), and last Debian's snapshot
-//! archive, which has everything there ever was.
+//! Locks identify packages by archive path and hash, never by host, so any mirror works. Explicit
+//! configuration comes first: the recipe, the command line, the environment and the user's
+//! settings. Next are the mirrors that this machine installs its own packages from, which are
+//! usually nearby and may be the only ones that a firewall allows. Debian's snapshot archive, which
+//! keeps every version ever published, comes last.
 
 mod apt;
 
@@ -17,7 +17,7 @@ use time::{Duration, PrimitiveDateTime};
 
 const SNAPSHOT_ARCHIVE: &str = "https://snapshot.debian.org/archive";
 
-/// Which of Debian's archives.
+/// A Debian archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Archive {
     /// `debian`: releases, updates and backports.
@@ -27,7 +27,7 @@ pub enum Archive {
 }
 
 impl Archive {
-    /// The directory it is called by wherever it is mirrored.
+    /// Returns the archive's directory name on mirrors.
     #[must_use]
     pub const fn directory(self) -> &'static str {
         match self {
@@ -43,7 +43,7 @@ impl fmt::Display for Archive {
     }
 }
 
-/// Where a mirror was configured.
+/// The source of a mirror's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MirrorOrigin {
     Recipe,
@@ -52,9 +52,9 @@ pub enum MirrorOrigin {
     Environment,
     /// `[mirror]` in the user's config.toml.
     Settings,
-    /// The apt sources of the machine imgbuild runs on.
+    /// The host's apt sources.
     Host,
-    /// imgbuild itself: Debian's snapshot archive.
+    /// The built-in fallback, Debian's snapshot archive.
     Snapshot,
 }
 
@@ -62,33 +62,34 @@ pub enum MirrorOrigin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mirror {
     pub archive: Archive,
-    /// Its top directory, in which `dists` and `pool` lie.
+    /// The root directory, which contains `dists` and `pool`.
     pub base: Location,
     pub origin: MirrorOrigin,
 }
 
-/// The state of the snapshot archive that serves as the last resort. Times have the form `20260401T083000Z`.
+/// The point in time at which to query the snapshot archive, the fallback of last resort.
+/// Timestamps have the form `20260401T083000Z`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotTime {
     /// For a build: the time recorded in the lock.
     Locked(String),
-    /// For locking: the archive answers with its latest import before this time.
+    /// For locking: the archive serves its latest import before this time.
     Present(String),
 }
 
-/// What the list of mirrors is made from.
+/// Inputs for building the mirror list.
 #[derive(Clone, Debug, Default)]
 pub struct MirrorConfig {
     pub recipe: Vec<String>,
     pub flag: Vec<String>,
-    /// `IMGBUILD_MIRROR`: any number, separated by white space or commas.
+    /// `IMGBUILD_MIRROR`: a list separated by whitespace or commas.
     pub environment: Option<String>,
     pub settings: Vec<String>,
     /// From [`apt_mirrors`].
     pub host: Vec<Location>,
-    /// Without a time, there is no last resort.
+    /// `None` disables the snapshot fallback.
     pub snapshot: Option<SnapshotTime>,
-    /// `IMGBUILD_SNAPSHOT_ARCHIVE`: replaces the address of Debian's snapshot archive.
+    /// `IMGBUILD_SNAPSHOT_ARCHIVE`: overrides the URL of Debian's snapshot archive.
     pub snapshot_archive: Option<String>,
 }
 
@@ -114,14 +115,14 @@ const fn origin_in_words(origin: MirrorOrigin) -> &'static str {
     }
 }
 
-/// The mirrors of both archives, in the order in which they are tried, none twice.
+/// Returns the deduplicated mirrors of both archives, in the order to try them.
 ///
-/// A mirror the user names is one of `debian` or `debian-security` if its last part is called so,
-/// and is asked for both otherwise; where `…/debian` is, `…/debian-security` is looked for next to it.
-/// Of the host's sources, those are taken whose last part is called `debian` or `debian-security`.
+/// A user-supplied mirror belongs to `debian` or `debian-security` if that is its last path
+/// component; otherwise it is used for both. For `…/debian`, the sibling `…/debian-security` is
+/// added too. The host's sources are only used if they end in `debian` or `debian-security`.
 ///
 /// # Errors
-/// When the user names something that is not a place.
+/// Fails if a user-supplied mirror is not a valid location.
 pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     let mut list = MirrorList(Vec::new());
     for text in &config.recipe {
@@ -167,11 +168,11 @@ pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     Ok(list.0)
 }
 
-/// The URLs of a file of an archive, in the mirrors' order. Each of them may have it at any of the
+/// Returns the candidate URLs of an archive file, in mirror order. Each mirror is tried with all of
 /// `paths`.
 ///
 /// # Errors
-/// When one of the `paths` is not a plain relative path.
+/// Fails if any of `paths` is not a plain relative path.
 pub fn candidates<'p>(
     mirrors: &[Mirror],
     archive: Archive,
@@ -187,7 +188,7 @@ pub fn candidates<'p>(
         .collect()
 }
 
-/// An archive as it was at a time, in Debian's snapshot archive.
+/// Returns the location of an archive at a given time in Debian's snapshot archive.
 fn snapshot(base: &Location, archive: Archive, time: &str) -> Result<Location, MirrorError> {
     let bad = || MirrorError::Snapshot(time.to_owned());
     let form = "dddddddd.dddddd.";
@@ -202,8 +203,9 @@ fn snapshot(base: &Location, archive: Archive, time: &str) -> Result<Location, M
     base.join(&format!("{archive}/{time}")).map_err(|_| bad())
 }
 
-/// The snapshot archive looks at Debian's a few times a day: what was new at a time is in a later one only.
-/// What was replaced meanwhile is still there after a day.
+/// Adds one day to a timestamp. The snapshot archive imports only a few times a day, so a new
+/// package may appear only in a later snapshot. Packages replaced in the meantime are still
+/// available a day later.
 fn a_day_later(time: &str) -> Option<String> {
     let format = format_description!("[year][month][day]T[hour][minute][second]Z");
     let time = PrimitiveDateTime::parse(time, format).ok()?;
@@ -260,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn the_users_will_comes_first_and_nothing_twice() {
+    fn user_mirrors_come_first_and_duplicates_are_dropped() {
         let config = MirrorConfig {
             recipe: vec!["http://recipe.example/debian/".into()],
             flag: vec!["/srv/mirror/debian-security".into(), "/srv/all".into()],
@@ -321,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_user_names_must_be_a_place() {
+    fn rejects_invalid_mirrors_and_timestamps() {
         let config = MirrorConfig {
             environment: Some("debian.example".into()),
             ..MirrorConfig::default()

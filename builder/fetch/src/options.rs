@@ -2,37 +2,37 @@ use std::time::Duration;
 
 #[derive(Clone, Debug)]
 pub struct FetchOptions {
-    /// How many files at once; at least one.
+    /// Maximum number of concurrent downloads, at least one.
     pub jobs: usize,
-    /// Whether to leave the network alone: only local places are read then.
+    /// Whether to disable network access and only read local locations.
     pub offline: bool,
-    /// How long a connection may take to come about.
+    /// Timeout for establishing a connection.
     pub connect_timeout: Duration,
-    /// How long nothing may come on one: neither a response's head nor more of its body.
+    /// Maximum time to wait for response headers or the next part of the body.
     pub stall_timeout: Duration,
-    /// How many bytes a second must come at least, on the average of `stall_timeout`: a server
-    /// that sends a byte now and then is as good as silent.
+    /// Minimum transfer rate in bytes per second, averaged over `stall_timeout`. A server that only
+    /// sends an occasional byte is effectively stalled.
     pub slowest: u64,
-    /// How many rounds over the places follow the first.
+    /// Number of additional rounds over the locations after the first.
     pub retries: usize,
-    /// The pause before the second round; it doubles with each.
+    /// Delay before the second round. It doubles with each round.
     pub pause: Duration,
-    /// How long to wait for a server that limits requests, counted from the last one that it served.
+    /// Maximum time to wait for a throttling server, measured from the last request that it served.
     pub patience: Duration,
     /// The `User-Agent` header.
     pub user_agent: String,
 }
 
 impl FetchOptions {
-    /// How many bytes `stall_timeout` must bring at least.
-    pub(crate) fn least_in_a_window(&self) -> u64 {
+    /// Returns the minimum number of bytes that must arrive per `stall_timeout`.
+    pub(crate) fn min_bytes_per_window(&self) -> u64 {
         let millis = u64::try_from(self.stall_timeout.as_millis()).unwrap_or(u64::MAX);
         self.slowest.saturating_mul(millis) / 1000
     }
 }
 
 impl Default for FetchOptions {
-    /// 1 KiB/s is a third of what an analogue modem brings.
+    /// The minimum rate of 1 KiB/s is a third of the speed of a dial-up modem.
     fn default() -> Self {
         Self {
             jobs: 8,

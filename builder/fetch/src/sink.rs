@@ -3,44 +3,37 @@ use imgbuild_base::Digest;
 use std::io::{self, Seek as _};
 use std::path::{Path, PathBuf};
 
-/// Where fetched files go. It is called from several threads.
+/// Destination for fetched files. Called from multiple threads.
 pub trait Sink: Send + Sync + 'static {
     type Target: PartialFile;
 
-    /// Makes space for an item. What an earlier, interrupted attempt left may be in it already.
+    /// Opens the target for an item. It may already contain data from an interrupted attempt.
     ///
     /// # Errors
-    /// When nothing can be written there; no other place is tried then.
+    /// Fails if the target is not writable. No further locations are tried in that case.
     fn begin(&self, item: &FetchItem) -> io::Result<Self::Target>;
 }
 
-/// One file on its way. Dropped without a commit, it may keep what it has for a later attempt.
+/// A download in progress. If dropped without a commit, it may keep its data for a later attempt.
 pub trait PartialFile: io::Write + Send + 'static {
-    /// What a complete file becomes.
+    /// The result of committing a complete file.
     type Done: Send + 'static;
 
-    /// How many bytes it has.
+    /// Returns the number of bytes written so far.
     fn len(&self) -> u64;
 
-    /// Whether it has none.
     fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The SHA-256 of the bytes it has.
+    /// Returns the SHA-256 of the bytes written so far.
     fn digest(&self) -> Digest;
 
-    /// Forgets them.
-    ///
-    /// # Errors
-    /// When it cannot.
+    /// Discards everything written so far.
     fn restart(&mut self) -> io::Result<()>;
 
-    /// Keeps the file, whose digest has been found to be the item's. The other items are
-    /// fetched meanwhile, so a sink may pass the file on from here.
-    ///
-    /// # Errors
-    /// When it cannot be kept.
+    /// Commits the file once its digest has been verified. Other downloads continue in the
+    /// meantime, so a sink may process the file here.
     fn commit(self) -> io::Result<Self::Done>;
 }
 

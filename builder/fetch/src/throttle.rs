@@ -1,5 +1,5 @@
-//! Rate limits. A server that answers 429, or 503 with `Retry-After`, gets no request until its pause has
-//! ended, and few at a time from then on.
+//! Rate limiting. A server that responds with 429, or 503 with `Retry-After`, receives no requests
+//! until its pause ends, and only a few at a time after that.
 
 use crate::error::MirrorFault;
 use crate::location::Location;
@@ -14,10 +14,10 @@ use tokio::time::{Instant, sleep_until};
 /// Concurrent requests to a server that has throttled us.
 const CONNECTIONS: usize = 2;
 
-/// Limit of the exponential backoff. `Retry-After` may ask for more.
+/// Cap on the exponential backoff. `Retry-After` may exceed it.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
-/// The throttle of each server.
+/// Throttle state for each server.
 #[derive(Default)]
 pub(crate) struct Throttles(Mutex<BTreeMap<String, Arc<Throttle>>>);
 
@@ -38,7 +38,7 @@ impl Throttles {
     }
 }
 
-/// Shared by all downloads from one server.
+/// Rate limit state, shared by all downloads from one server.
 pub(crate) struct Throttle {
     server: String,
     connections: Semaphore,
@@ -47,11 +47,11 @@ pub(crate) struct Throttle {
 
 #[derive(Default)]
 struct State {
-    /// The latest pause. It is kept after its end, as the mark of a server that throttles.
+    /// The latest pause. It is kept after it ends, to mark the server as one that throttles.
     pause: Option<Pause>,
-    /// Pauses since the server last served a request.
+    /// Number of pauses since the server last served a request.
     streak: u32,
-    /// Their total length.
+    /// Total duration of those pauses.
     waited: Duration,
 }
 
@@ -59,7 +59,7 @@ struct Pause {
     status: u16,
     retry_after: Option<Duration>,
     until: Instant,
-    /// Whether it would exceed [`FetchOptions::patience`].
+    /// Whether waiting would exceed [`FetchOptions::patience`].
     too_long: bool,
     announced: bool,
 }
@@ -69,8 +69,8 @@ impl Throttle {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for a free connection if the server is known to throttle. During a pause, fails with the
-    /// server's last answer, so that the caller can try a different server.
+    /// Waits for a free connection if the server is known to throttle. During a pause, fails with
+    /// the server's last response so that the caller can try a different server.
     pub(crate) async fn admit(&self) -> Result<Option<SemaphorePermit<'_>>, MirrorFault> {
         if self.state().pause.is_none() {
             return Ok(None);
@@ -120,14 +120,14 @@ impl Throttle {
         state.pause = Some(Pause {
             status,
             retry_after,
-            // The server chooses the number, and `Instant` can overflow.
+            // Clamp the server-controlled value, since `Instant` can overflow.
             until: now + length.min(options.patience),
             too_long: state.waited > options.patience,
             announced,
         });
     }
 
-    /// The end of the latest pause, unless it is not worth waiting for.
+    /// Returns the end of the latest pause, unless it is too long to wait for.
     pub(crate) fn reopens(&self) -> Option<Instant> {
         let state = self.state();
         let pause = state.pause.as_ref()?;
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_served_request_restores_the_patience() {
+    fn served_request_resets_the_wait_budget() {
         let (throttle, options) = (throttle(), FetchOptions::default());
         for _ in 0..5 {
             throttle.refused(429, Some(Duration::from_secs(400)), &options);
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_throttled_gets_two_connections() {
+    async fn throttled_server_is_limited_to_two_connections() {
         let throttle = throttle();
         assert!(throttle.admit().await.unwrap().is_none());
         throttle.refused(

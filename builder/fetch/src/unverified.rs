@@ -1,7 +1,6 @@
 use std::fmt;
 
-/// External data that has not been verified yet. There is no way to it
-/// but through a check.
+/// External data that has not been verified yet. It can only be accessed through a check.
 pub struct Unverified<T>(T);
 
 impl<T> Unverified<T> {
@@ -9,11 +8,8 @@ impl<T> Unverified<T> {
         Self(inner)
     }
 
-    /// Hands it to `check`, which gives what it found to be true: the text a signature covers,
-    /// for example.
-    ///
-    /// # Errors
-    /// `check`'s.
+    /// Passes the data to `check`, which returns the verified result, such as the text covered by a
+    /// signature.
     pub fn verify<V, E>(self, check: impl FnOnce(T) -> Result<V, E>) -> Result<V, E> {
         check(self.0)
     }

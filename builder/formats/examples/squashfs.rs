@@ -1,12 +1,12 @@
-//! Measures the squashfs writer on a directory:
+//! Benchmarks the squashfs writer on a directory:
 //!
 //! ```text
 //! cargo run --release -p imgbuild-formats --example squashfs -- DIRECTORY IMAGE [LEVEL]
 //! ```
 //!
-//! The directory is read into memory and hashed first; what is timed is what the builder does
-//! per layer: compress, write, and read back. Compare with
-//! `mksquashfs DIRECTORY IMAGE -comp zstd -Xcompression-level LEVEL -b 256K`.
+//! The directory is loaded into memory and hashed first. Only the builder's per-layer work is
+//! timed: compressing, writing and reading back. Compare with `mksquashfs DIRECTORY IMAGE -comp
+//! zstd -Xcompression-level LEVEL -b 256K`.
 #![allow(clippy::print_stdout)]
 
 use fs_err as fs;

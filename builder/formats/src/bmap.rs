@@ -1,9 +1,9 @@
-//! Block maps: which blocks of a disk image have to be written, and their checksums (the XML
-//! format of bmap-tools, version 2.0).
+//! Block maps in the bmap-tools XML format, version 2.0. A map lists the blocks of a disk image
+//! that must be written, along with their checksums.
 //!
-//! A flasher that knows the map skips what is zero and finds out whether what it wrote is what
-//! was built. Blocks have 4096 bytes and are counted from 0; a range names its first and its
-//! last. A map's own checksum is taken over its text with 64 zeros in the checksum's place.
+//! A flasher uses the map to skip zero blocks and to verify the data that it writes. Blocks are
+//! 4096 bytes and numbered from 0, and ranges are inclusive. The map's own checksum is computed
+//! over its text with the checksum field set to 64 zeros.
 
 mod check;
 
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::num::NonZeroU32;
 
-/// Bytes in a block, as in every map that bmap-tools makes.
+/// The block size in bytes, which is the same as in maps created by bmap-tools.
 const BLOCK: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not zero");
 
 /// The checksums of the long ranges in earlier maps, by a key of their content.
@@ -74,7 +74,7 @@ pub fn maps_reusing(images: &[&DiskImage], known: &RangeDigests) -> (Vec<String>
                 last if last == range.start => last.to_string(),
                 last => format!("{}-{last}", range.start),
             };
-            // Writing to a string cannot fail.
+            // Writing to a `String` cannot fail.
             let _ = writeln!(
                 list,
                 "    <Range chksum=\"{}\"> {blocks} </Range>",
@@ -87,7 +87,8 @@ pub fn maps_reusing(images: &[&DiskImage], known: &RangeDigests) -> (Vec<String>
     (maps.collect(), RangeDigests(long))
 }
 
-/// A map of a disk of `size` bytes, `mapped` blocks of which are in the list.
+/// Renders the map for a disk of `size` bytes. `list` contains the ranges, which cover `mapped`
+/// blocks in total.
 fn text(size: u64, mapped: u64, list: &str) -> String {
     let block = u64::from(BLOCK.get());
     let with = |checksum: &str| {
@@ -149,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn ranges_sizes_and_checksums() {
+    fn map_lists_ranges_sizes_and_checksums() {
         let (one, two) = (sample("end"), sample("END"));
         let maps = maps(&[&one, &two]);
         let mut first = vec![1; 5000];
         first.resize(8192, 0);
         let mut middle = vec![0; 4096];
         middle[20_000 - 4 * 4096..][..9].copy_from_slice(b"one block");
-        // The last block is not a whole one.
+        // The last block is partial.
         let mut last = vec![0; 50_000 - 12 * 4096];
         last[49_990 - 12 * 4096..][..3].copy_from_slice(b"end");
         let lines: Vec<&str> = maps[0].lines().collect();
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn the_map_has_a_checksum_of_its_own() {
+    fn map_includes_its_own_checksum() {
         let image = sample("end");
         let map = maps(&[&image]).remove(0);
         let at = map.find("<BmapFileChecksum> ").unwrap() + "<BmapFileChecksum> ".len();

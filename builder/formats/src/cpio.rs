@@ -1,9 +1,9 @@
-//! Initramfs archives: cpio in the `newc` form that the Linux kernel unpacks, and their
-//! compression.
+//! Reading, writing and compressing initramfs archives in the cpio `newc` format that the Linux
+//! kernel unpacks.
 //!
-//! Source: the kernel's `Documentation/driver-api/early-userspace/buffer-format.rst`. Each
-//! entry is a header of six magic characters and thirteen numbers of eight hexadecimal digits,
-//! the name with a NUL, the content; name and content are padded to four bytes.
+//! See the kernel's `Documentation/driver-api/early-userspace/buffer-format.rst`. Each entry has a
+//! header with a six-character magic and thirteen eight-digit hexadecimal fields, followed by the
+//! NUL-terminated name and the contents. The name and contents are each padded to four bytes.
 
 use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
 use std::io::{self, Write};
@@ -11,7 +11,7 @@ use std::io::{self, Write};
 const MAGIC: &[u8; 6] = b"070701";
 const HEADER: usize = 110;
 const TRAILER: &str = "TRAILER!!!";
-/// Archives are padded to this, as cpio does.
+/// Archives are padded to a multiple of this size, as cpio does.
 const RECORD: usize = 512;
 
 const DIRECTORY: u32 = 0o040_000;
@@ -20,23 +20,23 @@ const LINK: u32 = 0o120_000;
 const CHAR: u32 = 0o020_000;
 const FORMAT: u32 = 0o170_000;
 
-/// Why a tree cannot become a cpio archive, or an archive cannot be read.
+/// An error from reading or writing a cpio archive.
 #[derive(Debug, thiserror::Error)]
 pub enum CpioError {
     #[error("/{path} has {length} bytes: a cpio archive holds less than 4 GiB per file")]
     TooLong {
         path: String,
-        /// Its length in bytes.
+        /// The file size in bytes.
         length: u64,
     },
     #[error("/{path} has capabilities, which a cpio archive cannot hold")]
     Capabilities { path: String },
-    /// A level at which the kernel may not have the memory to decompress.
+    /// A compression level that the kernel may not have enough memory to decompress.
     #[error("zstd level {0} is not for an initramfs: expected 1 to 19")]
     Level(u8),
     #[error("the cpio archive is truncated at byte {at}: expected an entry or {TRAILER}")]
     Truncated {
-        /// Where the entry begins that is not complete.
+        /// The offset of the incomplete entry.
         at: u64,
     },
     #[error("the cpio archive is damaged: no newc header at byte {at}")]
@@ -52,11 +52,12 @@ pub enum CpioError {
     Io(#[from] io::Error),
 }
 
-/// Writes `tree` as a newc archive: entries in path order, a directory before what it holds,
-/// inode numbers counted from 1, on device 0:0.
+/// Writes `tree` as a newc archive. Entries are in path order, so directories precede their
+/// contents. Inode numbers start at 1, and the device is 0:0.
 ///
 /// # Errors
-/// [`CpioError::TooLong`], or [`CpioError::Io`] when `out` fails.
+/// Returns [`CpioError::TooLong`] for an oversized file, or [`CpioError::Io`] if writing to `out`
+/// fails.
 pub fn write_newc(tree: &Tree, out: &mut impl Write) -> Result<(), CpioError> {
     let mut written = 0;
     for (number, (path, entry)) in (1..).zip(tree.iter()) {
@@ -95,7 +96,8 @@ pub fn write_newc(tree: &Tree, out: &mut impl Write) -> Result<(), CpioError> {
     Ok(())
 }
 
-/// Writes one entry: the header's numbers up to the device, the name's length and no checksum.
+/// Writes one entry. `numbers` holds the header fields through the device numbers. The name length
+/// and a zero checksum are added after them.
 fn put(out: &mut impl Write, numbers: [u32; 11], name: &str, content: &[u8]) -> io::Result<u64> {
     out.write_all(MAGIC)?;
     for number in numbers {
@@ -109,7 +111,7 @@ fn put(out: &mut impl Write, numbers: [u32; 11], name: &str, content: &[u8]) -> 
     Ok(head + length + pad(out, length, 4)?)
 }
 
-/// Zeros after `length` bytes up to a multiple of `unit`, which is at most [`RECORD`].
+/// Writes zeros to pad `length` to a multiple of `unit`, which must not exceed [`RECORD`].
 fn pad(out: &mut impl Write, length: u64, unit: u64) -> io::Result<u64> {
     const ZEROS: [u8; RECORD] = [0; RECORD];
     let gap = length.next_multiple_of(unit) - length;
@@ -118,11 +120,12 @@ fn pad(out: &mut impl Write, length: u64, unit: u64) -> io::Result<u64> {
     Ok(gap)
 }
 
-/// Reads a newc archive up to its trailer. Hard links, which [`write_newc`] does not make,
-/// become files of their own.
+/// Reads a newc archive up to its trailer. Hard links, which [`write_newc`] never creates, become
+/// separate files.
 ///
 /// # Errors
-/// [`CpioError`] when the archive is damaged or holds what a [`Tree`] cannot.
+/// Returns [`CpioError`] if the archive is corrupt or contains entries that a [`Tree`] cannot
+/// represent.
 pub fn read_newc(archive: &[u8]) -> Result<Tree, CpioError> {
     let mut tree = Tree::new();
     let mut at: usize = 0;
@@ -194,7 +197,7 @@ fn text(bytes: &[u8]) -> Result<&str, CpioError> {
     })
 }
 
-/// The thirteen numbers of a header.
+/// Parses the thirteen numeric fields of a header.
 fn header(bytes: &[u8]) -> Option<[u32; 13]> {
     let digits = bytes.strip_prefix(MAGIC)?;
     if !digits.iter().all(u8::is_ascii_hexdigit) {
@@ -207,18 +210,19 @@ fn header(bytes: &[u8]) -> Option<[u32; 13]> {
     Some(numbers)
 }
 
-/// Compresses an initramfs into one zstd frame with the content's size. Levels up to 19 use a
-/// window of at most 8 MiB, which the kernel accepts.
+/// Compresses an initramfs into a single zstd frame that records the content size. Levels up to 19
+/// use a window of at most 8 MiB, which the kernel accepts.
 ///
 /// # Errors
-/// [`CpioError::Level`] for a level outside 1 to 19; [`CpioError::Io`] when zstd fails.
+/// Returns [`CpioError::Level`] if the level is outside 1 to 19, or [`CpioError::Io`] if zstd
+/// fails.
 pub fn compress_zstd(archive: &[u8], level: u8) -> Result<Vec<u8>, CpioError> {
     if !(1..=19).contains(&level) {
         return Err(CpioError::Level(level));
     }
     let mut encoder = zstd::Encoder::new(Vec::new(), level.into())?;
-    // With workers the output is the same for any number of them, but not the same as with
-    // none: one is what every host has.
+    // The output is identical for any nonzero number of workers, but differs with none. Use one,
+    // which every host can provide.
     encoder.multithread(1)?;
     encoder.include_checksum(true)?;
     encoder.set_pledged_src_size(Some(archive.len() as u64))?;
@@ -253,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_comes_back() {
+    fn tree_round_trips() {
         let bytes = archive(&sample());
         assert_eq!(bytes.len() % 512, 0);
         assert_eq!(read_newc(&bytes).unwrap(), sample());
@@ -261,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn cpio_lists_it() {
+    fn cpio_tool_lists_the_archive() {
         let mut cpio = Command::new("cpio")
             .args(["-itv", "--quiet", "--numeric-uid-gid"])
             .env("TZ", "UTC")
@@ -295,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals() {
+    fn rejects_truncation_bad_header_and_bad_level() {
         let bytes = archive(&sample());
         assert!(matches!(
             read_newc(&bytes[..200]),
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn compression_comes_back_and_states_its_size() {
+    fn zstd_frame_round_trips_and_records_content_size() {
         let bytes = archive(&sample());
         for level in [1, 19] {
             let frame = compress_zstd(&bytes, level).unwrap();
@@ -321,7 +325,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damage_is_survived(at in 0..1024_usize, byte: u8, cut in 0..2048_usize) {
+        fn corrupt_archives_do_not_panic(at in 0..1024_usize, byte: u8, cut in 0..2048_usize) {
             let mut bytes = archive(&sample());
             let length = bytes.len();
             bytes[at % length] = byte;

@@ -1,32 +1,32 @@
-//! Deflate (RFC 1951) for formats that store clusters or grains, each compressed by itself.
+//! Deflate (RFC 1951) for formats that compress each cluster or grain independently.
 
 use flate2::{Compress, Compression, FlushCompress, Status};
 
-/// The level whose speed and result are worth each other; zlib's own choice.
+/// zlib's default level, which balances speed and size.
 const LEVEL: Compression = Compression::new(6);
 
-/// A compressor that is used again and again. The same input gives the same output, whatever
-/// came before it and whatever the processor: zlib-rs chooses its matches by one rule.
+/// A reusable compressor. The output depends only on the input, not on earlier calls or the CPU,
+/// because zlib-rs always selects matches by the same rule.
 pub(crate) struct Deflater {
     stream: Compress,
 }
 
 impl Deflater {
-    /// Nothing around the compressed bytes, which refer at most 4 KiB back: qcow2.
+    /// Creates a raw deflate compressor with a 4 KiB window, for qcow2.
     pub(crate) fn raw_4k() -> Self {
         Self {
             stream: Compress::new_with_window_bits(LEVEL, false, 12),
         }
     }
 
-    /// A zlib header and checksum (RFC 1950) around them, and 32 KiB back: VMDK.
+    /// Creates a compressor with zlib framing (RFC 1950) and a 32 KiB window, for VMDK.
     pub(crate) fn zlib() -> Self {
         Self {
             stream: Compress::new_with_window_bits(LEVEL, true, 15),
         }
     }
 
-    /// `input` compressed, which may make it a little longer.
+    /// Compresses `input`. The result may be slightly larger than the input.
     pub(crate) fn deflate(&mut self, input: &[u8]) -> Vec<u8> {
         let mut room = input.len() + 64;
         loop {
@@ -37,12 +37,13 @@ impl Deflater {
         }
     }
 
-    /// `input` compressed, if that takes at most `room` bytes.
+    /// Compresses `input`, or returns `None` if the result exceeds `room` bytes.
     pub(crate) fn shrink(&mut self, input: &[u8], room: usize) -> Option<Vec<u8>> {
         self.stream.reset();
-        // One byte more, because only what does not fill it is known to be whole.
+        // Allocate an extra byte, because the output is known to be complete only if the buffer is
+        // not full.
         let mut output = vec![0; room + 1];
-        // Deflating in memory fails only for lack of space.
+        // In-memory compression can fail only by running out of output space.
         let end = self
             .stream
             .compress(input, &mut output, FlushCompress::Finish);
@@ -57,7 +58,7 @@ mod tests {
     use super::*;
     use flate2::{Decompress, FlushDecompress};
 
-    /// Text of which a part comes again after 20,000 bytes, further back than 4 KiB.
+    /// Returns data that repeats at a distance of 20,000 bytes, which is beyond a 4 KiB window.
     fn sample() -> Vec<u8> {
         let mut state = 1_u32;
         let mut bytes: Vec<u8> = (0..20_000)
@@ -71,11 +72,12 @@ mod tests {
     }
 
     #[test]
-    fn a_narrow_window_inflates_what_was_made_for_it() {
+    fn raw_output_inflates_with_a_4k_window() {
         let small = Deflater::raw_4k().shrink(&sample(), 30_000).unwrap();
         let mut inflate = Decompress::new_with_window_bits(false, 12);
         let mut back = Vec::new();
-        // In small steps, so that the history comes from the window and not the output.
+        // Inflate in small steps, so that back-references use the window rather than the output
+        // buffer.
         for piece in small.chunks(100) {
             let mut some = Vec::with_capacity(30_000);
             let end = inflate.decompress_vec(piece, &mut some, FlushDecompress::None);
@@ -86,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_before_does_not_show() {
+    fn output_is_independent_of_earlier_calls() {
         let mut used = Deflater::raw_4k();
         let first = used.shrink(&sample(), 30_000).unwrap();
         assert!(used.shrink(&sample(), first.len() - 1).is_none());

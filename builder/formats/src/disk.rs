@@ -1,11 +1,11 @@
-//! A disk image as a value: its size and the few places where it is not zero.
+//! A sparse in-memory disk image, consisting of a size and the few regions that are not zero.
 //!
-//! Everything that lays out bytes on a disk ([`crate::fat`], [`crate::gpt`], [`crate::mbr`])
-//! describes them once, as [`Extent`]s; a [`DiskImage`] checks that they fit together and
-//! emits them as often as wanted: to a sparse file ([`DiskImage::write_sparse`]), as a digest
-//! ([`DiskImage::digest`]; [`digests`] for many that begin alike), as a stream
-//! ([`DiskImage::reader`]), or piece by piece ([`DiskImage::window`]). Contents are never copied: an extent holds a [`Bytes`] window,
-//! which may be a part of a memory-mapped object of the store.
+//! The modules that lay out a disk ([`crate::fat`], [`crate::gpt`], [`crate::mbr`]) produce
+//! [`Extent`]s. A [`DiskImage`] checks that these fit together. It can then be written to a sparse
+//! file ([`DiskImage::write_sparse`]), hashed ([`DiskImage::digest`], or [`digests`] for images
+//! with a shared prefix), streamed ([`DiskImage::reader`]) or accessed by range
+//! ([`DiskImage::window`]) any number of times. Contents are never copied: an extent holds a
+//! [`Bytes`] slice, which may point into a memory-mapped store object.
 
 mod cell;
 mod digest;
@@ -27,22 +27,22 @@ use imgbuild_base::{Body, ByteSize, Digest};
 use std::fmt;
 use std::ops::Range;
 
-/// Bytes in a sector, the unit of partition tables. Every medium we write for has 512.
+/// The sector size in bytes, which is the unit of partition tables. All supported media use 512.
 pub const SECTOR: u64 = 512;
 
-/// Bytes at a place.
+/// A run of bytes at an offset.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Extent {
-    /// Distance in bytes from the start of the disk (or of the volume, before
-    /// [`Extent::shifted`]).
+    /// The byte offset from the start of the disk, or from the start of the volume before
+    /// [`Extent::shifted`] is applied.
     pub offset: u64,
     pub bytes: Bytes,
-    /// The content's digest, where it is known.
+    /// The digest of `bytes`, if already known.
     known: Option<Digest>,
 }
 
 impl Extent {
-    /// `bytes` at `offset`.
+    /// Creates an extent of `bytes` at `offset`.
     #[must_use]
     pub fn new(offset: u64, bytes: impl Into<Bytes>) -> Self {
         let bytes = bytes.into();
@@ -53,7 +53,7 @@ impl Extent {
         }
     }
 
-    /// A file's content at `offset`.
+    /// Creates an extent from a file's contents, reusing its digest.
     #[must_use]
     pub fn of(offset: u64, body: &Body) -> Self {
         Self {
@@ -63,14 +63,14 @@ impl Extent {
         }
     }
 
-    /// The SHA-256 of the content, computed only once.
+    /// Returns the SHA-256 of the contents, reusing the known digest if there is one.
     #[must_use]
     pub fn digest(&self) -> Digest {
         self.known.unwrap_or_else(|| Digest::of(&self.bytes))
     }
 
-    /// The same bytes, `by` bytes later: from a place in a volume to one on the disk.
-    /// A place beyond 2^64 becomes the last one, which [`DiskImage::new`] then refuses.
+    /// Moves the extent forward by `by` bytes, converting a volume offset to a disk offset. The
+    /// offset saturates on overflow, and [`DiskImage::new`] then rejects the extent.
     #[must_use]
     pub fn shifted(self, by: u64) -> Self {
         Self {
@@ -83,14 +83,14 @@ impl Extent {
         self.bytes.len() as u64
     }
 
-    /// The first byte after it; only called on checked extents.
+    /// Returns the exclusive end offset. Only called on validated extents.
     fn end(&self) -> u64 {
         self.offset.saturating_add(self.length())
     }
 }
 
 impl fmt::Debug for Extent {
-    /// Never shows content: it may be a key.
+    /// Omits the contents, which may be key material.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Extent({} bytes at {})", self.bytes.len(), self.offset)
     }
@@ -104,24 +104,24 @@ pub enum DiskError {
     Outside {
         offset: u64,
         length: u64,
-        /// The disk's size in bytes.
+        /// The disk size in bytes.
         size: u64,
     },
     #[error(
         "the bytes from offset {first} on reach to {first_end}, but others start at {second} already"
     )]
     Overlap {
-        /// Where the first extent starts.
+        /// The start offset of the first extent.
         first: u64,
-        /// The first byte after it.
+        /// The exclusive end offset of the first extent.
         first_end: u64,
-        /// Where the second starts.
+        /// The start offset of the second extent.
         second: u64,
     },
 }
 
-/// A disk: a size and extents in rising order that neither overlap nor leave it. All that no
-/// extent covers is zero.
+/// A disk of a given size with sorted, non-overlapping, in-bounds extents. Bytes outside the
+/// extents are zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskImage {
     size: ByteSize,
@@ -129,10 +129,10 @@ pub struct DiskImage {
 }
 
 impl DiskImage {
-    /// Sorts the extents and checks them; empty ones are dropped.
+    /// Sorts and validates the extents, dropping empty ones.
     ///
     /// # Errors
-    /// [`DiskError`] when extents overlap or one leaves the disk.
+    /// Returns [`DiskError`] if extents overlap or extend past the end of the disk.
     pub fn new(
         size: ByteSize,
         extents: impl IntoIterator<Item = Extent>,
@@ -164,27 +164,27 @@ impl DiskImage {
         Ok(Self { size, extents })
     }
 
-    /// The whole size, holes included.
+    /// Returns the total size, including holes.
     #[must_use]
     pub const fn size(&self) -> ByteSize {
         self.size
     }
 
-    /// The extents in rising order.
+    /// Returns the extents, sorted by offset.
     #[must_use]
     pub fn extents(&self) -> &[Extent] {
         &self.extents
     }
 
-    /// How many bytes the extents hold together: what writing will cost at most.
+    /// Returns the combined size of the extents, which is an upper bound on the bytes to write.
     #[must_use]
     pub fn content(&self) -> ByteSize {
         ByteSize::bytes(self.extents.iter().map(Extent::length).sum())
     }
 
-    /// The ranges of `block`-sized blocks (counted from 0, ends exclusive) that must be
-    /// copied to reproduce the disk, joined where they touch: a block map. Zeros inside an
-    /// extent count as content.
+    /// Returns the block map: the ranges of `block`-sized blocks that must be copied to reproduce
+    /// the disk. Ranges are 0-based and half-open, and adjacent ones are merged. Zeros inside an
+    /// extent count as data.
     #[must_use]
     pub fn mapped_blocks(&self, block: std::num::NonZeroU32) -> Vec<Range<u64>> {
         let block = u64::from(block.get());
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn overlap_and_overrun_are_refused() {
+    fn rejects_overlapping_and_out_of_bounds_extents() {
         assert_eq!(
             image(10, &[(1, "abc"), (3, "x")]),
             Err(DiskError::Overlap {
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn block_map_joins_neighbours() {
+    fn block_map_merges_adjacent_ranges() {
         let image = image(40, &[(1, "a"), (5, "b"), (14, "abc"), (30, "x")]).unwrap();
         let blocks = image.mapped_blocks(std::num::NonZeroU32::new(4).unwrap());
         assert_eq!(blocks, [0..2, 3..5, 7..8]);

@@ -1,5 +1,5 @@
-//! The firmware's variables with the keys of Secure Boot: their signature lists (UEFI 2.10, 32.4.1), and signed
-//! updates of them, known as `.auth` files (8.2.2).
+//! Secure Boot key variables in UEFI firmware: their signature lists (UEFI 2.10, 32.4.1) and the
+//! signed updates known as `.auth` files (8.2.2).
 
 use crate::gpt::Guid;
 use imgbuild_base::Epoch;
@@ -10,18 +10,18 @@ const GLOBAL: Guid = Guid::from_u128(0x8be4df61_93ca_11d2_aa0d_00e098032b8c);
 const SECURITY_DATABASE: Guid = Guid::from_u128(0xd719b2cb_3d3a_4596_a3bc_dad00e67656f);
 const X509: Guid = Guid::from_u128(0xa5c059a1_94e4_4aa7_87b5_ab155c2bf072);
 const PKCS7: Guid = Guid::from_u128(0x4aafd29d_68df_49ee_8aa9_347d375665a7);
-/// Marks the certificates that imgbuild has enrolled.
+/// The owner GUID that marks certificates enrolled by imgbuild.
 const OWNER: Guid = Guid::from_u128(0x696d6762_7569_4c64_8000_73656375726b);
-/// Non-volatile, for boot and run time, authenticated by time.
+/// Non-volatile, accessible at boot time and runtime, with time-based authentication.
 const ATTRIBUTES: u32 = 0x27;
-/// Bytes of a list's type and its three sizes.
+/// The size in bytes of a list's type GUID and three size fields.
 const LIST_HEADER: usize = 28;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyVariable {
-    /// The platform key, which signs updates of itself and of KEK.
+    /// The platform key, which signs updates to itself and to KEK.
     Pk,
-    /// The keys that sign updates of db.
+    /// The keys that sign updates to db.
     Kek,
     /// The keys that sign programs.
     Db,
@@ -39,7 +39,7 @@ impl KeyVariable {
     }
 }
 
-/// One list of a variable: a certificate, or hashes.
+/// One signature list in a variable, containing either a certificate or hashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignatureList(Vec<u8>);
 
@@ -54,7 +54,7 @@ impl SignatureList {
         Ok(Self(list))
     }
 
-    /// The lists of a variable; `None` if it is cut off.
+    /// Splits a variable into its lists. Returns `None` if it is truncated.
     pub fn split(mut variable: &[u8]) -> Option<Vec<Self>> {
         let mut lists = Vec::new();
         while !variable.is_empty() {
@@ -84,7 +84,7 @@ impl SignatureList {
         }
     }
 
-    /// The certificate in DER, if the list is just that.
+    /// Returns the DER certificate if the list contains exactly one.
     pub fn certificate(&self) -> Option<&[u8]> {
         let entries = &self.0[LIST_HEADER..];
         let is_single =
@@ -105,13 +105,13 @@ fn size_at(bytes: &[u8], at: usize) -> Option<usize> {
 #[derive(Clone, Copy, Debug)]
 pub struct VariableUpdate<'a> {
     pub variable: KeyVariable,
-    /// The firmware refuses an update that is not later than the last one.
+    /// The firmware rejects an update unless it is newer than the previous one.
     pub time: Epoch,
     pub lists: &'a [SignatureList],
 }
 
 impl VariableUpdate<'_> {
-    /// What the signature signs.
+    /// Returns the bytes to sign.
     pub fn message(&self) -> Vec<u8> {
         let vendor = match self.variable {
             KeyVariable::Pk | KeyVariable::Kek => GLOBAL,
@@ -126,9 +126,9 @@ impl VariableUpdate<'_> {
         head.chain(self.efi_time()).chain(self.value()).collect()
     }
 
-    /// The `.auth` file; `signature` is a detached `SignedData` of PKCS #7.
+    /// Builds the `.auth` file. `signature` is a detached PKCS #7 `SignedData`.
     pub fn with_signature(&self, signature: &[u8]) -> Result<Vec<u8>, TryFromIntError> {
-        // A `WIN_CERTIFICATE` of revision 2.0 whose type is a GUID.
+        // A `WIN_CERTIFICATE` header with revision 2.0 and the GUID certificate type.
         let length = u32::try_from(24 + signature.len())?.to_le_bytes();
         let mut file = [
             &self.efi_time(),

@@ -1,11 +1,10 @@
 use std::str::FromStr;
 
-/// The name of a file next to others: what an image calls the file it builds upon, or a member of
-/// an archive.
+/// A plain file name, such as an image's backing file or an archive member.
 ///
-/// 1 to 100 of `A-Z a-z 0-9 . _ + -`, the first a letter or a digit. So a name needs no
-/// escaping in XML, a quoted string or a shell, fits the name field of a tar header, and
-/// cannot be taken for an option, a path, or QEMU's `protocol:file`.
+/// It consists of 1 to 100 characters from `A-Z a-z 0-9 . _ + -` and starts with a letter or digit.
+/// Such a name needs no escaping in XML, quoted strings or the shell, fits in a tar header's name
+/// field, and cannot be mistaken for an option, a path or QEMU's `protocol:file`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct FileName(String);
 
@@ -25,16 +24,15 @@ pub enum FileNameError {
 impl FileName {
     const LONGEST: usize = 100;
 
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// This name with `suffix` after it.
+    /// Returns this name with `suffix` appended.
     ///
     /// # Errors
-    /// [`FileNameError`] when that is not a name.
+    /// Returns [`FileNameError`] if the result is not a valid name.
     pub fn with_suffix(&self, suffix: &str) -> Result<Self, FileNameError> {
         format!("{}{suffix}", self.0).parse()
     }
@@ -64,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_a_name() {
+    fn validates_characters_and_length() {
         let name: FileName = "pi-3node.base_1+2.qcow2".parse().unwrap();
         assert_eq!(name.to_string(), "pi-3node.base_1+2.qcow2");
         assert_eq!(name.with_suffix(".mf").unwrap().as_str().len(), 26);

@@ -1,10 +1,12 @@
-//! Images for Google's Compute Engine: the disk as `disk.raw` in a tar archive, compressed with gzip.
+//! Google Compute Engine images, which are gzip-compressed tar archives containing the disk as
+//! `disk.raw`.
 //!
-//! Compute Engine takes nothing else: the archive has that one member, in GNU tar's old form, and the disk
-//! is a whole number of GiB. Stretches of zeros are left out of the archive, as `tar --sparse` leaves them
-//! out: a header names the parts that are there, four of them, and blocks after it 21 each.
+//! Compute Engine requires exactly that one member, in the old GNU tar format, with a disk size
+//! that is a whole number of GiB. Runs of zeros are omitted, as with `tar --sparse`. The header
+//! lists up to four data regions, and each extension block lists up to 21 more.
 //!
-//! A disk with a GPT should have a size that needs no rounding: the backup table belongs at the end.
+//! A GPT disk should have a size that needs no rounding, because its backup table must be at the
+//! end.
 //!
 //! Sources: Google's "Manually import virtual disks" and "Image management best practices"; GNU tar's manual,
 //! "Basic Tar Format" (`struct sparse`, `struct oldgnu_header`).
@@ -18,26 +20,23 @@ use std::ops::Range;
 use tar::{EntryType, GnuExtSparseHeader, GnuSparseHeader, Header};
 
 const GIB: u64 = 1 << 30;
-/// Bytes of a tar archive's blocks.
+/// The tar block size in bytes.
 const BLOCK: usize = 512;
-/// What is all zero is left out in pieces of this size.
+/// The granularity at which zeros are omitted.
 const PIECE: NonZeroU32 = NonZeroU32::new(64 << 10).expect("64 KiB are not zero");
-/// The only name that Compute Engine looks for.
+/// The member name that Compute Engine requires.
 const NAME: &str = "disk.raw";
 
-/// The size that a disk of `size` bytes has in such an image: the next whole number of GiB, at least one.
+/// Rounds a disk size up to a whole number of GiB, with a minimum of one.
 #[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let gib = size.get().div_ceil(GIB).max(1);
     ByteSize::bytes(gib.saturating_mul(GIB))
 }
 
-/// Writes `image`, made at the time `made` as the archive claims.
-///
-/// # Errors
-/// When `out` fails.
+/// Writes `image` as an archive, using `made` as the modification time.
 pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result<()> {
-    // Layers and kernels are compressed already: looking longer for what comes again finds little.
+    // Layers and kernels are already compressed, so a higher level gains little.
     let mut gzip = GzBuilder::new().write(out, Compression::fast());
     let size = rounded(image.size()).get();
     let piece = u64::from(PIECE.get());
@@ -51,21 +50,21 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
         while at < part.end {
             let end = part.end.min(at + piece);
             image.window(at..end).read_into(&mut buffer);
-            // The disk may end before the image does.
+            // Pad with zeros, since the disk may be smaller than the rounded size.
             pad(&mut buffer, end - at);
             gzip.write_all(&buffer)?;
             at = end;
         }
     }
-    // Two blocks of zeros end an archive.
+    // Two zero blocks terminate the archive.
     gzip.write_all(&[0; 2 * BLOCK])?;
     gzip.finish()?;
     Ok(())
 }
 
-/// The header of a file of that size of which only `parts` are there, and the blocks that belong to it.
+/// Builds the header and extension blocks for a sparse file of `size` bytes with data in `parts`.
 fn headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> {
-    // A last part without content says where the file ends.
+    // A final empty part marks the end of the file.
     let mut parts = parts.to_vec();
     parts.push(size..size);
     let mut header = Header::new_gnu();
@@ -91,7 +90,7 @@ fn headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> 
     Ok(bytes)
 }
 
-/// Puts parts where there is space for them, and returns the others.
+/// Stores as many parts as fit in `places` and returns the rest.
 fn fill<'a>(places: &mut [GnuSparseHeader], parts: &'a [Range<u64>]) -> &'a [Range<u64>] {
     for (place, part) in places.iter_mut().zip(parts) {
         place.offset = number(part.start);
@@ -100,7 +99,8 @@ fn fill<'a>(places: &mut [GnuSparseHeader], parts: &'a [Range<u64>]) -> &'a [Ran
     parts.get(places.len()..).unwrap_or_default()
 }
 
-/// A number as tar has it: in octal digits, or from 8 GiB on in binary, which the first bit says.
+/// Encodes a tar numeric field. Values below 8 GiB use octal, and larger ones use binary with the
+/// high bit set.
 fn number(value: u64) -> [u8; 12] {
     let mut field = [0; 12];
     if value < 1 << 33 {
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn tar_unpacks_the_disk() {
-        // More parts than a header and one block after it have space for.
+        // Use more parts than fit in the header and one extension block.
         let extents = (0..30).map(|at| Extent::new(at * 300_000, format!("part {at}")));
         let end = Extent::new((9 << 30) - 3, "end");
         let size = ByteSize::bytes(9 << 30);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_whole_gib() {
+    fn sizes_round_up_to_whole_gib() {
         assert_eq!(rounded(ByteSize::bytes(0)), ByteSize::bytes(GIB));
         assert_eq!(rounded(ByteSize::bytes(GIB)), ByteSize::bytes(GIB));
         assert_eq!(rounded(ByteSize::bytes(GIB + 1)), ByteSize::bytes(2 * GIB));

@@ -1,8 +1,8 @@
 //! GUID partition tables (UEFI specification 2.10, chapter 5), for virtual machines.
 //!
-//! A [`GptTable`] is what the disk is divided into; [`GptTable::extents`] lays it out as a
-//! protective MBR, the primary header and entries, and their backup at the disk's end;
-//! [`GptTable::read`] takes both copies apart again and checks that they agree.
+//! A [`GptTable`] describes a disk's partitions. [`GptTable::extents`] lays it out as a protective
+//! MBR, the primary header and entries, and their backup at the end of the disk. [`GptTable::read`]
+//! parses both copies and checks that they match.
 
 mod guid;
 
@@ -14,43 +14,43 @@ use crate::overlap::overlap;
 use crate::source::Source;
 use imgbuild_base::ByteSize;
 
-/// Entries of a table; all tools use this number.
+/// The number of entries in a table, which is the same in all tools.
 const ENTRIES: u32 = 128;
 const ENTRY: u32 = 128;
-/// Sectors the entries take.
+/// The number of sectors that the entries occupy.
 const ENTRY_SECTORS: u64 = 32;
-/// The first sector a partition may use: after the MBR, the header and the entries.
+/// The first usable sector, after the MBR, the header and the entries.
 pub const FIRST_USABLE: u64 = 2 + ENTRY_SECTORS;
 const HEADER: usize = 92;
 const SIGNATURE: &[u8; 8] = b"EFI PART";
 const REVISION: [u8; 4] = [0, 0, 1, 0];
-/// UTF-16 code units of a partition's name.
+/// The maximum length of a partition name, in UTF-16 code units.
 const NAME_UNITS: usize = 36;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GptPartition {
-    /// What it is for, as [`Guid::EFI_SYSTEM`].
+    /// The partition type, such as [`Guid::EFI_SYSTEM`].
     pub kind: Guid,
     pub guid: Guid,
     /// PARTLABEL, at most 36 UTF-16 units.
     pub name: String,
     pub first: u64,
     pub last: u64,
-    /// Attribute bits (UEFI 2.10, table 5.8); 0 for none.
+    /// Attribute bits (UEFI 2.10, table 5.8), or 0 for none.
     pub attributes: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GptTable {
     pub disk: Guid,
-    /// Partitions in the order of their numbers.
+    /// The partitions, ordered by number.
     pub partitions: Vec<GptPartition>,
 }
 
-/// What is wrong with a table, to be written or found.
+/// An error from reading or writing a partition table.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GptError {
-    /// The disk is not made of sectors, or too small for two tables.
+    /// The disk size is not a multiple of the sector size, or is too small for two tables.
     #[error("a disk of {0} bytes cannot hold a GPT: expected a multiple of 512 of at least 34816")]
     DiskSize(u64),
     #[error("a GPT holds at most 128 partitions, not {0}")]
@@ -60,15 +60,11 @@ pub enum GptError {
         "partition {number} spans sectors {first} to {last}: expected a range within {usable_first} to {usable_last}"
     )]
     Range {
-        /// Its number, from 1.
+        /// The 1-based partition number.
         number: usize,
-        /// Its first sector.
         first: u64,
-        /// Its last sector.
         last: u64,
-        /// The first sector it may use.
         usable_first: u64,
-        /// The last sector it may use.
         usable_last: u64,
     },
     #[error("partitions {0} and {1} overlap")]
@@ -77,7 +73,7 @@ pub enum GptError {
     Name(String),
     #[error("partition {0} has no type: expected a GUID other than zero")]
     NoType(usize),
-    /// The image is not a disk with a GPT, or a damaged one.
+    /// The GPT is missing or corrupt.
     #[error("the {copy} GPT is damaged: {what}")]
     Damaged {
         /// `primary` or `backup`.
@@ -89,7 +85,7 @@ pub enum GptError {
 }
 
 impl GptTable {
-    /// The last sector a partition may use on a disk of that size.
+    /// Returns the last usable sector on a disk of `size` bytes.
     pub fn last_usable(size: ByteSize) -> Result<u64, GptError> {
         let sectors = size.get() / SECTOR;
         if !size.get().is_multiple_of(SECTOR) || sectors < 2 * FIRST_USABLE {
@@ -98,15 +94,15 @@ impl GptTable {
         Ok(sectors - 2 - ENTRY_SECTORS)
     }
 
-    /// The table as it lies on a disk of `size` bytes.
+    /// Lays out the table for a disk of `size` bytes.
     ///
     /// # Errors
-    /// [`GptError`] when the disk or a partition does not fit.
+    /// Returns [`GptError`] if the disk size is invalid or a partition does not fit.
     pub fn extents(&self, size: ByteSize) -> Result<Vec<Extent>, GptError> {
         self.bootable(size, &[0; mbr::BOOT_CODE])
     }
 
-    /// The same with code that a PC's BIOS starts, in the first sector.
+    /// Lays out the table with BIOS boot code in the first sector.
     pub fn bootable(
         &self,
         size: ByteSize,
@@ -175,7 +171,7 @@ impl GptTable {
         bytes
     }
 
-    /// One sector: the header at sector `own`, whose twin is at `other`.
+    /// Builds the header sector for LBA `own`. `other` is the LBA of the alternate header.
     fn header(&self, own: u64, other: u64, entries: u64, last_usable: u64, crc: u32) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(512);
         bytes.extend(SIGNATURE);
@@ -196,18 +192,18 @@ impl GptTable {
         bytes
     }
 
-    /// Reads the table of a whole disk image.
+    /// Reads the table from a complete disk image.
     ///
     /// # Errors
-    /// [`GptError`] when a copy is missing or damaged, or the two disagree.
+    /// Returns [`GptError`] if either copy is missing or corrupt, or if they differ.
     pub fn read(image: &[u8]) -> Result<Self, GptError> {
         let size = ByteSize::bytes(image.len() as u64);
         Self::last_usable(size)?;
         Self::open_sized(image, size)
     }
 
-    /// Reads the table of a disk that may be larger than the image that was written to it: the
-    /// primary copy says where the image ends and its backup is.
+    /// Reads the table from a disk that may be larger than the image written to it. The primary
+    /// header gives the location of the backup at the end of the image.
     pub fn open(disk: &(impl Source + ?Sized)) -> Result<Self, GptError> {
         Self::last_usable(ByteSize::bytes(disk.size().get() / SECTOR * SECTOR))?;
         let header = sectors(disk, "primary", 1, SECTOR)?;
@@ -215,22 +211,22 @@ impl GptTable {
             copy: "primary",
             what,
         };
-        // Trusted only when the header's checksum, looked at next, is right.
+        // This value is untrusted until the header checksum is verified below.
         let size = u64_at(&header, 32).checked_add(1);
         let size = size.and_then(|last| last.checked_mul(SECTOR));
         let size = size.filter(|&size| size <= disk.size().get());
         let size = size.ok_or_else(|| damaged("its backup lies outside the disk"));
         match size {
             Ok(size) => Self::open_sized(disk, ByteSize::bytes(size)),
-            // What is wrong with the header itself is the better thing to say.
+            // Prefer reporting an error in the header itself.
             Err(outside) => read_copy(disk, "primary", 1).and(Err(outside)),
         }
     }
 
-    /// Reads the copy at the start of a disk only.
+    /// Reads only the primary copy at the start of the disk.
     ///
     /// # Errors
-    /// [`GptError`] when it is missing or damaged, or does not describe this disk.
+    /// Returns [`GptError`] if it is missing or corrupt, or does not fit this disk.
     pub fn primary(disk: &(impl Source + ?Sized)) -> Result<Self, GptError> {
         let table = read_copy(disk, "primary", 1)?;
         table.check(Self::last_usable(disk.size())?)?;
@@ -249,7 +245,7 @@ impl GptTable {
     }
 }
 
-/// The `length` bytes from sector `from` on, which belong to a copy.
+/// Reads `length` bytes starting at sector `from`. `copy` names the table copy in errors.
 fn sectors(
     disk: &(impl Source + ?Sized),
     copy: &'static str,

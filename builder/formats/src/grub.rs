@@ -1,5 +1,5 @@
-//! GRUB as a PC's BIOS starts it, put together from the files of its platform `i386-pc`:
-//! what `grub-mkimage` and `grub-bios-setup` do on a running system, as bytes.
+//! Builds GRUB for BIOS boot from the files of its `i386-pc` platform. This produces the bytes that
+//! `grub-mkimage` and `grub-bios-setup` would write on a running system.
 //!
 //! ```text
 //! sector 0     boot.img, its first 440 bytes: reads one sector and jumps to it
@@ -8,11 +8,11 @@
 //!              payload: kernel.img as it lies in memory, then modules, commands and prefix
 //! ```
 //!
-//! [`assemble`] makes a [`GrubLoader`], [`inspect`] takes its [`Core`] apart again; [`payload`]
-//! has what lies inside.
+//! [`assemble`] builds a [`GrubLoader`], and [`inspect`] parses its [`Core`]. The [`payload`]
+//! module handles the contents.
 //!
-//! Sources: the GRUB manual's chapters "Images" and "BIOS installation", and the positions that
-//! GRUB publishes in `grub/offsets.h`, `grub/i386/pc/boot.h` and `grub/kernel.h`.
+//! Sources: the "Images" and "BIOS installation" chapters of the GRUB manual, and the offsets that
+//! GRUB defines in `grub/offsets.h`, `grub/i386/pc/boot.h` and `grub/kernel.h`.
 
 mod error;
 mod inputs;
@@ -31,45 +31,47 @@ use liblzma::read::{XzDecoder, XzEncoder};
 use liblzma::stream::{Filters, LzmaOptions, Stream};
 use std::io::Read;
 
-/// boot.img: the sector to read, as 8 bytes.
+/// Offset in boot.img of the 8-byte number of the sector to load.
 const KERNEL_SECTOR: usize = 0x5c;
-/// boot.img: a jump that two `nop`s replace on hard disks, because some firmware names another
-/// drive than the one it booted from.
+/// Offset in boot.img of a jump that is replaced by two `nop`s on hard disks, because some firmware
+/// reports the wrong boot drive.
 const DRIVE_CHECK: usize = 0x66;
 const NOP: u8 = 0x90;
-/// diskboot.img: the end of its list; entries grow towards the start. An entry is the first
-/// sector (8 bytes), their number (2) and the segment to read them to (2).
+/// Offset in diskboot.img of the first block list entry. The list grows downwards from the end of
+/// the sector. Each entry holds a start sector (8 bytes), a sector count (2) and a load segment
+/// (2).
 const FIRST_ENTRY: usize = 500;
 const ENTRY_LENGTH: usize = FIRST_ENTRY + 8;
 const ENTRY_SEGMENT: usize = FIRST_ENTRY + 10;
-/// What is read lands at 0x8200.
+/// The load segment, which corresponds to address 0x8200.
 const SEGMENT: [u8; 2] = 0x820_u16.to_le_bytes();
-/// lzma_decompress.img: the payload's sizes.
+/// Offsets in lzma_decompress.img of the payload size fields.
 const COMPRESSED_SIZE: usize = 0x08;
 const UNCOMPRESSED_SIZE: usize = 0x0c;
-/// A reader's limit on what a payload may become: GRUB's modules together have 3 MB.
+/// The maximum decompressed payload size when reading. All of GRUB's modules together are 3 MB.
 const LARGEST_PAYLOAD: u32 = 16 << 20;
 
-/// A loader, ready for a disk.
+/// A boot loader that is ready to be written to a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrubLoader {
-    /// The code of the disk's first sector.
+    /// The boot code for the disk's first sector.
     pub code: [u8; BOOT_CODE],
-    /// Follows from [`LoaderFeatures::sector`] on.
+    /// The core image, to be written starting at [`LoaderFeatures::sector`].
     pub core: Bytes,
 }
 
 impl GrubLoader {
-    /// Both parts as one, the code first.
+    /// Concatenates the boot code and the core image.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         [self.code.as_slice(), &self.core].concat()
     }
 
-    /// From what [`GrubLoader::to_bytes`] made; the core is a window on it.
+    /// Parses the output of [`GrubLoader::to_bytes`]. The core is a zero-copy slice of `bytes`.
     ///
     /// # Errors
-    /// [`GrubError::Damaged`] when there is less than the code and a sector.
+    /// Returns [`GrubError::Damaged`] unless the input is longer than the boot code plus one
+    /// sector.
     pub fn from_bytes(bytes: &Bytes) -> Result<Self, GrubError> {
         let code = bytes
             .first_chunk()
@@ -82,10 +84,10 @@ impl GrubLoader {
     }
 }
 
-/// Puts a loader together.
+/// Assembles a boot loader.
 ///
 /// # Errors
-/// [`GrubError`] when a file is missing or unexpected, or the result is too large.
+/// Returns [`GrubError`] if a file is missing or malformed, or if the result is too large.
 pub fn assemble(
     files: &GrubFiles<'_>,
     features: &LoaderFeatures<'_>,
@@ -130,7 +132,7 @@ fn boot_code(files: &GrubFiles<'_>, sector: u64) -> Result<[u8; BOOT_CODE], Grub
     Ok(code)
 }
 
-/// diskboot.img with the position of the `length` bytes after it.
+/// Returns diskboot.img, patched to load the `length` bytes that follow it.
 fn first_sector(files: &GrubFiles<'_>, sector: u64, length: usize) -> Result<[u8; 512], GrubError> {
     const FILE: &str = "diskboot.img";
     let unexpected = |what| GrubError::Unexpected { file: FILE, what };
@@ -156,8 +158,8 @@ fn put_size(image: &mut [u8], at: usize, size: usize) -> Result<(), GrubError> {
     Ok(())
 }
 
-/// The properties that the decompressor has built in; it keeps all it has unpacked, so that the
-/// dictionary's size is free.
+/// Returns the LZMA properties that the decompressor hard-codes. Any dictionary size works, because
+/// the decompressor keeps all of its output in memory.
 fn filters() -> Result<Filters, GrubError> {
     // Higher presets take several times as long to save a few kilobytes.
     let mut options = LzmaOptions::new_preset(1)?;
@@ -171,23 +173,23 @@ fn filters() -> Result<Filters, GrubError> {
     Ok(filters)
 }
 
-/// A core taken apart.
+/// A parsed core image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Core {
-    /// The sector after diskboot.img's.
+    /// The first sector after diskboot.img.
     pub sector: u64,
-    /// How many sectors are read from there.
+    /// The number of sectors to load, starting at `sector`.
     pub sectors: u16,
-    /// The kernel as it lies in memory.
+    /// The kernel's in-memory image.
     pub kernel: Bytes,
-    /// What the kernel finds behind itself.
+    /// The records that follow the kernel.
     pub records: Vec<PayloadRecord>,
 }
 
-/// Takes the core of a [`GrubLoader`] apart.
+/// Parses the core image of a [`GrubLoader`].
 ///
 /// # Errors
-/// [`GrubError`] when it is truncated or damaged.
+/// Returns [`GrubError`] if the core is truncated or corrupt.
 pub fn inspect(core: &[u8]) -> Result<Core, GrubError> {
     let cut_off = GrubError::Damaged("it is shorter than its headers");
     let Some((first, body)) = core.split_first_chunk::<512>() else {
@@ -211,7 +213,7 @@ pub fn inspect(core: &[u8]) -> Result<Core, GrubError> {
         .and_then(|compressed| body.len().checked_sub(compressed));
     let compressed = start.and_then(|start| body.get(start..));
     let compressed = compressed.ok_or(GrubError::Damaged("its payload is cut off"))?;
-    // Not up to the stream's end: those of grub-mkimage have no mark there.
+    // Read an exact size, because grub-mkimage's streams have no end marker.
     let mut payload = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
     let decoder = Stream::new_raw_decoder(&filters()?)?;
     XzDecoder::new_stream(compressed, decoder).read_exact(&mut payload)?;

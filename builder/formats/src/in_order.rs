@@ -1,13 +1,13 @@
-//! Work done side by side whose results come one after another.
+//! A parallel map that delivers its results in input order.
 
 use rayon::prelude::*;
 
-/// How many pieces of work may be done and not yet taken. With pieces of 64 KiB this bounds
-/// the memory to some 32 MiB; it changes no result.
+/// The maximum number of buffered results. With 64 KiB items, this limits memory use to about 32
+/// MiB. It does not affect the output.
 const BATCH: usize = 256;
 
-/// Does `work` on every item, on all threads, and hands the results to `take` in the order of
-/// the items. `tool` makes what one thread needs for any number of items.
+/// Runs `work` on all items in parallel and passes the results to `take` in input order. `tool`
+/// creates per-thread state that is reused across items.
 pub(crate) fn in_order<T, Tool, R, E>(
     items: impl Iterator<Item = T>,
     tool: impl Fn() -> Tool + Sync + Send,
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_is_that_of_the_items_and_an_error_ends_it() {
+    fn preserves_order_and_stops_on_error() {
         let mut seen = Vec::new();
         let take = |value: usize| {
             seen.push(value);

@@ -1,4 +1,5 @@
-//! On-disk formats: bytes in, bytes out; no clock, no network, no file system.
+//! On-disk formats as pure byte transformations, with no access to the clock, network or file
+//! system.
 
 pub mod bmap;
 pub mod boot_partition;

@@ -1,27 +1,27 @@
-//! The compression libraries that this program is linked with.
+//! Versions of the linked compression libraries.
 //!
-//! Another version of a library may compress the same bytes to another result. Whatever names a
-//! compressed result by what went into it (a step's key, the key of an image in the output
-//! directory) therefore has to include the version of the library that made it.
+//! Different versions of a library may compress the same input differently. Any key that identifies
+//! compressed output by its inputs, such as a step key or the key of an image in the output
+//! directory, must therefore include the library version.
 
-/// A library that compresses.
+/// A compression library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Library {
-    /// libzstd: squashfs layers, `.zst` images, the initramfs.
+    /// libzstd, used for squashfs layers, `.zst` images and the initramfs.
     Zstd,
-    /// liblzma of XZ Utils: `.xz` images.
+    /// liblzma from XZ Utils, used for `.xz` images.
     Liblzma,
-    /// zlib-rs behind flate2: gzip archives, compressed clusters of qcow2 and VMDK.
+    /// zlib-rs via flate2, used for gzip archives and for compressed qcow2 and VMDK clusters.
     ZlibRs,
 }
 
-/// The version of the crate `liblzma-sys`, which carries the source of liblzma.
+/// The version of the `liblzma-sys` crate, which vendors liblzma.
 const LIBLZMA_SYS: &str = "0.4.9";
-/// The version of the crate `zlib-rs`, which is the library itself.
+/// The version of the `zlib-rs` crate.
 const ZLIB_RS: &str = "0.6.8";
 
 impl Library {
-    /// Name and version, for instance `zstd 1.5.7`.
+    /// Returns the name and version, such as `zstd 1.5.7`.
     #[must_use]
     pub fn version(self) -> String {
         match self {
@@ -36,7 +36,7 @@ impl Library {
 mod tests {
     use super::*;
 
-    /// The versions of a crate in the workspace's `Cargo.lock`.
+    /// Returns the versions of a crate in the workspace's `Cargo.lock`.
     fn locked(name: &str) -> Vec<String> {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.lock");
         let text = fs_err::read_to_string(path).unwrap();
@@ -52,10 +52,10 @@ mod tests {
             .collect()
     }
 
-    /// When this fails, a library was updated: set its constant above to the new version, so
-    /// that everything it compresses gets a new key.
+    /// If this fails, a library was updated. Set its constant above to the new version so that its
+    /// output gets new cache keys.
     #[test]
-    fn keys_name_the_libraries_that_are_linked() {
+    fn library_versions_match_cargo_lock() {
         assert_eq!(locked("liblzma-sys"), [LIBLZMA_SYS]);
         assert_eq!(locked("zlib-rs"), [ZLIB_RS]);
         let zstd = locked("zstd-sys");

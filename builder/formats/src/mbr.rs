@@ -1,65 +1,63 @@
-//! Master boot records, the only partition table the boot ROMs of Raspberry Pi up to the
-//! third generation read; and the protective one in front of a GPT (UEFI 2.10, 5.2.3).
+//! Master boot records. This is the only partition table that the boot ROMs of the Raspberry Pi 3
+//! and earlier support. Also provides the protective MBR that precedes a GPT (UEFI 2.10, 5.2.3).
 
 use crate::disk::{Extent, SECTOR};
 use crate::overlap::overlap;
 use imgbuild_base::ByteSize;
 
-/// The type of a FAT32 partition addressed by sector numbers.
+/// The partition type for FAT32 with LBA addressing.
 pub const FAT32: u8 = 0x0C;
-/// The type of a Linux partition.
+/// The Linux partition type.
 pub const LINUX: u8 = 0x83;
-/// The type that protects a GPT.
+/// The partition type of a GPT's protective MBR.
 pub const PROTECTIVE: u8 = 0xEE;
 
-/// Bytes of a disk's first sector that are code for a PC's BIOS; behind them lie the disk's
-/// signature and the entries.
+/// The size in bytes of the BIOS boot code in the first sector. The disk signature and partition
+/// entries follow it.
 pub const BOOT_CODE: usize = 440;
 
-/// Where the four entries start in the sector; the disk's signature is six bytes before.
+/// The offset of the four partition entries. The disk signature starts six bytes earlier.
 const TABLE: usize = 446;
 const SIGNATURE: usize = BOOT_CODE;
-/// Where the two bytes stand that make the sector an MBR.
+/// The offset of the two-byte boot signature that identifies an MBR.
 const BOOT_SIGNATURE: usize = 510;
-/// The address of a sector beyond cylinder 1023.
-const BEYOND: [u8; 3] = [0xFE, 0xFF, 0xFF];
+/// The CHS address used for sectors beyond cylinder 1023.
+const CHS_OVERFLOW: [u8; 3] = [0xFE, 0xFF, 0xFF];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MbrPartition {
-    /// Whether it is marked active.
+    /// Whether the partition is marked active.
     pub active: bool,
-    /// Its type, as [`FAT32`].
+    /// The partition type, such as [`FAT32`].
     pub kind: u8,
     pub first: u32,
-    /// How many sectors it has.
+    /// The length in sectors.
     pub sectors: u32,
 }
 
-/// A partition table of up to four primary partitions.
+/// A partition table with up to four primary partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MbrTable {
-    /// The disk's signature; with a partition's number it makes up the PARTUUID.
+    /// The disk signature, which forms the PARTUUID together with a partition number.
     pub signature: u32,
-    /// Partitions in the order of their numbers.
+    /// The partitions, ordered by number.
     pub partitions: Vec<MbrPartition>,
 }
 
-/// What is wrong with a table, to be written or found.
+/// An error from reading or writing a partition table.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MbrError {
     #[error("an MBR holds at most 4 partitions, not {0}")]
     TooMany(usize),
-    /// A partition without a type, or empty, or at sector 0, or beyond the disk.
+    /// A partition has no type, is empty, starts at sector 0 or extends past the end of the disk.
     #[error(
         "partition {number} (type {kind:#04x}) has {sectors} sectors from {first} on: expected a type, and a range within 1 to {last}"
     )]
     Range {
-        /// Its number, from 1.
+        /// The 1-based partition number.
         number: usize,
         kind: u8,
-        /// Its first sector.
         first: u32,
-        /// Its length in sectors.
         sectors: u32,
         /// The disk's last sector.
         last: u64,
@@ -73,15 +71,15 @@ pub enum MbrError {
 }
 
 impl MbrTable {
-    /// The table as it lies on a disk of `size` bytes.
+    /// Lays out the table for a disk of `size` bytes.
     ///
     /// # Errors
-    /// [`MbrError`] when a partition does not fit.
+    /// Returns [`MbrError`] if a partition does not fit.
     pub fn extents(&self, size: ByteSize) -> Result<Vec<Extent>, MbrError> {
         self.check(size)?;
         let mut sector = [0; 512];
         sector[SIGNATURE..SIGNATURE + 4].copy_from_slice(&self.signature.to_le_bytes());
-        // A table without partitions is one, too.
+        // Even an empty table needs the boot signature.
         sector[BOOT_SIGNATURE..].copy_from_slice(&[0x55, 0xAA]);
         for (number, part) in self.partitions.iter().enumerate() {
             let last = u64::from(part.first) + u64::from(part.sectors) - 1;
@@ -119,17 +117,16 @@ impl MbrTable {
         }
     }
 
-    /// Reads the table of a whole disk image; unused entries are left out.
+    /// Reads the table from a complete disk image, skipping unused entries.
     ///
     /// # Errors
-    /// [`MbrError`] when there is none, or it does not describe this disk.
+    /// Returns [`MbrError`] if there is no table or it does not fit this disk.
     pub fn read(image: &[u8]) -> Result<Self, MbrError> {
         let sector = image.get(..512).ok_or(MbrError::NoSignature)?;
         Self::decode(sector, ByteSize::bytes(image.len() as u64))
     }
 
-    /// Reads the table in the first sector of a disk of `size` bytes; unused entries are left
-    /// out.
+    /// Parses the table from the first sector of a disk of `size` bytes, skipping unused entries.
     pub fn decode(sector: &[u8], size: ByteSize) -> Result<Self, MbrError> {
         let sector = sector.get(..512).ok_or(MbrError::NoSignature)?;
         if sector[BOOT_SIGNATURE..] != [0x55, 0xAA] {
@@ -160,8 +157,8 @@ impl MbrTable {
     }
 }
 
-/// The MBR in front of a GPT on a disk with that last sector: one partition over all of it,
-/// or as much of it as 32 bits can say.
+/// Builds the protective MBR for a GPT disk whose last sector is `last`. Its single partition
+/// covers the whole disk, or as much as fits in 32 bits.
 pub(crate) fn protective(last: u64) -> [u8; 512] {
     let mut sector = [0; 512];
     let part = MbrPartition {
@@ -170,9 +167,9 @@ pub(crate) fn protective(last: u64) -> [u8; 512] {
         first: 1,
         sectors: u32::try_from(last).unwrap_or(u32::MAX),
     };
-    // UEFI has another word than the rest of the world for what cylinders cannot say.
+    // UEFI uses a different marker than usual for addresses that CHS cannot represent.
     let end = match chs(last) {
-        BEYOND => [0xFF; 3],
+        CHS_OVERFLOW => [0xFF; 3],
         end => end,
     };
     sector[BOOT_SIGNATURE..].copy_from_slice(&[0x55, 0xAA]);
@@ -190,13 +187,13 @@ fn put(sector: &mut [u8; 512], number: usize, part: &MbrPartition, first: [u8; 3
     entry[12..16].copy_from_slice(&part.sectors.to_le_bytes());
 }
 
-/// Head, sector and cylinder of a sector number on the usual fiction of 255 heads and 63
-/// sectors a track; what lies beyond cylinder 1023 is the agreed `fe ff ff`.
+/// Converts a sector number to head, sector and cylinder, using the conventional 255 heads and 63
+/// sectors per track. Addresses beyond cylinder 1023 become `fe ff ff`.
 fn chs(sector: u64) -> [u8; 3] {
     let (track, within) = (sector / 63, sector % 63 + 1);
     let (cylinder, head) = (track / 255, track % 255);
     if cylinder > 1023 {
-        return BEYOND;
+        return CHS_OVERFLOW;
     }
     let low = |value: u64| value.to_le_bytes()[0];
     [low(head), low(within | (cylinder >> 8) << 6), low(cylinder)]
@@ -236,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_tools_agree() {
+    fn external_tools_accept_the_table() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("disk.img");
         fs_err::write(&path, image(&table())).unwrap();
@@ -266,12 +263,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn table_round_trips() {
         assert_eq!(MbrTable::read(&image(&table())), Ok(table()));
     }
 
     #[test]
-    fn geometry() {
+    fn converts_sectors_to_chs() {
         assert_eq!(chs(0), [0, 1, 0]);
         assert_eq!(chs(8192), [130, 3, 0]);
         assert_eq!(chs(255 * 63 * 1023), [0, 1 | 0xC0, 0xFF]);
@@ -279,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn rejects_invalid_partitions() {
         let with = |change: fn(&mut MbrTable)| {
             let mut table = table();
             change(&mut table);
@@ -306,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_without_partitions_comes_back() {
+    fn empty_table_round_trips() {
         let table = MbrTable {
             signature: 7,
             partitions: Vec::new(),
@@ -317,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_table_is_refused() {
+    fn rejects_missing_and_protective_mbr() {
         assert_eq!(MbrTable::read(&[]), Err(MbrError::NoSignature));
         assert_eq!(MbrTable::read(&[0; 512]), Err(MbrError::NoSignature));
         assert_eq!(MbrTable::read(&protective(99)), Err(MbrError::Protective));
@@ -325,7 +322,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_input_panics_the_reader(mut bytes in proptest::collection::vec(any::<u8>(), 512..600)) {
+        fn arbitrary_input_does_not_panic(mut bytes in proptest::collection::vec(any::<u8>(), 512..600)) {
             bytes[510..512].copy_from_slice(&[0x55, 0xAA]);
             let _ = MbrTable::read(&bytes);
         }

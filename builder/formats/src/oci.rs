@@ -1,12 +1,11 @@
-//! Container images (OCI image-spec 1.1) of one layer, and a read-only store of them that
-//! podman uses in place (the overlay driver of containers/storage, as an additional image
-//! store).
+//! Single-layer container images (OCI image-spec 1.1), and a read-only store that podman can use in
+//! place as an additional image store (the containers/storage overlay driver).
 //!
-//! An [`OciImage`] is a name, a tree of files and what is started. [`OciImage::assemble`] writes its
-//! manifest and configuration and computes the digests everything is named by; [`store()`] lays
-//! images out as podman finds them. Nothing is packed: the layer's archive is only hashed, its
-//! files lie in the store as they are, so that a layer of a disk image that also holds them
-//! elsewhere holds them once.
+//! An [`OciImage`] consists of a name, a file tree and an entrypoint. [`OciImage::assemble`]
+//! generates its manifest and configuration and computes the digests that identify them.
+//! [`store()`] lays images out the way podman expects. The layer archive is only hashed, never
+//! stored. Its files go into the store unpacked, so a disk image layer that also contains them
+//! elsewhere stores them only once.
 //!
 //! ```text
 //! overlay/LAYER/{diff/…, link}     the files; LAYER: SHA-256 of the layer's tar
@@ -39,40 +38,40 @@ const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 
-/// An image to be made.
+/// The definition of an image to build.
 #[derive(Clone, Debug)]
 pub struct OciImage {
     pub name: ImageReference,
-    /// The machine its programs are for.
+    /// The architecture of the image's binaries.
     pub arch: Arch,
-    /// When it was made.
+    /// The creation time.
     pub created: Epoch,
     pub root: Tree,
-    /// What is started when nothing else is asked for: a program and its arguments.
+    /// The default program and its arguments.
     pub entrypoint: Vec<String>,
-    /// Variables, as `NAME=value`.
+    /// Environment variables, as `NAME=value`.
     pub environment: Vec<String>,
 }
 
-/// What an image comes down to.
+/// An assembled image with its manifest, configuration and layer.
 #[derive(Clone, Debug)]
 pub struct Assembled {
     pub name: ImageReference,
-    /// When it was made, as RFC 3339 has it.
+    /// The creation time in RFC 3339 format.
     created: String,
-    /// The manifest, by whose SHA-256 the image is pulled.
+    /// The manifest. Its SHA-256 is the digest used to pull the image.
     pub manifest: Bytes,
-    /// The configuration, whose SHA-256 is the image's id.
+    /// The configuration. Its SHA-256 is the image ID.
     pub config: Bytes,
     layer: OciLayer,
 }
 
 impl OciImage {
-    /// Its manifest, configuration and digests. The JSON has no spaces, its keys in a fixed
-    /// order: the same image gives the same bytes.
+    /// Generates the manifest, configuration and digests. The JSON is compact and has a fixed key
+    /// order, so the output is reproducible.
     ///
     /// # Errors
-    /// [`OciError`] when a file cannot be in an archive.
+    /// Returns [`OciError`] if a file cannot be represented in a tar archive.
     pub fn assemble(&self) -> Result<Assembled, OciError> {
         let layer = OciLayer::of(&self.root)?;
         let created = rfc3339(self.created)?;
@@ -116,7 +115,7 @@ impl OciImage {
     }
 }
 
-/// `sha256:` and 64 hexadecimal digits.
+/// Formats a digest as `sha256:` followed by 64 hexadecimal digits.
 fn oci_digest(digest: Digest) -> String {
     format!("sha256:{digest}")
 }

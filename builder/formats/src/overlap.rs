@@ -1,6 +1,6 @@
-//! Partitions that share sectors, which no table may have.
+//! Detection of overlapping partitions, which no table allows.
 
-/// Numbers (from 1) of two ranges, both ends included, that have a number in common.
+/// Returns the 1-based indices of two inclusive ranges that overlap, if any.
 pub(crate) fn overlap(ranges: &[(u64, u64)]) -> Option<(usize, usize)> {
     let mut order: Vec<usize> = (0..ranges.len()).collect();
     order.sort_by_key(|&at| ranges[at]);
@@ -15,7 +15,7 @@ mod tests {
     use super::overlap;
 
     #[test]
-    fn ends_belong_to_their_ranges() {
+    fn range_ends_are_inclusive() {
         assert_eq!(overlap(&[(10, 19), (0, 9), (20, 30)]), None);
         assert_eq!(overlap(&[(10, 20), (0, 9), (20, 30)]), Some((1, 3)));
         assert_eq!(overlap(&[(10, 20), (0, 10)]), Some((1, 2)));

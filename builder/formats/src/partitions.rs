@@ -1,4 +1,4 @@
-//! Finding a disk's partitions, whichever table it has.
+//! Reads a disk's partitions from either an MBR or a GPT.
 
 use crate::disk::SECTOR;
 use crate::gpt::{self, GptError};
@@ -7,7 +7,7 @@ use crate::source::Source;
 use std::io;
 use std::ops::Range;
 
-/// A partition table that was found.
+/// A parsed partition table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Partitions {
     Mbr(mbr::MbrTable),
@@ -18,7 +18,7 @@ pub enum Partitions {
 pub enum PartitionsError {
     #[error("the partition table cannot be read")]
     Read(#[from] io::Error),
-    /// The MBR is none, or a damaged one.
+    /// The MBR is missing or corrupt.
     #[error(transparent)]
     Mbr(#[from] MbrError),
     #[error(transparent)]
@@ -26,10 +26,10 @@ pub enum PartitionsError {
 }
 
 impl Partitions {
-    /// Reads a disk's table. The disk may be larger than the image that was written to it.
+    /// Reads a disk's partition table. The disk may be larger than the image written to it.
     ///
     /// # Errors
-    /// [`PartitionsError`] when there is no sound table.
+    /// Returns [`PartitionsError`] if there is no valid table.
     pub fn read(disk: &(impl Source + ?Sized)) -> Result<Self, PartitionsError> {
         let first = match disk.bytes(0, 512) {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
@@ -44,7 +44,7 @@ impl Partitions {
         }
     }
 
-    /// Reads the table at the start of a disk, leaving alone the copy that a GPT has at the end.
+    /// Reads the table at the start of a disk, ignoring the GPT backup at the end.
     pub fn primary(disk: &(impl Source + ?Sized)) -> Result<Self, PartitionsError> {
         match mbr::MbrTable::decode(&disk.bytes(0, 512)?, disk.size()) {
             Ok(table) => Ok(Self::Mbr(table)),
@@ -53,7 +53,7 @@ impl Partitions {
         }
     }
 
-    /// `MBR` or `GPT`.
+    /// Returns `MBR` or `GPT`.
     #[must_use]
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -62,7 +62,7 @@ impl Partitions {
         }
     }
 
-    /// The bytes each partition takes, in the order of their numbers.
+    /// Returns the byte range of each partition, ordered by number.
     #[must_use]
     pub fn ranges(&self) -> Vec<Range<u64>> {
         match self {
@@ -115,17 +115,17 @@ mod tests {
     }
 
     #[test]
-    fn both_tables_are_found() {
+    fn reads_both_gpt_and_mbr() {
         let table = gpt();
         let mut bytes = flat(table.extents(SIZE).unwrap());
         let found = Partitions::read(&bytes[..]).unwrap();
         assert_eq!(found, Partitions::Gpt(table.clone()));
         assert_eq!(found.ranges().first(), Some(&(1 << 20..3 << 20)));
-        // On a card that is larger than the image.
+        // Simulate a card that is larger than the image.
         bytes.resize(20 << 20, 0);
         let found = Partitions::read(&bytes[..]).unwrap();
         assert_eq!(found, Partitions::Gpt(table));
-        // The backup is looked at where the primary says it is, unless it is not wanted.
+        // `read` checks the backup that the primary header points to, while `primary` ignores it.
         bytes[(8 << 20) - 512] ^= 1;
         assert_eq!(Partitions::primary(&bytes[..]).unwrap(), found);
         assert!(matches!(
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_table_is_told() {
+    fn reports_a_missing_table() {
         for bytes in [vec![], vec![0; 511], vec![0; 4096]] {
             assert!(matches!(
                 Partitions::read(&bytes[..]),
@@ -162,9 +162,9 @@ mod tests {
     }
 
     proptest! {
-        /// Damage anywhere in a table is refused or leaves partitions within the disk.
+        /// A corrupt table must either be rejected or yield partitions that lie within the disk.
         #[test]
-        fn damage_is_refused_or_harmless(
+        fn corruption_is_rejected_or_harmless(
             changes in proptest::collection::vec((0_usize..17408, any::<u8>()), 1..4),
             rehash in any::<bool>(),
         ) {

@@ -1,5 +1,5 @@
-//! EFI programs (PE32+): sections added to systemd's stub, which makes a unified kernel image, and the place
-//! and digest of an Authenticode signature.
+//! EFI programs (PE32+). Supports adding sections to systemd's stub to build a unified kernel
+//! image, and computing the digest and location of an Authenticode signature.
 //!
 //! Sources: Microsoft's "PE Format" and "Windows Authenticode Portable Executable Signature Format".
 
@@ -8,7 +8,7 @@ use object::pe::{self, ImageDataDirectory, ImageNtHeaders64, ImageSectionHeader}
 use object::read::pe::PeFile64;
 use object::{LittleEndian as LE, U16, U32, pod};
 
-/// Revision 2.0 and type PKCS #7 of a `WIN_CERTIFICATE`, which follow its length.
+/// The `WIN_CERTIFICATE` revision (2.0) and type (PKCS #7), which follow its length field.
 const SIGNED_DATA: [u8; 4] = [0, 2, 2, 0];
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,12 +24,12 @@ fn narrow(number: usize) -> Result<U32<LE>, PeError> {
     Ok(U32::new(LE, number))
 }
 
-/// An EFI program whose headers were checked.
+/// An EFI program with validated headers.
 #[derive(Debug)]
 pub struct EfiProgram<'a> {
     bytes: &'a [u8],
     file: PeFile64<'a>,
-    /// Where the signatures begin; the file's length if it has none.
+    /// The offset of the signatures, or the file length if there are none.
     end: usize,
 }
 
@@ -63,14 +63,14 @@ impl<'a> EfiProgram<'a> {
         self.headers() + size_of::<ImageNtHeaders64>() + before
     }
 
-    /// The content of a section, without its padding.
+    /// Returns a section's contents, without padding.
     pub fn section(&self, name: &str) -> Option<&'a [u8]> {
         let mut sections = self.file.section_table().iter();
         let section = sections.find(|section| section.raw_name() == name.as_bytes())?;
         section.pe_data(self.bytes).ok()
     }
 
-    /// The program with these read-only sections behind its own, and without a signature.
+    /// Returns the program with `sections` appended as read-only data and any signature removed.
     pub fn with_sections(&self, sections: &[(&str, &[u8])]) -> Result<Vec<u8>, PeError> {
         let mut headers = *self.file.nt_headers();
         let optional = &mut headers.optional_header;
@@ -122,8 +122,9 @@ impl<'a> EfiProgram<'a> {
         Ok(out)
     }
 
-    /// What a signature signs: the file without its checksum and signatures, padded to eight bytes. That is
-    /// Authenticode's digest for a file without gaps between its sections, as linkers write them.
+    /// Returns the digest to sign. It covers the file without its checksum and signatures, padded
+    /// to eight bytes. This equals the Authenticode digest as long as there are no gaps between
+    /// sections, which is true of linker output.
     pub fn digest(&self) -> Digest {
         let (checksum, entry) = (self.checksum(), self.signature_entry());
         let mut hasher = Hasher::new();
@@ -134,14 +135,15 @@ impl<'a> EfiProgram<'a> {
         hasher.finish()
     }
 
-    /// The first signature: PKCS #7, possibly followed by padding.
+    /// Returns the first PKCS #7 signature, possibly followed by padding.
     pub fn signature(&self) -> Option<&'a [u8]> {
         let (length, rest) = self.bytes[self.end..].split_first_chunk()?;
         let length = (u32::from_le_bytes(*length) as usize).checked_sub(8)?;
         rest.strip_prefix(&SIGNED_DATA)?.get(..length)
     }
 
-    /// The program with this signature, and no other. Its checksum is 0, which means "none".
+    /// Returns the program with `signature` as its only signature. The checksum is set to 0, which
+    /// means "none".
     pub fn with_signature(&self, signature: &[u8]) -> Result<Vec<u8>, PeError> {
         let start = self.end.next_multiple_of(8);
         let length = (8 + signature.len()).next_multiple_of(8);

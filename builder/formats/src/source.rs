@@ -1,22 +1,23 @@
-//! Where a reader takes bytes from: whole disks are looked into, never loaded.
+//! Random-access byte sources, which let readers inspect a disk without loading all of it.
 
 use crate::disk::DiskImage;
 use imgbuild_base::ByteSize;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 
-/// Bytes with random access: a disk in memory, an image file, a card.
+/// A random-access byte source, such as an in-memory disk, an image file or an SD card.
 pub trait Source {
-    /// How many bytes there are.
+    /// Returns the total size.
     fn size(&self) -> ByteSize;
 
-    /// Fills `buffer` with the bytes from `at` on.
+    /// Fills `buffer` with the bytes at offset `at`.
     ///
     /// # Errors
-    /// What the medium reports; [`io::ErrorKind::UnexpectedEof`] beyond the end.
+    /// Returns I/O errors from the medium, or [`io::ErrorKind::UnexpectedEof`] for a read past the
+    /// end.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// The `length` bytes from `at` on.
+    /// Reads `length` bytes at offset `at`.
     fn bytes(&self, at: u64, length: usize) -> io::Result<Vec<u8>> {
         within(self.size(), at, length)?;
         let mut bytes = vec![0; length];
@@ -25,7 +26,7 @@ pub trait Source {
     }
 }
 
-/// An error unless `length` bytes from `at` on are there: checked before memory is taken.
+/// Checks that `length` bytes at `at` are in bounds. Call this before allocating a buffer.
 fn within(size: ByteSize, at: u64, length: usize) -> io::Result<()> {
     match at.checked_add(length as u64) {
         Some(end) if end <= size.get() => Ok(()),
@@ -71,7 +72,7 @@ impl<S: Source + ?Sized> Source for &S {
     }
 }
 
-/// A part of a source, as a partition of a disk.
+/// A subrange of a source, such as a partition of a disk.
 #[derive(Clone, Copy, Debug)]
 pub struct SourceRange<S> {
     whole: S,
@@ -80,10 +81,10 @@ pub struct SourceRange<S> {
 }
 
 impl<S: Source> SourceRange<S> {
-    /// The bytes in `range`.
+    /// Creates a view of `range` within `whole`.
     ///
     /// # Errors
-    /// [`io::ErrorKind::UnexpectedEof`] when the source does not have them all.
+    /// Returns [`io::ErrorKind::UnexpectedEof`] if the range extends past the end of the source.
     pub fn new(whole: S, range: Range<u64>) -> io::Result<Self> {
         let size = ByteSize::bytes(range.end.saturating_sub(range.start));
         if range.end > whole.size().get() {
@@ -117,7 +118,7 @@ mod tests {
     use crate::disk::Extent;
 
     #[test]
-    fn a_part_ends_where_it_ends() {
+    fn source_range_rejects_out_of_bounds_reads() {
         let bytes: &[u8] = b"0123456789";
         let part = SourceRange::new(bytes, 2..6).unwrap();
         assert_eq!(part.size(), ByteSize::bytes(4));
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_in_memory_is_a_source() {
+    fn disk_image_implements_source() {
         let disk = DiskImage::new(ByteSize::bytes(8), [Extent::new(3, "ab")]).unwrap();
         assert_eq!(Source::size(&disk), ByteSize::bytes(8));
         assert_eq!(disk.bytes(2, 4).unwrap(), b"\0ab\0");

@@ -1,15 +1,16 @@
-//! Members of tar archives in POSIX' ustar form, for formats that are such archives.
+//! Helpers for writing POSIX ustar members, for formats that are tar archives.
 
 use imgbuild_base::Epoch;
 use std::io::{self, Write};
 use tar::{EntryType, Header};
 
-/// Bytes of a tar archive's blocks.
+/// The tar block size in bytes.
 pub(crate) const BLOCK: usize = 512;
-/// The longest member: a header has space for eleven octal digits.
+/// The maximum member size, since the header has space for eleven octal digits.
 pub(crate) const LARGEST: u64 = (1 << 33) - 1;
 
-/// What a member of so many bytes takes with its header.
+/// Returns the archive space that a member of `content` bytes needs, including its header and
+/// padding.
 pub(crate) const fn member_length(content: usize) -> u64 {
     (BLOCK + content.next_multiple_of(BLOCK)) as u64
 }
@@ -26,7 +27,7 @@ pub(crate) fn member(
     out.write_all(&content)
 }
 
-/// The header of a member, whose content follows it.
+/// Builds the header that precedes a member's contents.
 pub(crate) fn header(name: &str, length: u64, made: Epoch) -> io::Result<[u8; BLOCK]> {
     let mut header = Header::new_ustar();
     header.set_path(name)?;

@@ -1,4 +1,4 @@
-//! Boxes for Vagrant's libvirt provider: a tar archive with a disk and what Vagrant has to know of it.
+//! Boxes for Vagrant's libvirt provider, which are tar archives containing a disk and its metadata.
 //!
 //! | member | what |
 //! |---|---|
@@ -6,8 +6,8 @@
 //! | `Vagrantfile` | settings of the machine, which a user's own come on top of |
 //! | `box.img` | the disk, as [qcow2](crate::qcow2) |
 //!
-//! The archive is not compressed, since the disk is. Its length is known only once it is written: its header
-//! comes last.
+//! The archive is not compressed, because the disk already is. The disk's length is known only
+//! after it has been written, so its header is filled in last.
 //!
 //! Source: vagrant-libvirt's "Boxes" and `handle_box_image.rb`.
 
@@ -32,18 +32,18 @@ pub enum VagrantError {
     Io(#[from] io::Error),
 }
 
-/// Writes `image` as a box from `out`'s start on, with `settings` as its Vagrantfile, and leaves the
-/// position at the end. `made` is when its files claim to be made.
+/// Writes `image` as a box, starting at the beginning of `out` and leaving the position at the end.
+/// `settings` becomes the Vagrantfile, and `made` is the modification time of the members.
 ///
 /// # Errors
-/// [`VagrantError`] when the disk is too large or `out` fails.
+/// Returns [`VagrantError`] if the disk is too large or writing fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     settings: &str,
     made: Epoch,
     out: &mut W,
 ) -> Result<(), VagrantError> {
-    // Vagrant gives the machine a disk of that size, which the image's must not exceed.
+    // Vagrant creates a disk of this size, so it must be at least as large as the image.
     let gib = image.size().get().div_ceil(GIB).max(1);
     let metadata =
         format!("{{\"provider\": \"libvirt\", \"format\": \"qcow2\", \"virtual_size\": {gib}}}\n");
@@ -58,7 +58,7 @@ pub fn write<W: Write + Seek>(
     if length > LARGEST {
         return Err(VagrantError::TooLarge(length));
     }
-    // The rest of the last block, and two of zeros, which end an archive.
+    // Pad the last block, then terminate the archive with two zero blocks.
     let end = length.next_multiple_of(BLOCK as u64) - length;
     out.write_all(&vec![
         0;
@@ -71,7 +71,7 @@ pub fn write<W: Write + Seek>(
     Ok(())
 }
 
-/// What follows a place of a file, as its own file.
+/// Presents the part of `out` from `start` onwards as a separate file.
 struct Within<'a, W> {
     out: &'a mut W,
     start: u64,
@@ -107,7 +107,7 @@ mod tests {
     use std::io::{Cursor, Read as _};
 
     #[test]
-    fn the_disk_is_the_one_that_qcow2_writes() {
+    fn box_contains_the_same_disk_as_qcow2_write() {
         let image = DiskImage::new(ByteSize::bytes(GIB + 1024), [Extent::new(7, "content")]);
         let image = image.unwrap();
         let (mut packed, mut alone) = (Cursor::new(Vec::new()), Cursor::new(Vec::new()));

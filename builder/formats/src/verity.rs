@@ -1,7 +1,8 @@
-//! Layers that the kernel verifies as it reads them (`Documentation/admin-guide/device-mapper/verity.rst`).
+//! dm-verity layers, which the kernel verifies as it reads them
+//! (`Documentation/admin-guide/device-mapper/verity.rst`).
 //!
-//! A file consists of blocks of 4096 bytes: the file system, its hash tree (format 1, SHA-256, without salt
-//! and superblock), and a trailer. The trailer is text, padded with zeros:
+//! A layer file is made of 4096-byte blocks that hold the file system, its hash tree (format 1,
+//! SHA-256, no salt or superblock) and a trailer. The trailer is zero-padded text:
 //!
 //! ```text
 //! verity ROOTHASH BLOCKS
@@ -9,7 +10,7 @@
 //! certificate BASE64        likewise
 //! ```
 //!
-//! `overlays/initramfs/verified` reads it.
+//! The trailer is parsed by `overlays/initramfs/verified`.
 
 use crate::source::Source;
 use base64::Engine as _;
@@ -20,11 +21,11 @@ use std::{fmt, io};
 
 const BLOCK: usize = 4096;
 
-/// All that is needed to verify a layer. Shown as `ROOTHASH,BLOCKS`.
+/// The values needed to verify a layer. Displayed as `ROOTHASH,BLOCKS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RootHash {
     hash: Digest,
-    /// Blocks of the file system; the tree follows them.
+    /// The number of file system blocks. The hash tree follows them.
     blocks: usize,
 }
 
@@ -35,12 +36,12 @@ impl fmt::Display for RootHash {
 }
 
 impl RootHash {
-    /// The trailer's first line, which a signature signs.
+    /// Returns the trailer's first line, which is the signed message.
     pub fn line(&self) -> String {
         format!("verity {} {}\n", self.hash, self.blocks)
     }
 
-    /// Whether the file system and the tree of a layer are those of this hash.
+    /// Whether a layer's file system and hash tree match this root hash.
     pub fn matches(&self, layer: &[u8]) -> bool {
         let parts = layer.split_at_checked(self.blocks.saturating_mul(BLOCK));
         parts.is_some_and(|(data, rest)| {
@@ -50,7 +51,7 @@ impl RootHash {
     }
 }
 
-/// Pads a file system to whole blocks, and appends its hash tree.
+/// Pads a file system to whole blocks and appends its hash tree.
 pub fn append_tree(layer: &mut Vec<u8>) -> RootHash {
     let blocks = layer.len().div_ceil(BLOCK).max(1);
     layer.resize(blocks * BLOCK, 0);
@@ -59,7 +60,7 @@ pub fn append_tree(layer: &mut Vec<u8>) -> RootHash {
     RootHash { hash, blocks }
 }
 
-/// The levels above `blocks`, highest first, and the root hash.
+/// Returns the hash tree for `blocks`, top level first, and the root hash.
 fn tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
     if blocks.len() <= BLOCK {
         return (Vec::new(), Digest::of(blocks));
@@ -76,9 +77,9 @@ fn tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LayerSignature {
-    /// RSA, PKCS #1 v1.5 with SHA-256.
+    /// An RSA PKCS #1 v1.5 signature with SHA-256.
     pub signature: Vec<u8>,
-    /// The signer's, in DER.
+    /// The signer's DER-encoded certificate.
     pub certificate: Vec<u8>,
 }
 
@@ -91,7 +92,7 @@ pub struct Trailer {
 
 impl Trailer {
     /// # Errors
-    /// When the certificate does not fit.
+    /// Fails if the certificate does not fit in the block.
     pub fn to_block(&self) -> io::Result<Vec<u8>> {
         let mut text = self.root.line();
         if let Some(signed) = &self.signed {
@@ -111,7 +112,7 @@ impl Trailer {
         Ok(block)
     }
 
-    /// `None` for a layer without one.
+    /// Reads a layer's trailer. Returns `None` if it has none.
     pub fn read(layer: &(impl Source + ?Sized)) -> Option<Self> {
         let at = layer.size().get().checked_sub(BLOCK as u64)?;
         let text = String::from_utf8(layer.bytes(at, BLOCK).ok()?).ok()?;
@@ -136,9 +137,9 @@ mod tests {
     use super::*;
     use std::process::Command;
 
-    /// Sizes around those at which the tree gets another level.
+    /// Uses sizes near the thresholds at which the tree gains a level.
     #[test]
-    fn veritysetup_writes_the_same_tree() {
+    fn hash_tree_matches_veritysetup() {
         for blocks in [2, 128, 129, 128 * 128 + 1] {
             let dir = tempfile::tempdir().unwrap();
             let mut layer = vec![0; blocks * BLOCK];
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_data_or_tree_does_not_match() {
+    fn detects_changes_to_data_or_hash_tree() {
         let mut layer = vec![7; 3 * BLOCK - 1];
         let root = append_tree(&mut layer);
         let trailer = Trailer { root, signed: None };

@@ -1,15 +1,15 @@
-//! Fixed virtual hard disks (VHD): what Azure takes, and machines of Hyper-V's generation 1.
+//! Fixed virtual hard disks (VHD), for Azure and Hyper-V generation 1 machines.
 //!
-//! The file is the disk as it is, and after it a footer of 512 bytes, big-endian, which says
-//! what it is. Azure wants the disk to be a whole number of MiB: [`write()`] rounds it up. It
-//! also wants the disk's size to be taken from the footer's size and not from its geometry;
-//! QEMU does so with files whose creator is `qem2`, so that is what they claim.
+//! The file is the raw disk followed by a 512-byte big-endian footer. Azure requires the disk size
+//! to be a whole number of MiB, so [`write()`] rounds it up. Azure also requires the size to come
+//! from the footer's size field rather than the geometry. QEMU does this for files whose creator is
+//! `qem2`, so that creator is used.
 //!
-//! A disk with a GPT should have a size that needs no rounding: the backup table belongs at
-//! the end.
+//! A GPT disk should have a size that needs no rounding, because its backup table must be at the
+//! end.
 //!
-//! Source: Microsoft's "Virtual Hard Disk Image Format Specification" 1.0: "Hard Disk Footer
-//! Format", and for the geometry its appendix "CHS Calculation".
+//! Source: "Hard Disk Footer Format" and the "CHS Calculation" appendix in Microsoft's "Virtual
+//! Hard Disk Image Format Specification" 1.0.
 
 use crate::disk::DiskImage;
 use crate::gpt::Guid;
@@ -18,9 +18,9 @@ use std::io::{self, Seek, SeekFrom, Write};
 
 const MIB: u64 = 1 << 20;
 const SECTOR: u64 = 512;
-/// The largest disk that the format has.
+/// The maximum disk size that the format supports.
 const LARGEST: u64 = 2040 << 30;
-/// 2000-01-01T00:00:00Z, from which the format counts.
+/// The format's epoch, 2000-01-01T00:00:00Z.
 const YEAR_2000: u32 = 946_684_800;
 const FOOTER: usize = 512;
 
@@ -32,21 +32,19 @@ pub enum VhdWriteError {
     Io(#[from] io::Error),
 }
 
-/// The size that a disk of `size` bytes has as a VHD: the next whole number of MiB, at least
-/// one.
+/// Rounds a disk size up to a whole number of MiB, with a minimum of one.
 #[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let mib = size.get().div_ceil(MIB).max(1);
     ByteSize::bytes(mib.saturating_mul(MIB))
 }
 
-/// Writes `image` from the start of `out`, which must be empty: what is zero is skipped by
-/// seeking, so that a file becomes sparse. Leaves the position at the end. `id` tells this
-/// disk from others, `made` is the time it claims to be made at; the format knows none before
-/// the year 2000 and takes that instead.
+/// Writes `image` to `out`, leaving the position at the end. `out` must be empty, because zeros are
+/// skipped by seeking to produce a sparse file. `id` identifies the disk. `made` is the creation
+/// time, which is clamped to the year 2000 if it is earlier.
 ///
 /// # Errors
-/// [`VhdWriteError`] when the disk is too large or `out` fails.
+/// Returns [`VhdWriteError`] if the disk is too large or writing fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     id: Guid,
@@ -89,7 +87,7 @@ fn footer(size: u64, id: Guid, made: Epoch) -> [u8; FOOTER] {
     footer
 }
 
-/// Cylinders, heads and sectors per track of a disk of that many sectors.
+/// Returns the cylinders, heads and sectors per track for a disk of `sectors` sectors.
 fn geometry(sectors: u64) -> (u16, u8, u8) {
     let total = sectors.min(65_535 * 16 * 255);
     let (per_track, tracks, heads) = if total >= 65_535 * 16 * 63 {
@@ -105,7 +103,7 @@ fn geometry(sectors: u64) -> (u16, u8, u8) {
             (63, total / 63, 16)
         }
     };
-    // At most 65,535 by the first line.
+    // The clamp on `total` limits this to 65,535.
     let cylinders = u16::try_from(tracks / heads).unwrap_or(u16::MAX);
     let narrow = |number: u64| u8::try_from(number).unwrap_or(u8::MAX);
     (cylinders, narrow(heads), narrow(per_track))
@@ -116,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn geometries_of_the_specification() {
+    fn geometry_matches_the_specification() {
         for (mib, expected) in [
             (1, (30, 4, 17)),
             (100, (1003, 12, 17)),
@@ -130,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_footer_is_that_of_the_specification() {
+    fn footer_matches_the_specification() {
         let id = Guid::from_u128(0x0123_4567_89AB_CDEF_0123_4567_89AB_CDEF);
         let footer = footer(100 * MIB, id, Epoch::from_u32(YEAR_2000 + 0x0102_0304));
         assert_eq!(footer[..8], *b"conectix");
@@ -149,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_whole_mebibytes() {
+    fn sizes_round_up_to_whole_mib_and_are_limited() {
         for (size, mib) in [(0, 1), (1, 1), (MIB, 1), (MIB + 1, 2)] {
             assert_eq!(rounded(ByteSize::bytes(size)), ByteSize::mib(mib));
         }

@@ -1,6 +1,6 @@
-//! Dynamic virtual hard disks, version 2 (VHDX): what machines of Hyper-V's generation 2 start from.
+//! Dynamic VHDX (version 2) virtual hard disks, for Hyper-V generation 2 machines.
 //!
-//! What the file holds, each part at a whole MiB but for the headers in the first:
+//! The file layout. Each part is MiB-aligned, except for the headers within the first MiB:
 //!
 //! | where | what |
 //! |---|---|
@@ -10,8 +10,8 @@
 //! | 3 MiB | the allocation table: where each MiB of the disk lies |
 //! | then | the blocks that are not all zero, in the disk's order |
 //!
-//! The first MiB is written last: what a broken run leaves behind is not taken for an image. A block is
-//! kept in memory at a time, besides 8 bytes for each MiB of the disk.
+//! The first MiB is written last, so an interrupted write does not look like a valid image. Memory
+//! use is one block at a time, plus 8 bytes per MiB of disk.
 //!
 //! Source: Microsoft's MS-VHDX, section 2.
 
@@ -22,23 +22,24 @@ use std::io::{self, Seek, SeekFrom, Write};
 use std::num::NonZeroU32;
 
 const MIB: u64 = 1 << 20;
-/// Bytes of a block: the smallest, so that holes take no space.
+/// The block size in bytes. It is the smallest allowed, so that holes take no space.
 const BLOCK: NonZeroU32 = NonZeroU32::new(1 << 20).expect("more than nothing");
-/// The largest disk that the format has: 64 TiB.
+/// The maximum disk size that the format supports (64 TiB).
 const LARGEST: u64 = 64 << 40;
-/// Bytes of a sector, as the machine counts them.
+/// The logical sector size in bytes.
 const SECTOR: u32 = 512;
-/// Bytes that a disk writes at once.
+/// The physical sector size in bytes.
 const PHYSICAL_SECTOR: u32 = 4096;
-/// Blocks between two entries for bitmaps, which disks without a parent leave empty (2.5).
+/// The number of blocks between sector bitmap entries, which are empty for disks without a parent
+/// (2.5).
 const CHUNK: u64 = (1 << 23) * SECTOR as u64 / MIB;
 
-/// Where the parts begin and how long they are.
+/// The offsets and lengths of the file's regions.
 const LOG: (u64, u32) = (MIB, 1 << 20);
 const METADATA: (u64, u32) = (2 * MIB, 1 << 20);
 const TABLE: u64 = 3 * MIB;
 
-/// An entry's state: the block is all zero, or it is in the file (2.5.1.1).
+/// Allocation table states for a block that is all zero or is present in the file (2.5.1.1).
 const ZERO: u64 = 2;
 const PRESENT: u64 = 6;
 
@@ -50,18 +51,18 @@ pub enum VhdxWriteError {
     Io(#[from] io::Error),
 }
 
-/// The size that a disk of `size` bytes has as a VHDX: the next whole number of sectors, at least one.
+/// Rounds a disk size up to a whole number of sectors, with a minimum of one.
 #[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let sector = u64::from(SECTOR);
     ByteSize::bytes(size.get().max(1).next_multiple_of(sector))
 }
 
-/// Writes `image` from the start of `out`, which must be empty, and leaves the position at the end. `id`
-/// tells this disk from others.
+/// Writes `image` to `out`, which must be empty, and leaves the position at the end. `id`
+/// identifies the disk.
 ///
 /// # Errors
-/// [`VhdxWriteError`] when the disk is too large or `out` fails.
+/// Returns [`VhdxWriteError`] if the disk is too large or writing fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     id: Guid,
@@ -79,8 +80,8 @@ pub fn write<W: Write + Seek>(
     let mut table = vec![ZERO; usize::try_from(entries).map_err(|_| too_large())?];
     for bitmap in table
         .iter_mut()
-        .skip(place(CHUNK))
-        .step_by(place(CHUNK) + 1)
+        .skip(to_usize(CHUNK))
+        .step_by(to_usize(CHUNK) + 1)
     {
         *bitmap = 0;
     }
@@ -88,19 +89,19 @@ pub fn write<W: Write + Seek>(
     let mut at = TABLE + length;
     out.seek(SeekFrom::Start(at))?;
     for index in image.mapped_blocks(BLOCK).into_iter().flatten() {
-        let block = image.cell(index, place(MIB));
+        let block = image.cell(index, to_usize(MIB));
         if index < blocks && !is_zero(&block) {
             out.write_all(&block)?;
-            table[place(index + index / CHUNK)] = at | PRESENT;
+            table[to_usize(index + index / CHUNK)] = at | PRESENT;
             at += MIB;
         }
     }
 
     out.seek(SeekFrom::Start(METADATA.0))?;
     let mut parts = metadata(size, id);
-    parts.resize(place(TABLE - METADATA.0), 0);
+    parts.resize(to_usize(TABLE - METADATA.0), 0);
     parts.extend(table.into_iter().flat_map(u64::to_le_bytes));
-    parts.resize(place(TABLE - METADATA.0 + length), 0);
+    parts.resize(to_usize(TABLE - METADATA.0 + length), 0);
     out.write_all(&parts)?;
     out.seek(SeekFrom::Start(0))?;
     out.write_all(&head(id, table_length))?;
@@ -108,18 +109,18 @@ pub fn write<W: Write + Seek>(
     Ok(())
 }
 
-/// A number of things that lie in memory.
-fn place(number: u64) -> usize {
+/// Converts an in-memory count or index to `usize`.
+fn to_usize(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// The file's first MiB (2.2), for an allocation table of that many bytes.
+/// Builds the file's first MiB (2.2) for an allocation table of `table_length` bytes.
 fn head(id: Guid, table_length: u32) -> Vec<u8> {
     const AREA: usize = 64 << 10;
     let mut bytes = b"vhdxfile".to_vec();
     let creator = "imgbuild".encode_utf16().flat_map(u16::to_le_bytes);
     bytes.extend(creator);
-    // The one with the higher number counts.
+    // The header with the higher sequence number is the current one.
     for (area, number) in [(1, 0_u64), (2, 1)] {
         bytes.resize(area * AREA, 0);
         bytes.extend(header(id, number));
@@ -128,14 +129,15 @@ fn head(id: Guid, table_length: u32) -> Vec<u8> {
         bytes.resize(area * AREA, 0);
         bytes.extend(regions(table_length));
     }
-    bytes.resize(place(MIB), 0);
+    bytes.resize(to_usize(MIB), 0);
     bytes
 }
 
 fn header(id: Guid, number: u64) -> Vec<u8> {
     let mut bytes = b"head\0\0\0\0".to_vec();
     bytes.extend(number.to_le_bytes());
-    // Changed by who writes to the file, and by who writes to the disk in it.
+    // The file write GUID and the data write GUID, which change when the file or the virtual disk
+    // is modified.
     bytes.extend(id.to_disk());
     bytes.extend(id.to_disk());
     bytes.extend([0; 16]); // nothing in the log
@@ -143,7 +145,7 @@ fn header(id: Guid, number: u64) -> Vec<u8> {
     bytes.extend(LOG.1.to_le_bytes());
     bytes.extend(LOG.0.to_le_bytes());
     bytes.resize(4096, 0);
-    summed(bytes)
+    with_checksum(bytes)
 }
 
 fn regions(table_length: u32) -> Vec<u8> {
@@ -158,22 +160,23 @@ fn regions(table_length: u32) -> Vec<u8> {
         bytes.extend([1, 0, 0, 0]); // a reader must know it
     }
     bytes.resize(64 << 10, 0);
-    summed(bytes)
+    with_checksum(bytes)
 }
 
-/// The table of items, and the items from 64 KiB on (2.6).
+/// Builds the metadata table, followed by its items at offset 64 KiB (2.6).
 fn metadata(size: u64, id: Guid) -> Vec<u8> {
     const PARAMETERS: Guid = Guid::from_u128(0xCAA1_6737_FA36_4D43_B3B6_33F0_AA44_E76B);
     const SIZE: Guid = Guid::from_u128(0x2FA5_4224_CD1B_4876_B211_5DBE_D83B_F4B8);
     const ID: Guid = Guid::from_u128(0xBECA_12AB_B2E6_4523_93EF_C309_E000_C746);
     const LOGICAL: Guid = Guid::from_u128(0x8141_BF1D_A96F_4709_BA47_F233_A8FA_AB5F);
     const PHYSICAL: Guid = Guid::from_u128(0xCDA3_48C7_445D_4471_9CC9_E988_5251_C556);
-    /// A reader must know it; it is about the disk, not the file.
+    /// Item flags: readers must understand the item, and it describes the virtual disk rather than
+    /// the file.
     const REQUIRED: u32 = 4;
     const DISK: u32 = 2;
     const ITEMS: u32 = 64 << 10;
     let items = [
-        // The size of a block, and no special features.
+        // The block size, with no feature flags set.
         (
             PARAMETERS,
             REQUIRED,
@@ -193,7 +196,7 @@ fn metadata(size: u64, id: Guid) -> Vec<u8> {
     bytes.resize(32, 0);
     let mut content = Vec::new();
     for (item, flags, value) in items {
-        // A few dozen bytes in all.
+        // The items total only a few dozen bytes.
         let narrow = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         bytes.extend(item.to_disk());
         bytes.extend((ITEMS + narrow(content.len())).to_le_bytes());
@@ -202,19 +205,20 @@ fn metadata(size: u64, id: Guid) -> Vec<u8> {
         bytes.extend([0; 4]);
         content.extend(value);
     }
-    bytes.resize(place(ITEMS.into()), 0);
+    bytes.resize(to_usize(ITEMS.into()), 0);
     bytes.extend(content);
     bytes
 }
 
-/// With the checksum of the whole in its place.
-fn summed(mut bytes: Vec<u8>) -> Vec<u8> {
+/// Fills in a structure's checksum field.
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32c(&bytes);
     bytes[4..8].copy_from_slice(&sum.to_le_bytes());
     bytes
 }
 
-/// CRC-32C (Castagnoli), as RFC 3720 has it in its appendix B.4. Too little is summed for a table.
+/// Computes CRC-32C (Castagnoli) as in RFC 3720, appendix B.4. The inputs are too small to justify
+/// a lookup table.
 fn crc32c(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(!0, |sum, byte| {
         (0..8).fold(sum ^ u32::from(*byte), |sum, _| {
@@ -229,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_checksum_is_that_of_the_standard() {
+    fn crc32c_matches_rfc_3720_vectors() {
         assert_eq!(crc32c(&[0; 32]), 0x8A91_36AA);
         assert_eq!(crc32c(&[0xFF; 32]), 0x62A8_AB43);
         let rising: Vec<u8> = (0..32).collect();
@@ -237,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn structures_are_where_the_specification_has_them() {
+    fn layout_matches_the_specification() {
         let id = Guid::from_u128(0x0123_4567_89AB_CDEF_0123_4567_89AB_CDEF);
         let head = head(id, 1 << 20);
         assert_eq!(head.len() as u64, MIB);

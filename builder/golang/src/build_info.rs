@@ -1,10 +1,10 @@
-//! What a Go program says of how it was built: what `go version -m` prints.
+//! Build information embedded in a Go binary, as printed by `go version -m`.
 //!
-//! Since Go 1.18 the linker writes a section `.go.buildinfo` (`debug/buildinfo` in Go's standard
-//! library): 14 bytes of magic, the size of a pointer, flags, padding to 32 bytes, then two
-//! strings, each after its length as a varint: Go's version, and lines of words between tabs
-//! (`runtime/debug`, `BuildInfo.String`) with 16 bytes of marks before and behind. Most flags
-//! are in it; with `-trimpath`, `-ldflags` are not.
+//! Since Go 1.18 the linker writes a `.go.buildinfo` section (`debug/buildinfo` in Go's standard
+//! library). It contains 14 bytes of magic, the pointer size, flags, padding to 32 bytes, and two
+//! strings prefixed with varint lengths. The first is the Go version. The second holds lines of
+//! tab-separated fields (`runtime/debug`, `BuildInfo.String`) between two 16-byte sentinels. Most
+//! build flags are recorded, but `-trimpath` omits `-ldflags`.
 
 use crate::pseudo_version;
 use imgbuild_base::Epoch;
@@ -14,47 +14,47 @@ use std::fmt;
 
 const SECTION: &str = ".go.buildinfo";
 const MAGIC: &[u8] = b"\xff Go buildinf:";
-/// Where the flags are, and which of them says that the strings follow.
+/// Offset of the flags byte. Its `INLINE` bit means that the strings follow the header.
 const FLAGS: usize = 15;
 const INLINE: u8 = 2;
-/// Where the strings begin.
+/// Offset of the first string.
 const STRINGS: usize = 32;
-/// How long the marks around the lines are.
-const MARK: usize = 16;
+/// Length of the sentinels around the lines.
+const SENTINEL_LEN: usize = 16;
 
-/// How a program was built.
+/// Build information of a Go binary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BuildInfo {
-    /// Go's version, `go1.26.10`.
+    /// The Go version, such as `go1.26.10`.
     pub go: String,
     pub path: String,
     pub main: ModuleInfo,
-    /// The modules it depends on, by path.
+    /// Dependencies, by module path.
     pub modules: BTreeMap<String, ModuleDependency>,
-    /// Flags and variables, `-trimpath` or `GOARCH`, and their values.
+    /// Build flags and variables, such as `-trimpath` or `GOARCH`, with their values.
     pub settings: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ModuleInfo {
-    /// Its path; a directory, where it replaces another.
+    /// The module path. For a replacement, this may be a directory.
     pub path: String,
-    /// Its version; `(devel)` where it has none.
+    /// The version, or `(devel)` if there is none.
     pub version: String,
-    /// Its hash as in go.sum; empty for one that was built from a directory.
+    /// The go.sum hash. Empty for a module built from a directory.
     pub sum: String,
 }
 
-/// A module that a program depends on.
+/// A module that a binary depends on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ModuleDependency {
-    /// As it is required.
+    /// The required module.
     pub module: ModuleInfo,
-    /// What was taken in its place.
+    /// The replacement module, if any.
     pub replaced: Option<ModuleInfo>,
 }
 
-/// Why a file does not say how it was built.
+/// Failure to read the build information from a file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BuildInfoError {
     #[error("not an ELF file: {0}")]
@@ -67,19 +67,19 @@ pub enum BuildInfoError {
     Line(String),
 }
 
-/// Something that two programs were not built alike in.
+/// A difference between the build information of two binaries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BuildDifference {
-    /// What: "Go", "module …", or a flag or variable by its name.
+    /// The differing item: "Go", "module …", or the name of a flag or variable.
     pub what: String,
-    /// What the first one has; `None`: nothing.
+    /// The value in the first binary, if set.
     pub first: Option<String>,
-    /// What the second one has.
+    /// The value in the second binary, if set.
     pub second: Option<String>,
 }
 
 impl BuildInfo {
-    /// Reads it out of a program.
+    /// Reads the build information from a binary.
     pub fn of(program: &[u8]) -> Result<Self, BuildInfoError> {
         let file =
             object::File::parse(program).map_err(|error| BuildInfoError::Elf(error.to_string()))?;
@@ -100,8 +100,8 @@ impl BuildInfo {
         let lines = match lines.len() {
             0 => lines,
             len => {
-                let end = len.checked_sub(MARK).ok_or(BuildInfoError::Section)?;
-                lines.get(MARK..end).ok_or(BuildInfoError::Section)?
+                let end = len.checked_sub(SENTINEL_LEN).ok_or(BuildInfoError::Section)?;
+                lines.get(SENTINEL_LEN..end).ok_or(BuildInfoError::Section)?
             }
         };
         let lines = std::str::from_utf8(lines).map_err(|_| BuildInfoError::Section)?;
@@ -115,8 +115,8 @@ impl BuildInfo {
             .map(|(read, _)| read)
     }
 
-    /// The newest time that the versions of its modules name. Programs that can be reproduced have no
-    /// other.
+    /// Returns the latest time encoded in the module versions. Reproducible binaries contain no
+    /// other timestamp.
     #[must_use]
     pub fn newest_module(&self) -> Option<Epoch> {
         let modules = self.modules.values();
@@ -126,8 +126,7 @@ impl BuildInfo {
             .max()
     }
 
-    /// In what another program was built otherwise, in the order of Go, package, modules,
-    /// settings.
+    /// Lists the differences from `other`, ordered by Go version, package, modules and settings.
     #[must_use]
     pub fn differences(&self, other: &Self) -> Vec<BuildDifference> {
         let (first, second) = (self.facts(), other.facts());
@@ -143,7 +142,7 @@ impl BuildInfo {
             .collect()
     }
 
-    /// Everything as names and values; the number orders them.
+    /// Flattens all fields into names and values. The number in each key sets the order.
     fn facts(&self) -> BTreeMap<(u8, String), String> {
         let mut facts = BTreeMap::from([
             ((0, "Go".to_owned()), self.go.clone()),
@@ -171,10 +170,10 @@ impl fmt::Display for ModuleInfo {
     }
 }
 
-/// The next string of the section.
+/// Reads the next length-prefixed string from the section.
 fn string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], BuildInfoError> {
     let mut len: usize = 0;
-    // More than four bytes would be a string of 256 MiB.
+    // A varint longer than four bytes would mean a string of at least 256 MiB.
     for at in 0..4 {
         let byte = *rest.get(at).ok_or(BuildInfoError::Section)?;
         len |= usize::from(byte & 0x7F) << (7 * at);
@@ -190,7 +189,8 @@ fn string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], BuildInfoError> {
     Err(BuildInfoError::Section)
 }
 
-/// Reads a line on top of those before; with the module that a replacement would be of.
+/// Parses one line into the accumulated info, tracking the last dependency in case a replacement
+/// line follows.
 fn line(
     (mut read, last): (BuildInfo, Option<String>),
     line: &str,
@@ -234,7 +234,7 @@ fn line(
     Ok((read, last))
 }
 
-/// `name=value`, either of which may be quoted as Go quotes strings.
+/// Parses `name=value`, where either side may be a quoted Go string.
 fn setting(text: &str) -> Option<(String, String)> {
     let (name, rest) = match text.starts_with(['"', '`']) {
         true => {
@@ -252,7 +252,7 @@ fn setting(text: &str) -> Option<(String, String)> {
 
 fn unquoted(text: &str) -> Option<String> {
     match text.chars().next() {
-        // What Go escapes in flags and paths, JSON escapes alike.
+        // The escapes that Go uses in flags and paths are also valid JSON.
         Some('"') => serde_json::from_str(text).ok(),
         Some('`') => text.get(1..)?.strip_suffix('`').map(str::to_owned),
         _ => Some(text.to_owned()),
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn what_go_wrote_is_read() {
+    fn parses_build_info() {
         let info = BuildInfo::of_section(&section("go1.26.10", LINES)).unwrap();
         assert_eq!((&*info.go, &*info.path), ("go1.26.10", "example.org/x"));
         assert_eq!(info.main.to_string(), "example.org/x (devel)");
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn differences_are_named() {
+    fn reports_differences() {
         let read = |go: &str, lines: &str| BuildInfo::of_section(&section(go, lines)).unwrap();
         let one = read("go1.26.10", LINES);
         assert_eq!(one.differences(&one), []);
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_gos_is_refused() {
+    fn rejects_non_go_binaries_and_corrupt_sections() {
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
         assert_eq!(BuildInfo::of(&own), Err(BuildInfoError::NoSection));
         assert!(matches!(
@@ -341,7 +341,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_section_is_read_or_refused(
+        fn corrupt_section_never_panics(
             lines in "((path|mod|dep|=>|build)\t[a-z=\"`\t]{0,12}\n){0,5}",
             at in 0_usize..60,
             byte: u8,

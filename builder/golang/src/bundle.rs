@@ -1,7 +1,7 @@
-//! A set of files as one file in one canonical form, so that one SHA-256 pins it wherever the
-//! files came from: a GNU tar with only regular files, in the byte order of their names, mode
-//! 0644 or 0755, owner 0, time 0, closed by two zero blocks. Changing this changes every
-//! digest in every lock.
+//! Packs a set of files into one canonical archive, so that a single SHA-256 pins them regardless
+//! of their source. The format is a GNU tar with only regular files, sorted bytewise by name, with
+//! mode 0644 or 0755, owner 0 and time 0, and terminated by two zero blocks. Changing it changes
+//! every digest in every lock.
 
 use imgbuild_base::{AnyError, Digest, Failure, Hashed, TreePath};
 use std::io::{self, Write};
@@ -31,7 +31,7 @@ impl<W: Write> Writer<W> {
     /// Adds a file. Names must come in ascending byte order.
     ///
     /// # Errors
-    /// For a name out of order or not plain, and when it cannot be written.
+    /// Fails if the name is out of order or not normalized, or on a write error.
     pub fn add(&mut self, name: &str, executable: bool, bytes: &[u8]) -> Result<(), AnyError> {
         if name <= self.last.as_str() || !plain(name) {
             return Err(misplaced(name));
@@ -47,10 +47,7 @@ impl<W: Write> Writer<W> {
         Ok(self.tar.append_data(&mut header, name, bytes)?)
     }
 
-    /// Ends it and gives its digest and the writer back.
-    ///
-    /// # Errors
-    /// When the last bytes cannot be written.
+    /// Finishes the archive and returns its digest and the inner writer.
     pub fn finish(self) -> io::Result<(Digest, W)> {
         let mut hashed = self.tar.into_inner()?;
         hashed.flush()?;
@@ -72,15 +69,15 @@ fn unexpected(bundle: &Path, expected: Digest, found: Digest) -> AnyError {
     ))
 }
 
-/// Whether the name is a relative path in its one plain form.
+/// Whether the name is a normalized relative path.
 fn plain(name: &str) -> bool {
     TreePath::new(name).is_ok_and(|path| path.as_str() == name)
 }
 
-/// Unpacks a bundle into an existing directory, checking its digest on the way.
+/// Unpacks a bundle into an existing directory, verifying its digest while reading.
 ///
 /// # Errors
-/// When it is not the expected one; the directory then holds nothing that may be used.
+/// Fails if the digest does not match. The directory's contents must not be used in that case.
 pub fn unpack(bundle: &Path, expected: Digest, into: &Path) -> Result<(), AnyError> {
     let bytes = io::BufReader::with_capacity(1 << 20, fs_err::File::open(bundle)?);
     let mut hashed = Hashed::new(bytes);
@@ -123,7 +120,7 @@ pub fn unpack(bundle: &Path, expected: Digest, into: &Path) -> Result<(), AnyErr
     }
 }
 
-/// Writes a file that appears under its name only once it is whole and `expected`.
+/// Writes a bundle atomically. It only appears at `out` once it is complete and matches `expected`.
 pub(crate) fn publish(
     out: &Path,
     expected: Option<Digest>,
@@ -163,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_packed_is_unpacked_and_tar_reads_it() {
+    fn bundle_round_trips_and_is_readable_by_tar() {
         let dir = tempfile::tempdir().unwrap();
         let (path, digest) = bundle(dir.path());
         assert_eq!(Digest::of(&fs_err::read(&path).unwrap()), digest);
@@ -183,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_is_pinned() {
+    fn bundle_format_is_stable() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(
             bundle(dir.path()).1.to_string(),
@@ -192,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn another_digest_is_refused_and_nothing_is_published() {
+    fn digest_mismatch_is_rejected_and_publishes_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let (path, _) = bundle(dir.path());
         let into = dir.path().join("into");
@@ -206,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_lead_out_or_are_out_of_order_are_refused() {
+    fn rejects_escaping_and_unsorted_names() {
         for bad in [
             &["../a"][..],
             &["/a"],

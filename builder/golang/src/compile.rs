@@ -1,4 +1,4 @@
-//! Running the pinned compiler on the locked modules, in a sandbox.
+//! Runs the pinned compiler on the locked modules in a sandbox.
 
 use crate::bundle::BundleFile;
 use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
@@ -8,34 +8,34 @@ use crate::sandbox::{Confinement, Namespaces};
 use imgbuild_base::{AnyError, Arch, Events, Failure};
 use std::path::Path;
 
-/// What to compile. With equal lock, architecture and values the programs are equal, wherever
-/// this runs.
+/// Inputs of a compilation. The same lock, architecture and values produce identical binaries on
+/// any host.
 #[derive(Clone, Debug)]
 pub struct CompileRequest<'a> {
     /// What the toolchain and the modules are checked against, and what to build.
     pub lock: &'a GoLock,
-    /// The toolchain's bundle for this host.
+    /// The toolchain bundle for this host.
     pub toolchain: &'a Path,
     /// Any bundle of the lock's modules: go checks each of them against the lock's `go.sum`.
     pub modules: &'a BundleFile,
     pub arch: Arch,
-    /// String variables set at link time (`-X`): `package.name` and value.
+    /// String variables to set at link time (`-X`), as `package.name` and value.
     pub values: &'a [(String, String)],
-    /// An existing empty directory that holds up to 1 GiB meanwhile; the caller removes it.
+    /// An existing empty directory for up to 1 GiB of temporary files. The caller removes it.
     pub scratch: &'a Path,
-    /// Whether to use namespaces; [`Namespaces::Try`] unless a test wants otherwise.
+    /// Whether to use namespaces. Always [`Namespaces::Try`] outside of tests.
     pub namespaces: Namespaces,
 }
 
-/// Programs in the order of the lock, and how they were made.
+/// The compiled programs in lock order, and the confinement they were built under.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Compiled {
     pub programs: Vec<CompiledProgram>,
-    /// How well the compiler was confined; not part of the result's identity.
+    /// The compiler's level of confinement. Not part of the result's identity.
     pub confinement: Confinement,
 }
 
-/// Compiles every program of the lock.
+/// Compiles every program in the lock.
 pub fn compile(request: &CompileRequest<'_>, events: &Events) -> Result<Compiled, AnyError> {
     let lock = request.lock;
     let mut compiler = Compiler::set_up(&CompilerSetup {
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_values_that_survive_quoting_are_taken() {
+    fn rejects_linker_values_with_quotes_or_whitespace() {
         let value = |text: &str| [("a/b.C".to_owned(), text.to_owned())];
         assert_eq!(
             linker_flags(&value("x")).unwrap(),

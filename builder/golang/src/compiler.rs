@@ -1,5 +1,5 @@
-//! The compiler, ready to run: the toolchain and the modules unpacked and checked, a directory
-//! to build in, and the sandbox around all three.
+//! A ready-to-run compiler: the unpacked and verified toolchain and modules, a build directory, and
+//! a sandbox around all three.
 
 use crate::bundle::{self, BundleFile};
 use crate::host::tail;
@@ -17,15 +17,15 @@ pub struct CompiledProgram {
     pub bytes: Vec<u8>,
 }
 
-/// No compiler runs on this machine.
+/// Returns the error for a host that has no supported compiler.
 pub(crate) fn no_host() -> AnyError {
     Failure::Other
         .error("compiling needs Linux on amd64 or arm64; use etcd's source = \"release\" here")
 }
 
-/// What a compiler is set up from.
+/// Inputs for setting up a compiler.
 pub(crate) struct CompilerSetup<'a> {
-    /// The compiler, and its bundle for this host.
+    /// The locked toolchain and its bundle for this host.
     pub(crate) toolchain: (&'a ToolchainLock, &'a Path),
     pub(crate) modules: &'a BundleFile,
     pub(crate) arch: Arch,
@@ -48,7 +48,7 @@ pub(crate) struct Compiler {
 }
 
 impl Compiler {
-    /// Unpacks what is needed.
+    /// Unpacks the toolchain and modules, and prepares the sandbox.
     pub(crate) fn set_up(request: &CompilerSetup<'_>) -> Result<Self, AnyError> {
         let host = HostPlatform::current().ok_or_else(no_host)?;
         let dir = |name: &str| -> io::Result<PathBuf> {
@@ -62,7 +62,7 @@ impl Compiler {
         for name in ["out", "tmp"] {
             fs_err::create_dir(build.join(name))?;
         }
-        // Without this go counts its own use in its home directory and starts a second process.
+        // Otherwise go writes telemetry to its home directory and spawns a second process.
         let telemetry = build.join("home/.config/go/telemetry");
         fs_err::create_dir_all(&telemetry)?;
         fs_err::write(telemetry.join("mode"), "off")?;
@@ -88,19 +88,19 @@ impl Compiler {
         })
     }
 
-    /// A new directory to build in.
+    /// Creates a build directory.
     pub(crate) fn dir(&self, name: &str) -> io::Result<PathBuf> {
         let dir = self.build.join(name);
         fs_err::create_dir_all(&dir)?;
         Ok(dir)
     }
 
-    /// How well the compiler was confined; `None` before it ran.
+    /// Returns the compiler's level of confinement, or `None` if it has not run yet.
     pub(crate) const fn confinement(&self) -> Option<Confinement> {
         self.confinement
     }
 
-    /// Runs `go build` for a package in a directory that was made here.
+    /// Runs `go build` for a package in a directory created by [`Self::dir`].
     pub(crate) fn build(
         &mut self,
         name: &str,
@@ -110,7 +110,7 @@ impl Compiler {
         events: &Events,
     ) -> Result<CompiledProgram, AnyError> {
         let output = format!("{{build}}/out/{name}");
-        // -v names each package when it is compiled, and changes nothing else.
+        // -v prints each package as it is compiled and has no other effect.
         let mut argv = vec!["build", "-v"];
         argv.extend(flags);
         argv.extend(["-o", &output, package]);
@@ -131,8 +131,8 @@ impl Compiler {
         })
     }
 
-    /// From now on until [`Self::finish_progress`] `events` are told how many of the packages that these
-    /// programs of one directory consist of are compiled.
+    /// Starts reporting to `events` how many packages of the `programs` in `dir` have been
+    /// compiled, until [`Self::finish_progress`] is called.
     pub(crate) fn start_progress(
         &mut self,
         dir: &str,
@@ -142,7 +142,7 @@ impl Compiler {
         let mut argv = vec!["list", "-deps", "-mod=readonly"];
         argv.extend(programs);
         let listed = self.go(&argv, dir, events)?;
-        // Whatever is wrong, the compiler says as well. Of `unsafe` there is nothing to compile.
+        // Ignore errors, since the build reports them too. `unsafe` is never compiled.
         let listed = String::from_utf8_lossy(&listed.stdout);
         let total = listed.lines().filter(|name| *name != "unsafe").count();
         let what = format!("compiling Go packages for {}", self.arch);
@@ -150,25 +150,25 @@ impl Compiler {
         Ok(())
     }
 
-    /// All is compiled that was announced by [`Self::start_progress`].
+    /// Completes the task started by [`Self::start_progress`].
     pub(crate) fn finish_progress(&mut self) {
         if let Some(task) = self.task.take() {
             task.done();
         }
     }
 
-    /// Runs `go` in a directory that was made here.
+    /// Runs `go` in a directory created by [`Self::dir`].
     fn go(&mut self, argv: &[&str], dir: &str, events: &Events) -> Result<SandboxOutput, AnyError> {
         let argv = ["{go}/bin/go"].iter().chain(argv);
         self.sandbox.argv = argv.map(|word| (*word).to_owned()).collect();
         self.sandbox.cwd = format!("{{build}}/{dir}");
-        // One warning is enough for all programs.
+        // Warn only once, not for every program.
         let quiet = Events::none();
         let events = match self.confinement {
             None => events,
             Some(_) => &quiet,
         };
-        let done = self.sandbox.run_telling(events, |line| {
+        let done = self.sandbox.run_streaming(events, |line| {
             if let Some(task) = self.task.as_ref().filter(|_| is_package(line)) {
                 task.advance(1);
             }
@@ -177,7 +177,7 @@ impl Compiler {
         Ok(done)
     }
 
-    /// Compiles a program of one file for this host, which `go` will find in its `PATH`.
+    /// Compiles a single-file program for this host and adds it to `go`'s `PATH`.
     pub(crate) fn add_tool(
         &mut self,
         name: &str,
@@ -191,7 +191,7 @@ impl Compiler {
         let built = self.build(name, name, ".", &["-trimpath", "-buildvcs=false"], events);
         self.sandbox.env = target;
         built?;
-        // Where programs are written none may run.
+        // The output directory does not allow execution.
         fs_err::rename(self.build.join("out").join(name), self.tools.join(name))?;
         if !self.sandbox.mounts.iter().any(|one| one.name == "tools") {
             self.sandbox
@@ -204,7 +204,8 @@ impl Compiler {
     }
 }
 
-/// What the compiler says is text. It builds below the store.
+/// Converts compiler output to an error. The build directory is inside the store, hence the hint
+/// for a full disk.
 fn failed(text: String) -> AnyError {
     let is_full = text.contains("no space left on device");
     let error = Failure::Other.error(text);
@@ -215,7 +216,7 @@ fn failed(text: String) -> AnyError {
     error
 }
 
-/// Whether a line of `go build -v` names a package, and is not an error.
+/// Whether a line of `go build -v` output is a package name rather than an error.
 fn is_package(line: &str) -> bool {
     !line.is_empty() && !line.contains(|c: char| c.is_whitespace() || c == ':')
 }
@@ -229,7 +230,7 @@ fn mount(name: &str, host: &Path, access: MountAccess) -> Mount {
     }
 }
 
-/// The whole environment of the compiler.
+/// Returns the compiler's complete environment.
 fn environment(arch: Arch) -> Vec<(String, String)> {
     let mut env = vec![
         ("HOME", "{build}/home"),
@@ -248,13 +249,13 @@ fn environment(arch: Arch) -> Vec<(String, String)> {
         ("GOOS", "linux"),
         ("CGO_ENABLED", "0"),
         ("GOARCH", arch.goarch()),
-        // The baseline of each architecture, stated explicitly.
+        // Set each architecture's baseline explicitly.
         ("GOAMD64", "v1"),
         ("GOARM64", "v8.0"),
         ("LC_ALL", "C"),
         ("TZ", "UTC"),
-        // The compiler is many short processes. Collecting garbage takes a quarter of their time, so it
-        // only begins at a limit (of one process) that keeps small machines from swapping.
+        // The compiler runs as many short-lived processes that spend a quarter of their time in GC.
+        // Only collect at a per-process limit, low enough to keep small machines from swapping.
         ("GOGC", "off"),
         ("GOMEMLIMIT", "768MiB"),
     ];
@@ -269,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_has_a_remedy() {
+    fn full_disk_error_has_a_hint() {
         let hint = |said: &str| failed(said.to_owned()).class().hint;
         let full = "go: writing /build/out/etcd: no space left on device";
         assert!(hint(full).unwrap().contains("--store DIR"));

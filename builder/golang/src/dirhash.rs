@@ -1,6 +1,6 @@
-//! Go's hash of a module (`golang.org/x/mod/sumdb/dirhash`, "h1"): the SHA-256 of a listing of
-//! the files in the order of their names, each line the file's SHA-256 in hexadecimal, two
-//! spaces, its name and a newline; written `h1:` and base64.
+//! Go's module hash (`golang.org/x/mod/sumdb/dirhash`, "h1"): the SHA-256 of a file listing sorted
+//! by name, written as `h1:` plus base64. Each line of the listing has the file's SHA-256 in hex,
+//! two spaces, its name and a newline.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,38 +12,35 @@ use std::io::{self, Read, Seek};
 use std::str::FromStr;
 use zip::result::ZipError;
 
-/// A module's hash as it stands in `go.sum`.
+/// A module hash, as found in `go.sum`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct H1([u8; 32]);
 
-/// The text is not a valid hash.
+/// An invalid module hash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a Go module hash: expected h1: and 32 bytes in base64")]
 pub struct H1Error(pub String);
 
-/// A module's zip archive that is none.
+/// Returns the error for an invalid module zip archive.
 pub(crate) fn unreadable(error: ZipError) -> AnyError {
     let error = Failure::Verify.error(error);
     error.while_doing("reading the module's zip archive")
 }
 
-/// A file in a module's zip archive that cannot be read.
+/// Returns the error for an unreadable file in a module zip archive.
 pub(crate) fn broken(name: &str, error: io::Error) -> AnyError {
     let error = Failure::Verify.error(error);
     error.while_doing(format!("reading {name} in the module's zip archive"))
 }
 
 impl H1 {
-    /// The hash without its name and its base64.
+    /// Returns the raw digest, without prefix or base64 encoding.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// The hash of the files in a module's zip archive.
-    ///
-    /// # Errors
-    /// When the archive cannot be read.
+    /// Hashes the files in a module's zip archive.
     pub fn of_zip(archive: impl Read + Seek) -> Result<Self, AnyError> {
         let mut archive = zip::ZipArchive::new(archive).map_err(unreadable)?;
         let mut listing = BTreeMap::new();
@@ -61,7 +58,7 @@ impl H1 {
         Ok(Self::of_listing(&listing))
     }
 
-    /// The hash of a module's `go.mod`, as in the `/go.mod` lines of `go.sum`.
+    /// Hashes a module's `go.mod`, as for the `/go.mod` lines of `go.sum`.
     #[must_use]
     pub fn of_go_mod(text: &[u8]) -> Self {
         let digest = imgbuild_base::Digest::of(text);
@@ -119,7 +116,7 @@ pub(crate) mod tests {
     use super::*;
     use std::io::{Cursor, Write as _};
 
-    /// A zip archive of the given files.
+    /// Builds a zip archive from the given files.
     pub(crate) fn zip_of(files: &[(&str, &[u8])]) -> Vec<u8> {
         let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for (name, bytes) in files {
@@ -131,7 +128,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_toolchain_modules_go_mod_has_the_hash_that_go_prints() {
+    fn go_mod_hash_matches_go() {
         // `go mod download -json golang.org/toolchain@…`, field GoModSum.
         let hash = H1::of_go_mod(b"module golang.org/toolchain\n");
         assert_eq!(
@@ -142,7 +139,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_order_in_the_archive_does_not_matter_and_names_do() {
+    fn hash_depends_on_names_and_contents_but_not_order() {
         let hash = |files: &[(&str, &[u8])]| H1::of_zip(Cursor::new(zip_of(files))).unwrap();
         let one = hash(&[("m@v1.0.0/a", b"1"), ("m@v1.0.0/b", b"2")]);
         assert_eq!(one, hash(&[("m@v1.0.0/b", b"2"), ("m@v1.0.0/a", b"1")]));
@@ -156,7 +153,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_hash_or_no_archive() {
+    fn rejects_invalid_hashes_and_archives() {
         for bad in [
             "",
             "h1:",

@@ -1,4 +1,4 @@
-//! Counts the modules that `go` has downloaded, because it reports them only at the end.
+//! Reports download progress by counting cached modules, because `go` only lists them at the end.
 
 use imgbuild_base::Events;
 use imgbuild_base::event::Unit;
@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// How often they are counted.
-const PERIOD: Duration = Duration::from_millis(500);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Where `go` keeps what it downloaded, below the directory given to it.
+/// Returns `go`'s download cache under `home`.
 pub(crate) fn cache(home: &Path) -> PathBuf {
     home.join("mod/cache/download")
 }
 
-/// Does `work`, which downloads modules into the cache below `home`, and tells `events` how far it
-/// is. `total` is how many there will be, where that is known.
+/// Runs `work`, which downloads modules into the cache under `home`, and reports progress to
+/// `events`. `total` is the expected number of modules, if known.
 pub(crate) fn counted<T, E>(
     events: &Events,
     what: impl Into<String>,
@@ -30,7 +30,7 @@ pub(crate) fn counted<T, E>(
         scope.spawn(move || {
             let mut told = 0;
             loop {
-                let goes_on = ended.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout);
+                let goes_on = ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout);
                 let arrived = archives_below(&cache);
                 if arrived > told {
                     counting.advance(arrived - told);
@@ -51,7 +51,7 @@ pub(crate) fn counted<T, E>(
     done
 }
 
-/// A module is there when its archive is; one that cannot be looked at is not counted.
+/// Counts downloaded modules by their archives, skipping unreadable entries.
 fn archives_below(dir: &Path) -> u64 {
     let mut count = 0;
     let mut dirs: Vec<PathBuf> = vec![dir.to_owned()];
@@ -74,8 +74,8 @@ mod tests {
     use imgbuild_base::Event;
     use std::sync::{Arc, Mutex};
 
-    /// What is told of work that puts two archives into the cache, and ends so.
-    fn told(end: Result<(), ()>) -> Vec<Event> {
+    /// Returns the events emitted for work that caches two archives and then returns `end`.
+    fn collect_events(end: Result<(), ()>) -> Vec<Event> {
         let told = Arc::new(Mutex::new(Vec::new()));
         let heard = told.clone();
         let events = Events::new(move |event| heard.lock().unwrap().push(event));
@@ -94,12 +94,12 @@ mod tests {
     }
 
     #[test]
-    fn archives_are_counted_and_the_end_is_told() {
-        let good = told(Ok(()));
+    fn counts_archives_and_reports_the_outcome() {
+        let good = collect_events(Ok(()));
         assert_eq!(
             good[1..],
             [Event::Advanced { id: 0, by: 2 }, Event::Finished { id: 0 }]
         );
-        assert_eq!(told(Err(())).last(), Some(&Event::Stopped { id: 0 }));
+        assert_eq!(collect_events(Err(())).last(), Some(&Event::Stopped { id: 0 }));
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// Which file of a module a line of `go.sum` is about.
+/// The module file that a `go.sum` line refers to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ModuleHash {
     pub path: String,
-    /// Its version, `v1.2.3`.
+    /// The version, such as `v1.2.3`.
     pub version: String,
-    /// Only its `go.mod`, not the whole archive.
+    /// Whether the hash covers only `go.mod` rather than the whole archive.
     pub go_mod: bool,
 }
 
@@ -22,50 +22,49 @@ pub struct GoSum(BTreeMap<ModuleHash, H1>);
 pub enum GoSumError {
     #[error("go.sum, line {line}: {text:?} is not a module, a version and a hash")]
     Line {
-        /// Counted from 1.
+        /// 1-based line number.
         line: usize,
         text: String,
     },
     #[error("go.sum, line {line}")]
     Hash {
-        /// Counted from 1.
+        /// 1-based line number.
         line: usize,
         #[source]
         source: H1Error,
     },
     #[error("go.sum, line {line}: a second, different hash of {module}")]
     Conflict {
-        /// Counted from 1.
+        /// 1-based line number.
         line: usize,
         module: ModuleHash,
     },
 }
 
 impl GoSum {
-    /// The hash of one file.
+    /// Returns the hash of a module file.
     #[must_use]
     pub fn get(&self, module: &ModuleHash) -> Option<H1> {
         self.0.get(module).copied()
     }
 
-    /// Every line, in order of path, version, archive before `go.mod`.
+    /// Iterates over the lines by path and version, with each archive before its `go.mod`.
     pub fn iter(&self) -> impl Iterator<Item = (&ModuleHash, H1)> {
         self.0.iter().map(|(module, hash)| (module, *hash))
     }
 
-    /// How many lines it has.
+    /// Returns the number of lines.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether it has none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Keeps the lines for which `keep` holds.
+    /// Keeps only the lines for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&ModuleHash) -> bool) {
         self.0.retain(|module, _| keep(module));
     }
@@ -143,7 +142,7 @@ mod tests {
     const ONE: &str = "h1:AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
     #[test]
-    fn reads_and_writes() {
+    fn go_sum_round_trips() {
         let text = format!("a.b/c v1.0.0 {ZERO}\na.b/c v1.0.0/go.mod {ONE}\n");
         let sum: GoSum = text.parse().unwrap();
         assert_eq!((sum.len(), sum.to_string()), (2, text));
@@ -156,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_bad_lines() {
+    fn rejects_malformed_lines() {
         let parse = |text: &str| text.parse::<GoSum>();
         assert!(matches!(
             parse("a v1"),
@@ -175,7 +174,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "[a-z/ .\n=:1]{0,80}") {
+        fn accepted_input_round_trips(text in "[a-z/ .\n=:1]{0,80}") {
             if let Ok(sum) = text.parse::<GoSum>() {
                 prop_assert_eq!(sum.to_string().parse::<GoSum>(), Ok(sum));
             }

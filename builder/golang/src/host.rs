@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-/// The settings that say from where modules come; the user's own are kept.
+/// Go settings that control where modules come from. The user's values are preserved.
 const SETTINGS: [&str; 8] = [
     "GOPROXY",
     "GONOPROXY",
@@ -20,7 +20,8 @@ const SETTINGS: [&str; 8] = [
     "GOAUTH",
 ];
 
-/// Variables a download may need: proxies, certificates, credentials of private modules.
+/// Environment variables that a download may need: proxies, certificates and credentials for
+/// private modules.
 const PASSED: [&str; 17] = [
     "PATH",
     "HOME",
@@ -41,14 +42,14 @@ const PASSED: [&str; 17] = [
     "GIT_CONFIG_GLOBAL",
 ];
 
-/// A `go` command that downloads as the user has set Go up. It compiles nothing.
+/// A `go` command that downloads with the user's Go settings. It never compiles anything.
 #[derive(Clone, Debug)]
 pub struct HostGo {
     go: PathBuf,
     settings: BTreeMap<String, String>,
 }
 
-/// One downloaded module, as `go mod download -json` prints it.
+/// A downloaded module, as printed by `go mod download -json`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Downloaded {
@@ -64,7 +65,7 @@ struct DownloadedGoMod {
 }
 
 impl HostGo {
-    /// The `go` in `PATH`; `None` when there is none or it does not run.
+    /// Finds `go` in `PATH`. Returns `None` if it is missing or fails to run.
     #[must_use]
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("PATH")?;
@@ -74,10 +75,7 @@ impl HostGo {
             .and_then(|go| Self::at(&go).ok())
     }
 
-    /// A certain `go`, with the user's settings as that one reads them.
-    ///
-    /// # Errors
-    /// When it does not run.
+    /// Uses the given `go` binary and reads the user's settings through it.
     pub fn at(go: &Path) -> Result<Self, AnyError> {
         let mut command = Command::new(go);
         command.args(["env", "-json"]).args(SETTINGS);
@@ -90,7 +88,7 @@ impl HostGo {
         })
     }
 
-    /// Another `go` with the same settings: a pinned one instead of the host's.
+    /// Returns a copy that runs a different binary, such as a pinned `go` instead of the host's.
     #[must_use]
     pub fn with_binary(&self, go: &Path) -> Self {
         Self {
@@ -99,7 +97,7 @@ impl HostGo {
         }
     }
 
-    /// The same `go`, downloading only from a module cache that is on this machine.
+    /// Returns a copy that only downloads from a local module cache.
     #[must_use]
     pub(crate) fn offline(&self, download: &Path) -> Self {
         let proxy = format!("file://{}", download.display());
@@ -111,8 +109,8 @@ impl HostGo {
         }
     }
 
-    /// A command in `cwd` whose module cache, build cache and state are below `home`. Of the
-    /// user's environment it has what a download needs, and no flags.
+    /// Creates a command in `cwd` with its module cache, build cache and state under `home`. It
+    /// inherits only the variables needed for downloads, and none of the user's flags.
     pub(crate) fn command(&self, home: &Path, cwd: &Path, flags: &str) -> Command {
         let mut command = Command::new(&self.go);
         command
@@ -136,7 +134,7 @@ impl HostGo {
         command
     }
 
-    /// Downloads modules given as `path@version` into the module cache below `home`; Go checks
+    /// Downloads modules given as `path@version` into the module cache under `home`. Go verifies
     /// them against the checksum database.
     pub(crate) fn download(
         &self,
@@ -144,7 +142,7 @@ impl HostGo {
         modules: &[String],
     ) -> Result<Vec<Downloaded>, AnyError> {
         let (output, what) = self.mod_download(home, modules)?;
-        json_stream(&said(output, &what)?).map_err(|error| no_json(&what, error))
+        json_stream(&stdout_or_error(output, &what)?).map_err(|error| no_json(&what, error))
     }
 
     /// Downloads the `go.mod` files of modules given as `path@version`, and returns their paths.
@@ -174,7 +172,7 @@ impl HostGo {
         Ok((run_until_stalled(&mut command, home, &what)?, what))
     }
 
-    /// What the `go.mod` in a directory says, as `go mod edit -json` prints it.
+    /// Parses the `go.mod` in `dir` using `go mod edit -json`.
     pub(crate) fn read_go_mod<T: DeserializeOwned>(
         &self,
         home: &Path,
@@ -185,7 +183,7 @@ impl HostGo {
         json(&text, "mod edit")
     }
 
-    /// Downloads whatever the programs of a main module need on any architecture.
+    /// Downloads the dependencies of a main module's programs for all architectures.
     pub(crate) fn load(
         &self,
         home: &Path,
@@ -209,28 +207,28 @@ pub(crate) fn write_main_module(lock: &GoLock, dir: &Path) -> io::Result<()> {
     fs_err::write(dir.join("go.sum"), lock.go_sum.to_string())
 }
 
-/// Runs a command and gives its standard output.
+/// Runs a command and returns its standard output.
 pub(crate) fn run(command: &mut Command, what: &str) -> Result<Vec<u8>, AnyError> {
     let output = command.stdin(Stdio::null()).output();
     let output = output.map_err(|source| cannot_start(command, source))?;
-    said(output, what)
+    stdout_or_error(output, what)
 }
 
-/// As [`run`], for a command of [`HostGo::command`] that downloads into the cache below `home`.
+/// Like [`run`], but for a [`HostGo::command`] that downloads into the cache under `home`.
 pub(crate) fn download(
     command: &mut Command,
     home: &Path,
     what: &str,
 ) -> Result<Vec<u8>, AnyError> {
-    said(run_until_stalled(command, home, what)?, what)
+    stdout_or_error(run_until_stalled(command, home, what)?, what)
 }
 
 fn run_until_stalled(command: &mut Command, home: &Path, what: &str) -> Result<Output, AnyError> {
-    let output = StallTimeout::OF_A_PROXY
+    let output = StallTimeout::MODULE_PROXY
         .run(command, &watched(home))
         .map_err(|source| cannot_start(command, source))?;
     let silent = || {
-        let StallTimeout { silence, attempts } = StallTimeout::OF_A_PROXY;
+        let StallTimeout { silence, attempts } = StallTimeout::MODULE_PROXY;
         Failure::Other.error(format!(
             "go {what} received no data for {} s, {attempts} times: check the proxy that `go env GOPROXY` \
              prints",
@@ -240,8 +238,8 @@ fn run_until_stalled(command: &mut Command, home: &Path, what: &str) -> Result<O
     output.ok_or_else(silent)
 }
 
-/// Where whatever a command of [`HostGo::command`] downloads arrives, archive by archive or as a
-/// repository's objects.
+/// Returns the directory that receives all downloads of a [`HostGo::command`], whether archives or
+/// repository objects.
 fn watched(home: &Path) -> PathBuf {
     home.join("mod/cache")
 }
@@ -257,7 +255,7 @@ fn no_json(what: &str, error: serde_json::Error) -> AnyError {
     error.while_doing(format!("go {what} printed invalid JSON"))
 }
 
-fn said(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
+fn stdout_or_error(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
     if output.status.success() {
         return Ok(output.stdout);
     }
@@ -265,13 +263,13 @@ fn said(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
 }
 
 fn failed(output: Output, what: &str) -> AnyError {
-    // With -json a failure is told on standard output.
+    // With -json, errors are printed to standard output.
     let said = [output.stderr, output.stdout].concat();
     let (status, said) = (output.status, tail(&said));
     Failure::Other.error(format!("go {what} failed ({status}): {said}"))
 }
 
-/// The last lines of what a program wrote, for an error.
+/// Returns the last lines of a program's output, for error messages.
 pub(crate) fn tail(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let lines: Vec<&str> = text.trim().lines().collect();
@@ -296,12 +294,12 @@ mod tests {
     use std::net::TcpListener;
     use std::time::Duration;
 
-    /// A proxy with one module, whose archive comes in pieces with a pause after each; after
-    /// `pieces` of them nothing comes any more. Returns its address.
+    /// Starts a proxy that serves one module and returns its URL. The archive is sent in chunks
+    /// with a pause after each, and stalls after `pieces` chunks.
     fn proxy(pause: Duration, pieces: usize) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
-        // Digests compress to half their digits: there are four pieces and more.
+        // Hex digests compress to half their size, which still leaves more than four chunks.
         let noise: Vec<String> = (0..128_u8)
             .map(|at| imgbuild_base::Digest::of(&[at]).to_string())
             .collect();
@@ -342,7 +340,7 @@ mod tests {
         address
     }
 
-    /// What a real `go` downloads from that proxy with this patience.
+    /// Runs a real `go` download against `proxy` with a short stall timeout.
     fn downloaded(proxy: &str) -> Option<Output> {
         let patience = StallTimeout {
             silence: Duration::from_secs(3),
@@ -385,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_proxy_is_waited_for_and_a_silent_one_is_not() {
+    fn waits_for_a_slow_proxy_but_not_a_stalled_one() {
         let slow = downloaded(&proxy(Duration::from_secs(1), usize::MAX)).expect("it was heard");
         assert!(slow.status.success(), "{}", tail(&slow.stdout));
         assert!(downloaded(&proxy(Duration::ZERO, 2)).is_none());

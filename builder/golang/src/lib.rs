@@ -1,22 +1,22 @@
-//! Cross-compiling Go programs from locked modules with a pinned toolchain in a sandbox
-//! without network.
+//! Cross-compiles Go programs from locked modules, using a pinned toolchain in a sandbox without
+//! network access.
 //!
-//! The way from a version to a binary:
-//! 1. [`resolve`] asks which modules, and which Go, the wanted programs need, and writes that
-//!    down as a [`GoLock`]. Go itself checks every module against the public checksum
-//!    database while doing so.
+//! Getting from a version to a binary takes three steps:
+//! 1. [`resolve`] determines the modules and the Go version that the requested programs need, and
+//!    records them in a [`GoLock`]. Go verifies every module against the public checksum database
+//!    in the process.
 //! 2. [`toolchain::acquire`] and [`modules::acquire`] turn the lock into two [`bundle`]s: plain
 //!    tar files. Both are verified by their contents, the toolchain against a SHA-256 and the
 //!    modules against `go.sum`, so any proxy and any mirror will do.
-//! 3. [`compile`] unpacks both and runs the compiler in a [`sandbox`]: no network, nothing of
-//!    the host's file system but the inputs, no variable of the host's environment.
+//! 3. [`compile`] unpacks both and runs the compiler in a [`sandbox`], with no network, no host
+//!    files other than the inputs, and no host environment variables.
 //!
-//! [`repository`] does the second half for programs as their own repository builds them, and
-//! [`BuildInfo`] is what a program says of how it was built.
+//! [`repository`] performs the later steps for programs built the way their own repository builds
+//! them. [`BuildInfo`] is the build information embedded in a binary.
 //!
-//! [`dirhash`] and [`GoSum`] are Go's own notion of a module's hash, computed here, so that
-//! no byte is used on another program's word. [`HostGo`] runs a `go` command as the user has
-//! set it up (proxy, private modules), for downloads only.
+//! [`dirhash`] and [`GoSum`] reimplement Go's module hashes, so that verification never relies on
+//! another program. [`HostGo`] runs `go` with the user's settings (proxy, private modules), for
+//! downloads only.
 //!
 //! A program that compiles with this crate must call [`sandbox_main`] first in its `main`.
 
@@ -51,6 +51,6 @@ pub use sandbox::sandbox_main;
 use std::error::Error;
 use std::path::Path;
 
-/// How a file is fetched from an address into a path: the caller's HTTP client with its
-/// mirrors, retries and progress. What it fetches is always checked here afterwards.
+/// Callback that downloads a URL to a path, using the caller's HTTP client with its mirrors,
+/// retries and progress reporting. This crate always verifies the result.
 pub type Fetch<'a> = &'a (dyn Fn(&str, &Path) -> Result<(), Box<dyn Error + Send + Sync>> + Sync);

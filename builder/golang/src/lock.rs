@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// A released version of Go: `1.26.10`.
+/// A released Go version, such as `1.26.10`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct GoVersion {
@@ -15,13 +15,12 @@ pub struct GoVersion {
     patch: u16,
 }
 
-/// The text is not a released version of Go.
+/// An invalid or unreleased Go version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a released Go version: expected three numbers, as in 1.26.10")]
 pub struct GoVersionError(pub String);
 
 impl GoVersion {
-    /// From its three numbers.
     #[must_use]
     pub const fn new(major: u16, minor: u16, patch: u16) -> Self {
         Self {
@@ -31,7 +30,8 @@ impl GoVersion {
         }
     }
 
-    /// The version of the module `golang.org/toolchain` that holds this Go for a host.
+    /// Returns the version of the `golang.org/toolchain` module that contains this Go release for
+    /// `host`.
     #[must_use]
     pub fn module_version(self, host: HostPlatform) -> String {
         format!("v0.0.1-go{self}.{host}")
@@ -81,7 +81,7 @@ impl From<GoVersion> for String {
     }
 }
 
-/// A machine the compiler runs on.
+/// A platform that the compiler runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum HostPlatform {
     /// Linux on 64-bit x86.
@@ -96,7 +96,8 @@ impl HostPlatform {
     /// Every platform the lock pins a toolchain for.
     pub const ALL: [Self; 2] = [Self::LinuxAmd64, Self::LinuxArm64];
 
-    /// The one this program was built for; `None` where no compiler is pinned.
+    /// Returns the platform that this program was built for, or `None` if it has no pinned
+    /// compiler.
     #[must_use]
     pub const fn current() -> Option<Self> {
         if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
@@ -108,7 +109,7 @@ impl HostPlatform {
         }
     }
 
-    /// The architecture of its processor.
+    /// Returns the CPU architecture.
     #[must_use]
     pub const fn arch(self) -> Arch {
         match self {
@@ -131,11 +132,11 @@ impl fmt::Display for HostPlatform {
 #[serde(deny_unknown_fields)]
 pub struct ToolchainLock {
     pub version: GoVersion,
-    /// SHA-256 of its bundle ([`crate::toolchain`]) for each host.
+    /// SHA-256 of the toolchain bundle ([`crate::toolchain`]) for each host.
     pub bundles: BTreeMap<HostPlatform, Digest>,
 }
 
-/// All that decides what is compiled, and from what.
+/// All inputs that determine the compiler's output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GoLock {
@@ -143,16 +144,16 @@ pub struct GoLock {
     /// SHA-256 of the modules' bundle ([`crate::modules`]) as it was downloaded when locking. Stores and
     /// caches are asked for it, but `go_sum` is the pin: a bundle with the same contents is as good.
     pub modules: Digest,
-    /// What to build: the program's file name, and its package.
+    /// Programs to build, mapping file names to packages.
     pub programs: BTreeMap<String, String>,
     /// The main module's `go.mod`, which selects every version.
     pub go_mod: String,
-    /// Every hash the build needs, and no others.
+    /// Exactly the hashes that the build needs.
     pub go_sum: GoSum,
 }
 
 impl GoLock {
-    /// The modules whose code is compiled, for a bill of materials.
+    /// Returns the modules that are compiled in, for a bill of materials.
     pub fn modules(&self) -> impl Iterator<Item = (&ModuleHash, H1)> {
         self.go_sum.iter().filter(|(module, _)| !module.go_mod)
     }
@@ -163,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_order_by_number() {
+    fn versions_sort_numerically() {
         let version = |text: &str| text.parse::<GoVersion>().unwrap();
         assert!(version("1.26.9") < version("1.26.10"));
         assert_eq!(

@@ -1,15 +1,15 @@
-//! The files in a module's zip archive.
+//! Extracts files from a module's zip archive.
 
 use crate::dirhash::{broken, unreadable};
 use imgbuild_base::{AnyError, Bounded, ByteSize};
 use std::collections::BTreeMap;
 use std::io::{self, Read, Seek};
 
-/// The most that the files which are kept of a module have together. Go itself takes no module
-/// of more than 500 MB (golang.org/x/mod/zip).
-const LARGEST_UNPACKED: u64 = 512 << 20;
+/// Maximum total size of the files extracted from a module. Go itself rejects modules over 500 MB
+/// (golang.org/x/mod/zip).
+const MAX_UNPACKED_SIZE: u64 = 512 << 20;
 
-/// Files by the names that `keep` gives those below `prefix`; `None` leaves one out.
+/// Extracts the files under `prefix`. `keep` maps each to its new name, or to `None` to skip it.
 pub(crate) fn files(
     archive: impl Read + Seek,
     prefix: &str,
@@ -17,7 +17,7 @@ pub(crate) fn files(
 ) -> Result<BTreeMap<String, Vec<u8>>, AnyError> {
     let mut archive = zip::ZipArchive::new(io::BufReader::new(archive)).map_err(unreadable)?;
     let mut files = BTreeMap::new();
-    let mut left = LARGEST_UNPACKED;
+    let mut left = MAX_UNPACKED_SIZE;
     for index in 0..archive.len() {
         let mut file = archive.by_index(index).map_err(unreadable)?;
         let full = file.name().map_err(unreadable)?.into_owned();

@@ -1,6 +1,6 @@
-//! The modules a build needs as a [`bundle`](crate::bundle): their `go.mod` files and their
-//! archives, laid out as a module proxy serves them (`<path>/@v/<version>.mod`, `.zip`), each
-//! checked against the lock's `go.sum` before it gets there.
+//! Packs the modules of a build into a [`bundle`](crate::bundle). Their `go.mod` files and archives
+//! use the module proxy layout (`<path>/@v/<version>.mod`, `.zip`), and each is verified against
+//! the lock's `go.sum` before it is added.
 //!
 //! `go.sum` covers the names and contents of a module's files, not their order or compression in the
 //! archive. Those differ between proxies and between versions of Go, and so does the bundle's digest.
@@ -21,7 +21,7 @@ use std::path::Path;
 /// empty directory; the caller removes it. How far it is is told to `events`.
 ///
 /// # Errors
-/// When one has another hash; `out` is then not there.
+/// Fails without creating `out` if a module's hash does not match.
 pub fn acquire(
     lock: &GoLock,
     go: &HostGo,
@@ -40,7 +40,7 @@ pub fn acquire(
     pack(&cache(scratch), &lock.go_sum, out)
 }
 
-/// Checks every file that `sum` lists and writes them as a bundle.
+/// Verifies every file listed in `sum` and writes them to a bundle.
 pub(crate) fn pack(cache: &Path, sum: &GoSum, out: &Path) -> Result<BundleFile, AnyError> {
     let mut files = BTreeMap::new();
     for (module, expected) in sum.iter() {
@@ -76,8 +76,8 @@ pub(crate) fn pack(cache: &Path, sum: &GoSum, out: &Path) -> Result<BundleFile, 
     })
 }
 
-/// The place of a module's file at a proxy: capital letters become `!` and the small letter
-/// (Go modules reference, "Module cache").
+/// Returns the path of a module file on a proxy. Uppercase letters are escaped as `!` plus the
+/// lowercase letter (Go modules reference, "Module cache").
 pub(crate) fn file_name(module: &ModuleHash) -> String {
     let escape = |text: &str| {
         let mut escaped = String::with_capacity(text.len());
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_sum_says_gets_into_the_bundle() {
+    fn bundles_only_modules_that_match_go_sum() {
         let module = ModuleHash {
             path: "example.org/VividCortex/ewma".to_owned(),
             version: "v1.2.0".to_owned(),

@@ -1,18 +1,18 @@
-//! Versions of modules that have no release: Go names them by the time of their commit.
+//! Pseudo-versions, which Go derives from the commit time for modules without a release.
 
 use imgbuild_base::Epoch;
 use time::PrimitiveDateTime;
 use time::macros::format_description;
 
-/// How many letters of the commit's hash there are.
-const HASH: usize = 12;
+/// Number of hex digits in the commit hash.
+const HASH_LEN: usize = 12;
 
-/// The time in a pseudo-version (Go modules reference, "Pseudo-versions"):
-/// `v0.0.0-20240826202546-f6391c0de4c7`, or `v1.2.4-0.20191109021931-daa7c04131f5`.
+/// Extracts the time from a pseudo-version (Go modules reference, "Pseudo-versions"), such as
+/// `v0.0.0-20240826202546-f6391c0de4c7` or `v1.2.4-0.20191109021931-daa7c04131f5`.
 pub(crate) fn time(version: &str) -> Option<Epoch> {
     let (before, hash) = version.rsplit_once('-')?;
     let hash = hash.strip_suffix("+incompatible").unwrap_or(hash);
-    if hash.len() != HASH || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+    if hash.len() != HASH_LEN || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }
     let (_, time) = before.rsplit_once(['-', '.'])?;
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_form_has_its_time() {
+    fn extracts_the_time_from_every_form() {
         let seconds = |version| time(version).map(Epoch::seconds);
         for (version, found) in [
             ("v0.0.0-20240826202546-f6391c0de4c7", Some(1_724_703_946)),

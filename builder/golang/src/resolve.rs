@@ -1,4 +1,4 @@
-//! From "these programs at that version" to a [`GoLock`]. Needs the network.
+//! Resolves programs at a given version into a [`GoLock`]. Needs the network.
 
 use crate::bundle::BundleFile;
 use crate::compiler;
@@ -20,20 +20,19 @@ pub const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
 
 #[derive(Clone, Debug)]
 pub struct ResolveRequest<'a> {
-    /// The path of the main module that will select versions; it is never published.
+    /// Path of the synthetic main module that selects the versions. It is never published.
     pub main: &'a str,
-    /// The modules that hold the programs, and their versions (`v1.2.3`).
+    /// The modules that contain the programs, with their versions (`v1.2.3`).
     pub modules: &'a [(String, String)],
     /// The programs' file names and packages.
     pub programs: BTreeMap<String, String>,
-    /// The Go to use; `None`: the newest one that the modules themselves ask for.
+    /// The Go version to use. Defaults to the newest that the modules require.
     pub go: Option<GoVersion>,
 }
 
-/// What [`resolve`] found.
+/// The result of [`resolve`].
 #[derive(Clone, Debug)]
 pub struct Resolved {
-    /// What to write into the lock.
     pub lock: GoLock,
     /// The toolchains' bundles in the scratch directory, so that a build need not fetch them again.
     pub toolchains: Vec<BundleFile>,
@@ -41,8 +40,8 @@ pub struct Resolved {
     pub modules: BundleFile,
 }
 
-/// Resolves. `scratch` is an existing empty directory that holds about 1 GiB meanwhile; the
-/// caller removes it.
+/// Resolves a request into a lock. `scratch` is an existing empty directory for about 1 GiB of
+/// temporary files. The caller removes it.
 pub fn resolve(
     request: &ResolveRequest<'_>,
     sources: ToolchainSources<'_>,
@@ -114,8 +113,8 @@ pub fn resolve(
         download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
     })?;
 
-    // A second, empty module cache, filled from the first one, holds only what the programs
-    // need: tidy also downloads what their tests would.
+    // tidy also downloads test dependencies. Fill a second, empty module cache from the first to
+    // get only what the programs need.
     fs_err::remove_file(source.join("programs.go"))?;
     let (second, all) = (dir("needed")?, cache(&home));
     let packages: Vec<&str> = request.programs.values().map(String::as_str).collect();
@@ -142,7 +141,7 @@ pub fn resolve(
     })
 }
 
-/// The newest Go that one of the modules names.
+/// Returns the newest Go version that any of the modules requires.
 fn wanted_go(
     request: &ResolveRequest<'_>,
     go: &HostGo,
@@ -168,7 +167,7 @@ fn no_go(module: &str) -> AnyError {
     ))
 }
 
-/// The Go a `go.mod` asks to be built with: its `toolchain` line, or else its `go` line.
+/// Returns the Go version from a `go.mod`'s `toolchain` line, falling back to its `go` line.
 fn go_of(go_mod: &str) -> Option<GoVersion> {
     let line = |word: &str| {
         go_mod
@@ -187,7 +186,8 @@ fn main_module(request: &ResolveRequest<'_>, go: GoVersion) -> String {
     text + ")\n"
 }
 
-/// A source file that needs the programs, so that tidying keeps what they need.
+/// Generates a source file that imports the programs, so that `go mod tidy` keeps their
+/// dependencies.
 fn imports(request: &ResolveRequest<'_>) -> String {
     let mut text = "package programs\n\nimport (\n".to_owned();
     for package in request.programs.values() {
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_module_says_its_go() {
+    fn reads_the_go_version_from_go_mod() {
         let version = |text| Some(GoVersion::new(1, 26, text));
         assert_eq!(
             go_of("module a\n\ngo 1.26.0\n\ntoolchain go1.26.10\n"),

@@ -1,4 +1,5 @@
-//! Programs that download. `go` itself waits forever for a server that has fallen silent.
+//! Stall detection for programs that download. `go` itself waits forever for an unresponsive
+//! server.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -6,7 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How long nothing may arrive before a program is ended, and how often it is begun.
+/// The idle time after which a program is killed, and the maximum number of attempts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StallTimeout {
     pub(crate) silence: Duration,
@@ -15,13 +16,13 @@ pub(crate) struct StallTimeout {
 
 impl StallTimeout {
     /// A proxy may have to fetch an uncached module first, so the timeout is long.
-    pub(crate) const OF_A_PROXY: Self = Self {
+    pub(crate) const MODULE_PROXY: Self = Self {
         silence: Duration::from_secs(180),
         attempts: 3,
     };
 
-    /// Runs a program to its end, again when nothing arrived below `watched` for too long; it
-    /// goes on from what is there. `None` when it fell silent each time.
+    /// Runs a program to completion, restarting it if nothing arrives under `watched` for too long.
+    /// A restart continues from the existing files. Returns `None` if every attempt stalled.
     pub(crate) fn run(self, command: &mut Command, watched: &Path) -> io::Result<Option<Output>> {
         for _ in 0..self.attempts {
             if let Some(output) = self.attempt(command, watched)? {
@@ -57,7 +58,7 @@ impl StallTimeout {
                 if now != seen {
                     (seen, since) = (now, Instant::now());
                 } else if since.elapsed() >= self.silence {
-                    // Whatever it started itself may hold the pipes: they are not waited for.
+                    // Do not wait for the pipes, since its children may still hold them open.
                     end(&mut child);
                     return Ok(None);
                 }
@@ -74,7 +75,7 @@ impl StallTimeout {
 }
 
 fn end(child: &mut Child) {
-    // Both fail only when it has ended already.
+    // Both only fail if the process has already exited.
     let _ = child.kill();
     let _ = child.wait();
 }
@@ -94,7 +95,7 @@ fn collected(reader: Option<JoinHandle<io::Result<Vec<u8>>>>) -> io::Result<Vec<
     }
 }
 
-/// The length of all files; one that is gone by the time it is looked at counts as nothing.
+/// Returns the total size of all files under `dir`, ignoring any that vanish during the scan.
 fn bytes_below(dir: &Path) -> u64 {
     let mut total = 0_u64;
     let mut dirs: Vec<PathBuf> = vec![dir.to_owned()];
@@ -126,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn who_falls_silent_is_begun_again() {
+    fn restarts_a_stalled_program() {
         let dir = tempfile::tempdir().unwrap();
         let script = "echo said; if [ ! -e once ]; then echo x >once; exec sleep 60; fi; exit 3";
         let output = shell(dir.path(), script).unwrap();
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn not_for_ever() {
+    fn gives_up_after_the_last_attempt() {
         let dir = tempfile::tempdir().unwrap();
         assert!(shell(dir.path(), "echo x >>begun; exec sleep 60").is_none());
         assert_eq!(
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_is_not_silent() {
+    fn slow_progress_is_not_a_stall() {
         let dir = tempfile::tempdir().unwrap();
         let script = "for i in 1 2 3 4 5 6 7 8; do sleep 0.5; echo x >>file; done; echo done >&2";
         let output = shell(dir.path(), script).unwrap();

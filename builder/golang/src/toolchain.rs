@@ -1,13 +1,13 @@
-//! The Go compiler as a [`bundle`](crate::bundle): the part of a release that is needed to
-//! compile Go code, in one form for both places where Go publishes it.
+//! The Go compiler as a [`bundle`](crate::bundle): the subset of a release that is needed to
+//! compile Go code, normalized across Go's two distribution channels.
 //!
 //! Go publishes each release as an archive (`go1.26.10.linux-amd64.tar.gz`) and, from the same
-//! build, as a version of the module `golang.org/toolchain`, which any Go from 1.21 on can
-//! download and check against the checksum database. The two differ in what a module cannot
-//! hold: the module has no executable bits, calls nested `go.mod` files `_go.mod`, and leaves
-//! out `api`, `doc`, `misc` and `test`. The bundle holds `VERSION`, `go.env`, `bin/go`,
-//! `pkg/include`, `pkg/tool` and `src` without `src/cmd`, tests and test data; programs are
-//! executable because of where they are. So both give the same bundle, to the byte.
+//! build, as a version of the `golang.org/toolchain` module, which Go 1.21 and later can download
+//! and verify against the checksum database. The two differ only because of module restrictions:
+//! the module has no executable bits, renames nested `go.mod` files to `_go.mod`, and omits `api`,
+//! `doc`, `misc` and `test`. The bundle contains `VERSION`, `go.env`, `bin/go`, `pkg/include`,
+//! `pkg/tool` and `src` (without `src/cmd`, tests and test data), and derives executable bits from
+//! the paths. Both sources therefore yield byte-identical bundles.
 
 use crate::bundle::publish;
 use crate::dirhash::H1;
@@ -27,7 +27,7 @@ const DOWNLOAD_SITE: &str = "https://go.dev/dl";
 /// The server that has the archives and their checksums.
 const FILE_SERVER: &str = "https://dl.google.com/go";
 
-/// From where a toolchain may come.
+/// Sources to obtain a toolchain from.
 #[derive(Clone, Copy)]
 pub struct ToolchainSources<'a> {
     /// The host's `go`, tried first.
@@ -35,11 +35,11 @@ pub struct ToolchainSources<'a> {
     pub fetch: Fetch<'a>,
 }
 
-/// Writes the pinned toolchain's bundle for `host` to `out`. `scratch` is an existing empty
-/// directory that holds up to 400 MiB meanwhile; the caller removes it.
+/// Writes the pinned toolchain bundle for `host` to `out`. `scratch` is an existing empty directory
+/// for up to 400 MiB of temporary files. The caller removes it.
 ///
 /// # Errors
-/// When it is not available, or not the pinned one; `out` is then not there.
+/// Fails without creating `out` if the toolchain is unavailable or does not match the lock.
 pub fn acquire(
     lock: &ToolchainLock,
     host: HostPlatform,
@@ -53,8 +53,9 @@ pub fn acquire(
     pack(&files, out, Some(pinned)).map(|_| ())
 }
 
-/// Writes the bundle of a toolchain that is not pinned yet, and says what to pin. Trust: Go's
-/// checksum database where there is a `go`, else the `.sha256` next to the archive.
+/// Writes the bundle of a toolchain that is not pinned yet, and returns the digest to pin. The
+/// download is verified against Go's checksum database if `go` is available, and otherwise against
+/// the `.sha256` next to the archive.
 pub fn discover(
     version: GoVersion,
     host: HostPlatform,
@@ -72,7 +73,7 @@ fn unpinned(host: HostPlatform) -> AnyError {
     ))
 }
 
-/// What is wrong with a release of Go.
+/// Returns the error for an invalid Go release.
 fn bad(why: impl Display) -> AnyError {
     Failure::Fetch.error(format!("reading the Go release: {why}"))
 }
@@ -142,14 +143,14 @@ fn from_zip(file: impl Read + io::Seek, prefix: &str) -> Result<ToolchainFiles, 
     module_zip::files(file, prefix, keep)
 }
 
-/// The most that an archive of Go holds, which is unpacked before its hash is known: 1.26 has
+/// Maximum unpacked size of a Go archive, which is unpacked before its hash is known. Go 1.26 takes
 /// 230 MB.
-const LARGEST_UNPACKED: ByteSize = ByteSize::mib(512);
+const MAX_UNPACKED_SIZE: ByteSize = ByteSize::mib(512);
 
 /// Reads a release archive (`goX.tar.gz`).
 fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
     let unpacked = flate2::read::GzDecoder::new(io::BufReader::new(file));
-    let unpacked = Bounded::new(unpacked, LARGEST_UNPACKED, "Go's archive, unpacked,");
+    let unpacked = Bounded::new(unpacked, MAX_UNPACKED_SIZE, "Go's archive, unpacked,");
     let mut archive = tar::Archive::new(unpacked);
     let mut files = ToolchainFiles::new();
     for entry in archive.entries().map_err(bad)? {
@@ -191,7 +192,7 @@ fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyE
     }
 }
 
-/// The name in the bundle of a release's file; `None` when it is left out.
+/// Maps a release file to its name in the bundle, or to `None` if it is omitted.
 fn keep(name: &str) -> Option<String> {
     let (dir, file) = name.rsplit_once('/').unwrap_or(("", name));
     let test = file.ends_with("_test.go") || name.split('/').any(|part| part == "testdata");
@@ -221,7 +222,7 @@ fn pack(files: &ToolchainFiles, out: &Path, pinned: Option<Digest>) -> Result<Di
     })
 }
 
-/// Unpacks a toolchain's bundle into an existing directory and checks it on the way.
+/// Unpacks a toolchain bundle into an existing directory, verifying it while reading.
 pub fn unpack(
     lock: &ToolchainLock,
     host: HostPlatform,
@@ -272,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn module_and_archive_give_the_same_bundle() {
+    fn module_and_archive_yield_the_same_bundle() {
         let prefix = "golang.org/toolchain@v0.0.1-go1.2.3.linux-amd64/";
         let names: Vec<(String, &[u8])> = FILES
             .iter()
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn without_go_the_archive_is_fetched_and_checked() {
+    fn fetches_and_verifies_the_archive_without_host_go() {
         let dir = tempfile::tempdir().unwrap();
         let fetch = |url: &str, to: &Path| {
             match url.strip_prefix("https://dl.google.com/go/") {
@@ -361,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_published_checksum_is_refused() {
+    fn rejects_a_wrong_published_checksum() {
         let error = discover_with(&Digest::of(b"other").to_string()).unwrap_err();
         assert!(error.to_string().contains(".sha256 has"), "{error}");
         assert_eq!(

@@ -1,7 +1,7 @@
-//! Compiles a tiny module with this host's own Go, offline. It has a `main` of its own, since
-//! the sandbox starts the running program again. Without a `go` in PATH it fails.
+//! Compiles a tiny module offline with the host's Go, and fails if there is no `go` in PATH. This
+//! test has a custom `main` because the sandbox re-executes the current binary.
 
-// Without the test harness clippy does not see that this is a test.
+// Without the test harness, clippy does not recognize this as a test.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 use imgbuild_base::{Arch, Digest, Event, Events};
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-/// Flags of the user that would break any build they reached.
+/// User flags that would break any build they leaked into.
 const BOGUS: &str = "-bogus";
 
 const GO_MOD: &[u8] = b"module example.org/Hello\n\ngo 1.21\n";
@@ -71,7 +71,7 @@ fn same_program_in_every_confinement() {
         HostPlatform::LinuxArm64 => Arch::Arm64,
     };
     let values = [("main.Who".to_owned(), "world".to_owned())];
-    // How many packages there were to compile, and how many were.
+    // Total and completed package counts.
     let told = Arc::new(Mutex::new((0, 0)));
     let heard = told.clone();
     let events = Events::new(move |event| {
@@ -145,7 +145,7 @@ fn same_program_in_every_confinement() {
     assert!(error.to_string().contains("go build x"), "{error}");
 }
 
-/// A bundle of the Go that is installed here.
+/// Bundles the Go installed on this host.
 fn installed_go(dir: &Path) -> (PathBuf, Digest) {
     let output = Command::new("go")
         .args(["env", "GOROOT"])
@@ -185,7 +185,7 @@ fn list(root: &Path, name: &str, into: &mut Vec<String>) {
     }
 }
 
-/// A bundle of one module, and a lock whose toolchain is still to be filled in.
+/// Builds a bundle with one module, and a lock with a placeholder toolchain.
 fn module(dir: &Path) -> (PathBuf, GoLock) {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (name, bytes) in [("go.mod", GO_MOD), ("main.go", MAIN_GO)] {

@@ -1,4 +1,5 @@
-//! Finds the user who ran sudo(8): their store is used, and they own the new files.
+//! Identifies the user who ran sudo(8), in order to use their store and make them the owner of new
+//! files.
 
 use caps::{CapSet, Capability};
 use nix::unistd::{Gid, Uid, User, getgrouplist, setgroups, setresgid, setresuid};
@@ -7,9 +8,9 @@ use std::ffi::CString;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
-/// What is kept of root's rights: reading and writing files and devices of any owner, and
-/// telling the kernel that a device has other partitions now (`BLKRRPART`).
-const KEPT: [Capability; 4] = [
+/// Capabilities kept after dropping root: accessing files and devices regardless of owner, and
+/// making the kernel reread a partition table (`BLKRRPART`).
+const KEPT_CAPABILITIES: [Capability; 4] = [
     Capability::CAP_DAC_OVERRIDE,
     Capability::CAP_DAC_READ_SEARCH,
     Capability::CAP_FOWNER,
@@ -25,7 +26,8 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// From sudo's variables; `None` unless another user has become root.
+    /// Reads the caller from sudo's environment variables. Returns `None` unless a non-root user
+    /// became root.
     pub(crate) fn find() -> Option<Self> {
         let number = |name: &str| std::env::var(name).ok()?.parse().ok();
         let uid = Uid::from_raw(number("SUDO_UID")?);
@@ -33,7 +35,7 @@ impl Caller {
             return None;
         }
         let user = User::from_uid(uid).ok().flatten();
-        // Newer versions of sudo say where the caller's home is.
+        // Newer versions of sudo export the caller's home directory.
         let home = std::env::var_os("SUDO_HOME").map(PathBuf::from);
         Some(Self {
             uid,
@@ -43,22 +45,23 @@ impl Caller {
         })
     }
 
-    /// The store that this user has without sudo, unless the environment names one.
+    /// Returns the store that this user would have without sudo, or `None` if `XDG_CACHE_HOME` is
+    /// set.
     pub(crate) fn store(&self) -> Option<PathBuf> {
         let named = std::env::var_os("XDG_CACHE_HOME").is_some_and(|cache| !cache.is_empty());
         (!named).then(|| self.home.join(".cache/imgbuild"))
     }
 
-    /// From now on files belong to this user, and programs that are started run as this user.
-    /// This process keeps of root's rights what is in [`KEPT`] (capabilities(7), "Effect of user ID
-    /// changes"). To be called before there is any other thread.
+    /// Switches to this user, who then owns new files and child processes. The process keeps only
+    /// the capabilities in [`KEPT_CAPABILITIES`] (capabilities(7), "Effect of user ID changes"). Must be called
+    /// before any other thread is started.
     pub(crate) fn become_owner(&self) -> Result<(), Box<dyn Error>> {
         let name = CString::new(self.name.as_str()).unwrap_or_default();
         let mut groups = getgrouplist(&name, self.gid)?;
-        // QEMU is faster with it, and root may use it.
+        // Keep root's access to /dev/kvm, which speeds up QEMU.
         groups.extend(fs_err::metadata("/dev/kvm").map(|kvm| Gid::from_raw(kvm.gid())));
         let permitted = caps::read(None, CapSet::Permitted)?;
-        let rights = KEPT
+        let rights = KEPT_CAPABILITIES
             .into_iter()
             .filter(|right| permitted.contains(right))
             .collect();

@@ -1,4 +1,4 @@
-//! Which terminal features are supported and enabled.
+//! Detects which terminal features are supported and enabled.
 
 use std::io::IsTerminal as _;
 
@@ -13,26 +13,25 @@ pub(crate) enum Color {
     Never,
 }
 
-/// What can be shown on standard error.
+/// The features available on standard error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TerminalCapabilities {
-    /// Lines that rewrite themselves.
+    /// Whether lines can be redrawn in place.
     pub(crate) live: bool,
-    /// Colours.
     pub(crate) color: bool,
-    /// More than ASCII.
+    /// Whether non-ASCII characters can be displayed.
     pub(crate) unicode: bool,
 }
 
 impl TerminalCapabilities {
-    /// Those of this run.
+    /// Detects the capabilities from standard error and the environment.
     pub(crate) fn find(color: Color) -> Self {
         let variable = |name: &str| std::env::var(name).ok();
         Self::of(color, std::io::stderr().is_terminal(), &variable)
     }
 
-    /// As terminfo(5), locale(7) and no-color.org have it: an empty variable is none, a terminal
-    /// of no or no known kind is a `dumb` one, and without a locale there is only ASCII.
+    /// Follows terminfo(5), locale(7) and no-color.org: an empty variable counts as unset, a
+    /// terminal without a known type is `dumb`, and no locale means ASCII only.
     fn of(color: Color, is_terminal: bool, variable: &dyn Fn(&str) -> Option<String>) -> Self {
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         let live = is_terminal && set("TERM").is_some_and(|kind| kind != "dumb");
@@ -62,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_decides() {
+    fn detects_capabilities_from_the_environment() {
         let (term, lang) = (("TERM", "xterm"), ("LANG", "de_DE.UTF-8"));
         let all = with(Color::Auto, &[term, lang]);
         assert_eq!((all.live, all.color, all.unicode), (true, true, true));

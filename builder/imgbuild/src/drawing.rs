@@ -1,7 +1,7 @@
-//! Pictures of a build: its [`steps`], and how long they took ([`timings`]).
+//! Diagrams of a build: its [`steps`] and their durations ([`timings`]).
 //!
-//! Each is one file that loads nothing, and is to be read on light and dark pages alike: it brings its own
-//! ground. Colours tell steps apart by where their results go.
+//! Each is a self-contained file with its own background, so it is readable on both light and dark
+//! pages. Steps are coloured by where their results are stored.
 
 mod rows;
 pub(crate) mod steps;
@@ -9,14 +9,14 @@ pub(crate) mod timings;
 
 use imgbuild_engine::graph::ResultStorage;
 
-/// Where results go, in the order of a legend.
+/// All kinds of result storage, in legend order.
 const ALL_KEPT: [ResultStorage; 3] = [
     ResultStorage::Store,
     ResultStorage::Memory,
     ResultStorage::Output,
 ];
 
-/// How a place where results go is called in a style sheet.
+/// Returns the CSS class for a kind of result storage.
 const fn class(kept: ResultStorage) -> &'static str {
     match kept {
         ResultStorage::Store => "store",
@@ -25,7 +25,7 @@ const fn class(kept: ResultStorage) -> &'static str {
     }
 }
 
-/// What a legend says of a place where results go.
+/// Returns the legend text for a kind of result storage.
 const fn legend(kept: ResultStorage) -> &'static str {
     match kept {
         ResultStorage::Store => "kept in the store",
@@ -34,7 +34,7 @@ const fn legend(kept: ResultStorage) -> &'static str {
     }
 }
 
-/// A text as XML and HTML have it. What XML cannot hold becomes a question mark in a diamond.
+/// Escapes text for XML and HTML. Characters that XML does not allow become U+FFFD.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for char in text.chars() {
@@ -57,7 +57,7 @@ mod tests {
     use super::escaped;
 
     #[test]
-    fn no_text_ends_an_element() {
+    fn escapes_markup_and_control_characters() {
         assert_eq!(
             escaped("a \"b\" <c> & d\u{1}"),
             "a &quot;b&quot; &lt;c&gt; &amp; d\u{fffd}"

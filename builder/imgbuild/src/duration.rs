@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A time as one waits for it.
+/// Formats a duration in seconds or minutes, for progress output.
 pub(crate) fn words(time: Duration) -> String {
     match time.as_secs() {
         0..10 => format!("{:.1} s", time.as_secs_f64()),
@@ -11,7 +11,7 @@ pub(crate) fn words(time: Duration) -> String {
     }
 }
 
-/// A time that is compared with others, of which many are short.
+/// Formats a duration with millisecond precision below one second, for comparing short times.
 pub(crate) fn precise(time: Duration) -> String {
     match time.as_millis() {
         millis @ 0..1000 => format!("{millis} ms"),
@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_times_are_told_apart_where_that_matters() {
+    fn precise_format_shows_milliseconds() {
         let time = Duration::from_millis(45);
         assert_eq!(
             (words(time), precise(time)),

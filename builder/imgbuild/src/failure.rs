@@ -1,4 +1,4 @@
-//! How a failed command ends: its exit code, and its error as people and programs are told it.
+//! Error reporting for failed commands: exit codes, and errors as text or JSON.
 
 use crate::capabilities::TerminalCapabilities;
 use crate::invocation::CliInvocation;
@@ -9,8 +9,8 @@ use miette::{GraphicalReportHandler, GraphicalTheme};
 use std::error::Error;
 use std::io;
 
-/// Every kind of failure with its exit code and meaning; the manual page is made from this. 130
-/// is an interrupted run.
+/// Each kind of failure with its exit code and description, also used to generate the manual page.
+/// An interrupted run exits with 130.
 pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     (Failure::Other, 1, "something else went wrong"),
     (Failure::Usage, 2, "the command line is wrong"),
@@ -52,7 +52,7 @@ pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     ),
 ];
 
-/// The process's exit code.
+/// Returns the exit code for `failure`.
 pub(crate) fn exit_code(failure: Failure) -> u8 {
     EXIT_CODES
         .iter()
@@ -62,7 +62,7 @@ pub(crate) fn exit_code(failure: Failure) -> u8 {
 
 pub(crate) type Result<T, E = AnyError> = std::result::Result<T, E>;
 
-/// What to do next.
+/// Returns a suggestion for resolving the error, if there is one.
 fn hint(error: &AnyError) -> Option<String> {
     let full = || {
         let remedy = "free some space on that disk, or use another one";
@@ -72,13 +72,13 @@ fn hint(error: &AnyError) -> Option<String> {
     Some(Untrusted(hint?).lines())
 }
 
-/// The error and its causes. They may repeat what an image or a server said, so they are shown as
+/// Formats the error and its causes. They may quote an image or a server, so they are escaped as
 /// [`Untrusted`].
 fn text(error: &AnyError) -> String {
     Untrusted(format!("{error:#}")).lines()
 }
 
-/// The error for programs. Commands in it are completed.
+/// Converts the error to its JSON form, expanding any suggested commands.
 pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Error {
     let plain = plain(error);
     work::Error {
@@ -88,7 +88,7 @@ pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Err
     }
 }
 
-/// The same without knowing what the run was called with.
+/// Like `message`, but leaves suggested commands unexpanded.
 pub(crate) fn plain(error: &AnyError) -> work::Error {
     work::Error {
         exit_code: exit_code(error.class().failure),
@@ -100,7 +100,7 @@ pub(crate) fn plain(error: &AnyError) -> work::Error {
     }
 }
 
-/// The text for standard error. Commands in it are completed.
+/// Renders the error for standard error, expanding any suggested commands.
 pub(crate) fn render(
     error: &AnyError,
     abilities: TerminalCapabilities,
@@ -131,7 +131,7 @@ pub(crate) fn render(
     invocation.complete(&text)
 }
 
-/// The mistakes of a recipe, if they are the cause.
+/// Returns the recipe errors in the chain of causes, if any.
 fn mistakes(error: &AnyError) -> Option<&RecipeErrors> {
     let mut next: Option<&(dyn Error + 'static)> = Some(&**error);
     while let Some(error) = next {
@@ -143,7 +143,7 @@ fn mistakes(error: &AnyError) -> Option<&RecipeErrors> {
     None
 }
 
-/// Something that is printed cannot be encoded, or the terminal not be used.
+/// An error from encoding output or from using the terminal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PrintError {
     #[error(transparent)]
@@ -168,7 +168,7 @@ impl Classified for PrintError {
     }
 }
 
-/// The mistakes of a recipe as people read them: underlined in the file.
+/// Renders recipe errors with underlined source excerpts.
 fn underlined(mistakes: &RecipeErrors, theme: GraphicalTheme) -> String {
     let mut text = String::new();
     let handler = GraphicalReportHandler::new_themed(theme).with_width(100);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_are_distinct() {
+    fn exit_codes_are_distinct() {
         let mut codes: Vec<u8> = EXIT_CODES
             .iter()
             .map(|(kind, ..)| exit_code(*kind))
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn context_comes_first_and_the_hint_last() {
+    fn renders_context_first_and_hint_last() {
         let error = AnyError::from(NoLock).while_doing("building x");
         assert_eq!(plain(&error).exit_code, 4);
         assert_eq!(
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_has_a_remedy_wherever_it_is() {
+    fn full_disk_always_gets_a_hint() {
         let full = || fs_err::write("/dev/full", "x").unwrap_err();
         for error in [
             AnyError::from(full()),
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_underlined_however_deep_they_are() {
+    fn underlines_nested_recipe_errors() {
         let mistakes = imgbuild_recipe::load("cluster = 1", "x.toml").unwrap_err();
         let error = ProjectError::Mistakes(mistakes);
         let shown = render(&AnyError::from(error), PLAIN, &nothing());

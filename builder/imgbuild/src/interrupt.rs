@@ -1,4 +1,4 @@
-//! Ctrl-C: what is half done is taken away, and the exit code says that it was us who stopped.
+//! Handles Ctrl-C by removing partial files and exiting with a distinct code.
 
 use crate::failure::Result;
 use crate::terminal::Terminal;
@@ -7,17 +7,17 @@ use imgbuild_engine::output::partial;
 use imgbuild_operate::unfinished;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The exit code of an interrupted run (128 + SIGINT, as shells have it).
+/// The exit code of an interrupted run (128 + SIGINT, following the shell convention).
 pub(crate) const EXIT_CODE: i32 = 130;
 
-static ASKED: AtomicBool = AtomicBool::new(false);
-static POLITE: AtomicBool = AtomicBool::new(false);
+static PENDING: AtomicBool = AtomicBool::new(false);
+static DEFERRED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the handler for SIGINT, SIGTERM and SIGHUP.
 pub(crate) fn install(terminal: &Terminal) -> Result<()> {
     let events = terminal.events();
     let installed = ctrlc::set_handler(move || {
-        if POLITE.load(Ordering::SeqCst) && !ASKED.swap(true, Ordering::SeqCst) {
+        if DEFERRED.load(Ordering::SeqCst) && !PENDING.swap(true, Ordering::SeqCst) {
             return;
         }
         if let Some(left) = unfinished::end() {
@@ -31,12 +31,12 @@ pub(crate) fn install(terminal: &Terminal) -> Result<()> {
     installed.map_err(|error| Failure::Other.error(with_causes(&error)))
 }
 
-/// From now on the first interrupt is only noted, for a command that ends by itself.
+/// Makes the first interrupt only set a flag, for commands that shut down gracefully.
 pub(crate) fn defer_interrupts() {
-    POLITE.store(true, Ordering::SeqCst);
+    DEFERRED.store(true, Ordering::SeqCst);
 }
 
-/// Whether an interrupt was noted.
+/// Whether a deferred interrupt has been received.
 pub(crate) fn is_pending() -> bool {
-    ASKED.load(Ordering::SeqCst)
+    PENDING.load(Ordering::SeqCst)
 }

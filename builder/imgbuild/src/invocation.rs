@@ -1,9 +1,9 @@
-//! How the program was called, and the follow-up commands that hints suggest.
+//! Records how the program was invoked, and builds the follow-up commands that hints suggest.
 //!
-//! Messages name commands in backquotes, with no more than belongs to them: `` `imgbuild lock` ``.
-//! [`CliInvocation::complete`] makes of each the line that works when it is pasted: the program as it
-//! was called, the recipe as it was named, and those options of this run that say where things
-//! are, as far as the command takes them. Words that a shell would take apart are quoted.
+//! Messages refer to commands in minimal form, in backticks: `` `imgbuild lock` ``.
+//! [`CliInvocation::complete`] expands each into a line that can be pasted, with the program and
+//! recipe as they were given and any of this run's location options that the command accepts. Words
+//! are shell-quoted where necessary.
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-/// Options that say where things are, by their names in the program: what follows needs them, too.
+/// The clap IDs of options that specify locations. Follow-up commands need them too.
 const PLACES: [&str; 9] = [
     "store",
     "mirror",
@@ -25,8 +25,8 @@ const PLACES: [&str; 9] = [
     "ca_key",
 ];
 
-/// Where root finds programs: what Debian's sudo sets (`secure_path` in sudoers(5)).
-const PATH_OF_ROOT: [&str; 6] = [
+/// root's search path under Debian's sudo (`secure_path` in sudoers(5)).
+const SUDO_PATH: [&str; 6] = [
     "/usr/local/sbin",
     "/usr/local/bin",
     "/usr/sbin",
@@ -35,26 +35,26 @@ const PATH_OF_ROOT: [&str; 6] = [
     "/bin",
 ];
 
-/// What this run was called with.
+/// The command line of the current run.
 #[derive(Clone, Debug)]
 pub(crate) struct CliInvocation {
     grammar: Command,
-    /// The program, as the shell found it.
+    /// The program name as invoked.
     program: String,
-    /// All that stood behind it.
+    /// All arguments after the program name.
     arguments: String,
-    /// The recipe, as it was named.
+    /// The recipe argument, as given.
     recipe: Option<String>,
-    /// The node, as it was named.
+    /// The node argument, as given.
     node: Option<String>,
-    /// The options among [`PLACES`] that were given, each with its words.
+    /// The options from [`PLACES`] that were passed, each with its command-line text.
     places: Vec<(&'static str, String)>,
-    /// The store that the environment names, which root does not see.
+    /// The store set in the environment, which sudo does not pass on to root.
     store: Option<PathBuf>,
 }
 
 impl CliInvocation {
-    /// That of a line that could not be read.
+    /// Returns a placeholder for a command line that could not be parsed.
     pub(crate) fn unknown(grammar: Command) -> Self {
         Self {
             grammar,
@@ -67,7 +67,8 @@ impl CliInvocation {
         }
     }
 
-    /// That of a line; `grammar` must be built. `store` is the one that the environment names.
+    /// Records a parsed command line. `grammar` must already be built. `store` is the store set in
+    /// the environment.
     pub(crate) fn new(
         grammar: Command,
         line: &[OsString],
@@ -92,7 +93,7 @@ impl CliInvocation {
         run
     }
 
-    /// The same for another recipe.
+    /// Returns a copy that refers to a different recipe.
     pub(crate) fn with_recipe(&self, name: &str) -> Self {
         Self {
             recipe: Some(name.to_owned()),
@@ -100,7 +101,7 @@ impl CliInvocation {
         }
     }
 
-    /// Takes over what one level of the line says.
+    /// Records the arguments at one subcommand level.
     fn read(&mut self, grammar: &Command, matches: &ArgMatches) {
         let words = |id: &str| -> Vec<String> {
             let values = matches.try_get_many::<String>(id).ok().flatten();
@@ -110,7 +111,7 @@ impl CliInvocation {
         if let Some(recipe) = named.first() {
             self.recipe = Some(recipe.clone());
         }
-        // `flash --all` has its device there.
+        // With `flash --all`, the second argument is the device.
         let all = matches.try_get_one::<bool>("all").ok().flatten();
         let second = words("what").get(1).cloned().filter(|_| all != Some(&true));
         if let Some(node) = second.or(words("node").first().cloned()) {
@@ -133,7 +134,7 @@ impl CliInvocation {
         }
     }
 
-    /// The text with every command in backquotes completed.
+    /// Expands every backticked command in `text`.
     pub(crate) fn complete(&self, text: &str) -> String {
         let parts = text.split('`').enumerate();
         let parts = parts.map(|(at, part)| {
@@ -141,22 +142,22 @@ impl CliInvocation {
             match (part.strip_prefix("imgbuild "), of_root) {
                 _ if at % 2 == 0 => Cow::Borrowed(part),
                 (Some(words), _) => Cow::Owned(self.command(words)),
-                (_, Some(words)) => Cow::Owned(self.command_of_root(words)),
+                (_, Some(words)) => Cow::Owned(self.command_as_root(words)),
                 (None, None) => Cow::Borrowed(part),
             }
         });
         parts.collect::<Vec<_>>().join("`")
     }
 
-    /// A command that follows from this run, as a line for a shell. `words` stand behind the
-    /// program's name; NAME and NODE among them are this run's, and ARGUMENTS alone stands for all
-    /// that this run was called with.
+    /// Builds a shell command line for a follow-up command. `words` follow the program name. NAME
+    /// and NODE are replaced with this run's values, and ARGUMENTS on its own expands to all of
+    /// this run's arguments.
     pub(crate) fn command(&self, words: &str) -> String {
         self.line(&self.program, words, &self.places)
     }
 
-    /// The same for a command that needs root's rights.
-    pub(crate) fn command_of_root(&self, words: &str) -> String {
+    /// Like `command`, for a command that must run as root.
+    pub(crate) fn command_as_root(&self, words: &str) -> String {
         if rustix::process::geteuid().is_root() {
             return self.command(words);
         }
@@ -195,7 +196,7 @@ impl CliInvocation {
         let mut places: Vec<String> = places.map(|(_, words)| words.clone()).collect();
         let mut positionals = command.get_positionals();
         if positionals.any(clap::Arg::is_trailing_var_arg_set) {
-            // All that stands at the end is another program's.
+            // Trailing arguments belong to another program, so the options must come first.
             line.append(&mut places);
         }
         let recipe = self.recipe.as_ref().map(quoted);
@@ -219,11 +220,11 @@ impl CliInvocation {
     }
 }
 
-/// The program as root's shell finds it.
+/// Returns the program's bare name if it is on root's search path, otherwise its full path.
 fn program_for_root(path: &Path) -> String {
     let found = path
         .parent()
-        .is_some_and(|dir| PATH_OF_ROOT.iter().any(|known| dir == Path::new(known)));
+        .is_some_and(|dir| SUDO_PATH.iter().any(|known| dir == Path::new(known)));
     match (found, path.file_name()) {
         (true, Some(name)) => quoted(name),
         _ => quoted(path),
@@ -235,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn root_finds_only_some_programs() {
+    fn uses_full_path_outside_the_sudo_search_path() {
         let of = |path: &str| program_for_root(Path::new(path));
         assert_eq!(of("/usr/bin/imgbuild"), "imgbuild");
         assert_eq!(of("/home/a b/bin/imgbuild"), "'/home/a b/bin/imgbuild'");

@@ -1,11 +1,11 @@
 //! `imgbuild` turns one recipe into flashable images that form a TLS-secured etcd cluster.
 //!
-//! [`cli`] reads the command line and hands each option on as a value: to [`imgbuild_engine`], which
-//! builds, [`imgbuild_media`], which reads and writes cards and image files, and
-//! [`imgbuild_publish`], which makes and checks releases. Only [`terminal`] prints; [`messages`]
-//! are what it prints for programs, [`failure`] what ends a command early, and [`invocation`] makes
-//! the commands that messages tell people to run. [`drawing`] makes pictures of a build, with the times
-//! that [`timings`] has of its steps.
+//! [`cli`] parses the command line and passes the options as values to [`imgbuild_engine`], which
+//! builds; [`imgbuild_media`], which reads and writes cards and image files; and
+//! [`imgbuild_publish`], which creates and verifies releases. Only [`terminal`] prints.
+//! [`messages`] defines the JSON output, [`failure`] reports errors, and [`invocation`] builds the
+//! commands that messages suggest. [`drawing`] renders diagrams of a build, using the step
+//! durations from [`timings`].
 
 mod caller;
 mod capabilities;

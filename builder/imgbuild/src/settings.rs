@@ -1,5 +1,5 @@
-//! What holds for all of a user's builds: `imgbuild/config.toml` in the user's configuration directory
-//! (XDG Base Directory Specification). Options and variables of the environment count more.
+//! Per-user settings from `imgbuild/config.toml` in the user's configuration directory (XDG Base
+//! Directory Specification). Options and environment variables take precedence.
 
 use crate::failure::Result;
 use imgbuild_base::Failure;
@@ -10,14 +10,14 @@ use std::path::PathBuf;
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct UserSettings {
-    /// Caches that machines share.
+    /// Shared caches.
     #[serde(default)]
     pub(crate) cache: CacheSettings,
     #[serde(default)]
     pub(crate) mirror: MirrorSettings,
 }
 
-/// `[mirror]`.
+/// The `[mirror]` section.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MirrorSettings {
@@ -26,20 +26,20 @@ pub(crate) struct MirrorSettings {
     pub(crate) urls: Vec<String>,
 }
 
-/// `[cache]`.
+/// The `[cache]` section.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CacheSettings {
-    /// As `--cache`.
+    /// Equivalent to `--cache`.
     #[serde(default)]
     pub(crate) urls: Vec<String>,
-    /// As `--cache-key`.
+    /// Equivalent to `--cache-key`.
     #[serde(default)]
     pub(crate) keys: Vec<String>,
 }
 
 impl UserSettings {
-    /// Reads them; without a file nothing is set.
+    /// Reads the settings, or returns the defaults if the file does not exist.
     pub(crate) fn read() -> Result<Self> {
         let Some(path) = path() else {
             return Ok(Self::default());

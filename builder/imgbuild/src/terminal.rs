@@ -1,11 +1,11 @@
-//! The only place that prints.
+//! Terminal output. No other module prints.
 //!
-//! Results go to standard output, everything about the work (progress, warnings, errors) to
-//! standard error. On a terminal progress rewrites itself, elsewhere it is plain lines, with
-//! `--quiet` warnings only, with `--json` one JSON object a line ([`crate::messages`]).
+//! Results go to standard output; progress, warnings and errors go to standard error. Progress is
+//! redrawn in place on a terminal and printed as plain lines elsewhere. `--quiet` shows only
+//! warnings, and `--json` prints one JSON object per line ([`crate::messages`]).
 //!
-//! A write error does not end the work. A closed pipe is ignored; a result that
-//! did not arrive for another reason is an error at the end ([`Terminal::finish`]).
+//! Write errors do not abort the command. A closed pipe is ignored, and any other failure to write
+//! a result is reported at the end ([`Terminal::finish`]).
 
 mod history;
 mod lines;
@@ -29,16 +29,16 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use zeroize::Zeroizing;
 
-/// How the run talks to the user.
+/// The output style.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Style {
-    /// Nothing but results, warnings and errors.
+    /// Whether to print only results, warnings and errors.
     pub(crate) quiet: bool,
     pub(crate) json: bool,
     pub(crate) color: Color,
 }
 
-/// The terminal, as the commands use it.
+/// The commands' interface to the terminal.
 #[derive(Clone)]
 pub(crate) struct Terminal {
     style: Style,
@@ -48,16 +48,16 @@ pub(crate) struct Terminal {
     ran: Arc<Mutex<Vec<TimeSpan>>>,
     store: Option<PathBuf>,
     bars: MultiProgress,
-    /// Why standard output takes nothing any more.
+    /// The first error from writing to standard output.
     unwritten: Arc<OnceLock<io::Error>>,
 }
 
 impl Terminal {
-    /// Sets up output in the given style. What it tells people to do follows from `invocation`;
-    /// `store` remembers how long work takes.
+    /// Sets up output in the given style. Suggested commands are based on `invocation`, and task
+    /// durations are recorded in `store`.
     pub(crate) fn new(style: Style, invocation: CliInvocation, store: Option<PathBuf>) -> Self {
         let mut abilities = TerminalCapabilities::find(style.color);
-        // Text in JSON is for programs.
+        // JSON output must not contain colour codes.
         abilities.color &= !style.json;
         let live = abilities.live && !style.quiet && !style.json;
         let bars = MultiProgress::with_draw_target(if live {
@@ -114,36 +114,36 @@ impl Terminal {
         self.events.clone()
     }
 
-    /// The steps that ran until now.
+    /// Returns the steps that have run so far.
     pub(crate) fn ran(&self) -> Vec<TimeSpan> {
         let steps = self.ran.lock().unwrap_or_else(PoisonError::into_inner);
         steps.clone()
     }
 
-    /// How long work took in earlier runs, as the store remembers it.
+    /// Returns the durations that earlier runs recorded in the store.
     pub(crate) fn history(&self) -> DurationHistory {
         DurationHistory::of(self.store.clone())
     }
 
-    /// What this run was called with, for the commands that follow from it.
+    /// Returns this run's invocation, for building follow-up commands.
     pub(crate) fn invocation(&self) -> &CliInvocation {
         &self.invocation
     }
 
-    /// Where a live display may draw; nothing when output is not a terminal.
+    /// Returns the target for live progress, or `None` if live output is disabled.
     pub(crate) fn live_bars(&self) -> Option<&MultiProgress> {
         (!self.bars.is_hidden()).then_some(&self.bars)
     }
 
-    /// Prints a result for people; nothing in JSON mode.
+    /// Prints a human-readable result. Does nothing in JSON mode.
     pub(crate) fn result(&self, text: &str) {
         if !self.style.json {
             self.bars.suspend(|| self.write_out(text));
         }
     }
 
-    /// Prints a closing summary: words about a result that is elsewhere. `--quiet` leaves it out,
-    /// and nothing is lost when it cannot be written. Commands in it are completed.
+    /// Prints a closing summary of a result that is stored elsewhere, expanding any suggested
+    /// commands. `--quiet` suppresses it, and failing to write it is not an error.
     pub(crate) fn summary(&self, text: &str) {
         if !self.style.quiet && !self.style.json {
             let text = self.invocation.complete(text);
@@ -157,7 +157,7 @@ impl Terminal {
         }
     }
 
-    /// Prints a result for programs; nothing outside JSON mode.
+    /// Prints a JSON message. Does nothing outside JSON mode.
     pub(crate) fn message(&self, message: &Message) {
         if self.style.json {
             self.write_out(&json_line(message));
@@ -168,26 +168,26 @@ impl Terminal {
         if self.unwritten.get().is_none()
             && let Err(error) = write_line(io::stdout().lock(), text)
         {
-            // The first error is the one to tell.
+            // Only the first error is reported.
             let _ = self.unwritten.set(error);
         }
     }
 
-    /// Whether standard output has been closed, as by `| head -1`.
-    pub(crate) fn is_unread(&self) -> bool {
+    /// Whether standard output has been closed, for example by `| head -1`.
+    pub(crate) fn is_stdout_closed(&self) -> bool {
         let closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
         self.unwritten.get().is_some_and(closed)
     }
 
-    /// Ends a command that did its work: remembers how long steps took, and says whether all results
-    /// arrived, unless the reader closed the pipe.
+    /// Finishes a successful command by recording the step durations. Fails if a result could not
+    /// be written, unless the reader closed the pipe.
     pub(crate) fn finish(&self) -> Result<(), PrintError> {
         let ran = self.ran();
         if !ran.is_empty() {
             self.history().remember_steps(&timings::by_kind(&ran));
         }
         match self.unwritten.get() {
-            Some(error) if !self.is_unread() => Err(PrintError::Unwritten(io::Error::new(
+            Some(error) if !self.is_stdout_closed() => Err(PrintError::Unwritten(io::Error::new(
                 error.kind(),
                 error.to_string(),
             ))),
@@ -195,14 +195,14 @@ impl Terminal {
         }
     }
 
-    /// Whether prompts are possible: input and output are a terminal, and no
-    /// program reads along.
+    /// Whether prompting is possible: standard input and standard error are terminals, and `--json`
+    /// is off.
     pub(crate) fn can_ask(&self) -> bool {
         !self.style.json && io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
-    /// Asks, and returns the answer without the blanks around it; `None` when no answer can come
-    /// any more. Only where [`Terminal::can_ask`].
+    /// Prompts and returns the trimmed answer, or `None` at end of input. Call this only if
+    /// [`Terminal::can_ask`].
     pub(crate) fn ask(&self, question: &str) -> io::Result<Option<String>> {
         self.bars.suspend(|| {
             let mut stderr = io::stderr().lock();
@@ -214,13 +214,13 @@ impl Terminal {
         Ok((read > 0).then(|| answer.trim().to_owned()))
     }
 
-    /// Says what is wrong with an answer.
+    /// Prints the reason that an answer was rejected.
     pub(crate) fn report(&self, text: &str) {
         self.bars.suspend(|| write_err(text));
     }
 
-    /// Prints why the command failed: for people on standard error, for programs as the last
-    /// line of standard output.
+    /// Prints the command's error, as text on standard error or as the last JSON line on standard
+    /// output.
     pub(crate) fn error(&self, error: &AnyError) {
         if self.style.json {
             self.message(&Message::Error(failure::message(error, &self.invocation)));
@@ -231,11 +231,11 @@ impl Terminal {
     }
 }
 
-/// Where passphrases are looked for before the user is asked.
+/// The environment variable that is checked for a passphrase before prompting.
 pub(crate) const PASSPHRASE: &str = "IMGBUILD_SECRET_PASSPHRASE";
 
-/// The passphrase of a secret or of the key that opens it: from the environment, or typed on the
-/// terminal, where it is not shown.
+/// Returns the passphrase of a secret or of the key that decrypts it, from the environment or from
+/// a prompt without echo.
 pub(crate) fn ask_passphrase(what: &str) -> Option<Zeroizing<String>> {
     if let Ok(text) = std::env::var(PASSPHRASE) {
         return Some(Zeroizing::new(text));
@@ -247,8 +247,8 @@ pub(crate) fn ask_passphrase(what: &str) -> Option<Zeroizing<String>> {
     answer.ok().map(Zeroizing::new)
 }
 
-/// The line of a message. One that JSON cannot hold (a path that is not Unicode) becomes an
-/// error, so that the reader is not left without a word.
+/// Serializes a message. If that fails (for example, on a non-Unicode path), returns an error
+/// message instead, so that the reader still gets a line.
 fn json_line(message: &Message) -> String {
     message.line().unwrap_or_else(|error| {
         let failed = failure::plain(&AnyError::from(PrintError::Message(error)));
@@ -277,7 +277,7 @@ fn warning(text: &str, color: bool) -> String {
     }
 }
 
-/// Lays rows out in columns, the last one ragged.
+/// Formats rows as aligned columns, without padding the last one.
 pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {

@@ -1,4 +1,4 @@
-//! When the steps of a build ran, and what follows from that.
+//! Analyzes the timing of a build's steps.
 
 use imgbuild_base::event::TimeSpan;
 use imgbuild_engine::graph::{Step as _, StepGraph};
@@ -7,12 +7,12 @@ use imgbuild_engine::steps::go::{FetchModules, FetchToolchain};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// A step's name in its graph.
+/// Returns a step's name in the graph.
 pub(crate) fn name(span: &TimeSpan) -> String {
     format!("{}:{}", span.kind, span.subject)
 }
 
-/// For how long steps of each kind were under way: time in which several ran counts once.
+/// Returns the wall-clock time spent on each kind of step. Overlapping time counts once.
 pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
     let mut sorted: Vec<&TimeSpan> = spans.iter().collect();
     sorted.sort_by_key(|span| span.began);
@@ -28,8 +28,8 @@ pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
     times.collect()
 }
 
-/// The steps that decided how long it took, from the first to the last: each is what the next one waited
-/// for, be it for its result or because no thread was free.
+/// Returns the critical path, from first step to last. Each step delayed the next, either by
+/// producing its input or by occupying a thread.
 pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a TimeSpan> {
     let last = spans.iter().max_by_key(|span| span.ended);
     let mut way: Vec<&TimeSpan> = last.into_iter().collect();
@@ -41,7 +41,7 @@ pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a 
             .map(|input| input.name.to_string())
             .collect();
         let is_before = |span: &&TimeSpan| {
-            // What downloads takes no thread from what computes.
+            // Downloads and computation do not compete for threads.
             let may_hinder = downloads(span) == downloads(last) || inputs.contains(&name(span));
             span.ended <= last.began && may_hinder && !way.contains(span)
         };
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_waited_for_is_the_critical_path() {
+    fn critical_path_follows_blocking_steps() {
         let spans = spans([
             ("unpack", 0, 2),
             ("fetch", 0, 4),
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn time_in_which_several_run_counts_once() {
+    fn overlapping_time_counts_once() {
         let spans = spans([
             ("unpack", 6, 7),
             ("unpack", 1, 4),

@@ -1,11 +1,11 @@
 //! A learning Ethernet switch over unix stream sockets.
 //!
-//! Each port is a listening unix socket to which one QEMU connects (`-netdev stream`). A frame
-//! on the wire is its length as four big-endian bytes, then the frame. A port has a reader
-//! thread, which forwards, and a writer thread with a bounded queue: a guest that stops
-//! reading loses frames, as on a real wire, and blocks no other port. A port can be cut off and
-//! reconnected while everything runs. Where machines are on a platform's network, its [`NetworkRules`] decide
-//! what passes.
+//! Each port is a listening unix socket that one QEMU process connects to (`-netdev stream`). On
+//! the wire, each frame is prefixed with its length as four big-endian bytes. A port has a reader
+//! thread that forwards frames and a writer thread with a bounded queue, so a guest that stops
+//! reading loses frames, as on a real wire, without blocking other ports. Ports can be disconnected
+//! and reconnected at runtime. When emulating a platform's network, [`NetworkRules`] decide which
+//! frames pass.
 
 mod rules;
 
@@ -20,19 +20,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many bytes a unix socket's path may have (sun_path of unix(7), without its end).
+/// Maximum length of a unix socket path in bytes (`sun_path` in unix(7), excluding the trailing
+/// NUL).
 pub const MAX_SOCKET_PATH: usize = 107;
 /// The longest frame QEMU sends (64 KiB with offloads, plus headers).
 const MAX_FRAME: u32 = 1 << 17;
-/// How many frames wait for a slow port before frames are lost.
+/// Number of frames queued for a slow port before frames are dropped.
 const QUEUE: usize = 1024;
 
 struct Port {
     sender: SyncSender<Arc<[u8]>>,
     cut: Arc<AtomicBool>,
-    /// The VLAN under which the guest here talks, when it does; the others hear no tag.
+    /// The guest's VLAN, if it tags its frames. Other ports receive them untagged.
     vlan: Option<u16>,
-    /// The machine here; the gateway has none.
+    /// The machine on this port; `None` for the gateway.
     guest: Option<GuestAddress>,
 }
 
@@ -43,18 +44,18 @@ struct Fabric {
     learned: HashMap<Mac, usize>,
 }
 
-/// The switch. Ports stay open until the process ends; closing is the guests' business.
+/// An Ethernet switch. Ports stay open until the process exits; only guests close connections.
 #[derive(Clone, Default)]
 pub struct Switch {
     fabric: Arc<Mutex<Fabric>>,
 }
 
-/// The number of a port.
+/// Index of a switch port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PortId(usize);
 
 impl Switch {
-    /// A switch without ports, of a network with these rules.
+    /// Creates a switch that has no ports and enforces `rules`.
     #[must_use]
     pub fn new(rules: NetworkRules) -> Self {
         let fabric = Fabric {
@@ -66,16 +67,15 @@ impl Switch {
         }
     }
 
-    /// The rules of its network.
     #[must_use]
     pub fn rules(&self) -> NetworkRules {
         self.lock().rules
     }
 
-    /// Opens a port that listens at `path`; a guest may connect, leave and connect again.
+    /// Opens a port that listens at `path`. A guest may connect, disconnect and reconnect.
     ///
     /// # Errors
-    /// When the socket cannot be made.
+    /// Fails if the socket cannot be created.
     pub fn listen(&self, path: &Path) -> io::Result<PortId> {
         let listener = UnixListener::bind(path).map_err(|e| {
             io::Error::new(e.kind(), format!("listening at {}: {e}", path.display()))
@@ -91,7 +91,7 @@ impl Switch {
             for stream in listener.incoming().map_while(Result::ok) {
                 if let Ok(writer) = stream.try_clone() {
                     *current.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
-                    // An error here is the guest going away; the next one may come.
+                    // An error means that the guest disconnected; wait for the next connection.
                     let _ = switch.read_frames(id, stream);
                     *current.lock().unwrap_or_else(PoisonError::into_inner) = None;
                 }
@@ -100,7 +100,7 @@ impl Switch {
         Ok(id)
     }
 
-    /// Opens a port for this process itself: frames come out of the receiver, and go in with
+    /// Opens an in-process port. Read frames from the receiver and send them with
     /// [`Switch::inject`].
     #[must_use]
     pub fn attach(&self) -> (PortId, Receiver<Arc<[u8]>>) {
@@ -115,7 +115,7 @@ impl Switch {
         (PortId(fabric.ports.len() - 1), receiver)
     }
 
-    /// Takes a frame from the guest at a port.
+    /// Forwards a frame sent by the guest on port `from`.
     pub fn inject(&self, from: PortId, frame: &[u8]) {
         let mut fabric = self.lock();
         let port = &fabric.ports[from.0];
@@ -132,23 +132,23 @@ impl Switch {
         }
     }
 
-    /// The guest at a port talks under a VLAN's tag (IEEE 802.1Q), which the switch takes off
-    /// and puts on; what else it says is not for the others.
+    /// Sets a port's VLAN (IEEE 802.1Q). The switch strips the tag from the guest's frames, adds it
+    /// to frames sent to the guest, and drops guest frames that lack it.
     pub fn set_vlan(&self, port: PortId, vlan: Option<u16>) {
         self.lock().ports[port.0].vlan = vlan;
     }
 
-    /// Says which machine is at a port.
+    /// Records which machine is connected to a port.
     pub fn set_guest(&self, port: PortId, guest: GuestAddress) {
         self.lock().ports[port.0].guest = Some(guest);
     }
 
-    /// Cuts a port off, or reconnects it.
+    /// Disconnects or reconnects a port.
     pub fn set_cut(&self, port: PortId, cut: bool) {
         self.lock().ports[port.0].cut.store(cut, Ordering::Relaxed);
     }
 
-    /// Whether a port is cut off.
+    /// Whether a port is disconnected.
     #[must_use]
     pub fn is_cut(&self, port: PortId) -> bool {
         self.lock().ports[port.0].cut.load(Ordering::Relaxed)
@@ -186,7 +186,7 @@ impl Fabric {
         if let Way::Deliver(address) = way
             && let Some((number, guest)) = self.guest(|guest| guest.address == address)
         {
-            // As a router does: from its own card to the machine's.
+            // Rewrite the MAC addresses like a router: from the gateway to the destination machine.
             let routed = [&guest.mac[..], &to, &frame[TYPE..]].concat();
             self.ports[number].send(&routed.into());
             return;
@@ -204,7 +204,7 @@ impl Fabric {
         }
     }
 
-    /// A machine, and the number of its port.
+    /// Returns the port index and address of the first matching guest.
     fn guest(&self, is_wanted: impl Fn(&GuestAddress) -> bool) -> Option<(usize, GuestAddress)> {
         let mut ports = self.ports.iter().enumerate();
         ports.find_map(|(number, port)| Some((number, port.guest.filter(|one| is_wanted(one))?)))
@@ -226,12 +226,13 @@ impl Port {
     }
 }
 
-/// Where a frame's type or tag is: behind both addresses.
+/// Offset of the EtherType or VLAN tag, after the two MAC addresses.
 const TYPE: usize = 12;
-/// The type that says that a tag follows (IEEE 802.1Q).
+/// EtherType that introduces a VLAN tag (IEEE 802.1Q).
 const TAG: [u8; 2] = [0x81, 0x00];
 
-/// The frame without the tag of this VLAN; none when it has another or none.
+/// Strips the tag of `vlan` from a frame. Returns `None` if the frame is untagged or on a different
+/// VLAN.
 fn untagged(frame: &[u8], vlan: u16) -> Option<Vec<u8>> {
     let (addresses, rest) = frame.split_at_checked(TYPE)?;
     let (tag, rest) = rest.split_at_checked(4)?;
@@ -241,7 +242,7 @@ fn untagged(frame: &[u8], vlan: u16) -> Option<Vec<u8>> {
     ([a, b] == TAG && number == vlan).then(|| [addresses, rest].concat())
 }
 
-/// The frame with the tag of this VLAN.
+/// Adds the tag of `vlan` to a frame.
 fn tagged(frame: &[u8], vlan: u16) -> Arc<[u8]> {
     let (addresses, rest) = frame.split_at(TYPE.min(frame.len()));
     [addresses, &TAG, &vlan.to_be_bytes(), rest].concat().into()
@@ -274,13 +275,13 @@ fn write_frames(frames: &Receiver<Arc<[u8]>>, stream: &Mutex<Option<UnixStream>>
             .as_ref()
             .and_then(|stream| stream.try_clone().ok());
         if let Some(mut target) = target {
-            // A guest that left loses the frame.
+            // Drop the frame if the guest has disconnected.
             let _ = target.write_all(&wire);
         }
     }
 }
 
-/// The socket of a port, below the lab's directory of sockets.
+/// Returns the path of a port's socket in the lab's socket directory.
 #[must_use]
 pub fn socket_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("{name}.net"))
@@ -315,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn floods_learns_and_cuts() {
+    fn floods_learns_and_disconnects() {
         let dir = tempfile::tempdir().unwrap();
         let switch = Switch::new(NetworkRules::default());
         let mut ports = Vec::new();
@@ -331,12 +332,12 @@ mod tests {
         send(&mut guests[0], &hello);
         assert_eq!(receive(&mut guests[1]), Some(hello.clone()));
         assert_eq!(receive(&mut guests[2]), Some(hello));
-        // Learned target: only it does.
+        // Learned destination: deliver to that port only.
         let answer = frame(1, 2, b"answer");
         send(&mut guests[1], &answer);
         assert_eq!(receive(&mut guests[0]), Some(answer.clone()));
         assert_eq!(receive(&mut guests[2]), None);
-        // Cut off: nothing goes in or out, until it is reconnected.
+        // A disconnected port neither sends nor receives until it is reconnected.
         switch.set_cut(ports[0], true);
         send(&mut guests[1], &answer);
         assert_eq!(receive(&mut guests[0]), None);
@@ -348,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tag_is_between_a_guest_and_the_switch_only() {
+    fn vlan_tag_is_stripped_on_ingress_and_added_on_egress() {
         let switch = Switch::new(NetworkRules::default());
         let (tagging, seen) = switch.attach();
         let (plain, others) = switch.attach();
@@ -358,7 +359,7 @@ mod tests {
         assert_eq!(with_tag[TYPE..TYPE + 4], [0x81, 0x00, 0, 40]);
         switch.inject(tagging, &with_tag);
         assert_eq!(others.try_recv().unwrap().to_vec(), hello);
-        // Without the tag, or with another, it is of another network.
+        // Untagged frames and frames for a different VLAN are dropped.
         switch.inject(tagging, &hello);
         switch.inject(tagging, &tagged(&hello, 41));
         assert!(others.try_recv().is_err());
@@ -369,7 +370,7 @@ mod tests {
 
     type Frames = Receiver<Arc<[u8]>>;
 
-    /// Two machines and the gateway on a network with these rules.
+    /// Creates a network of two machines and a gateway with the given reach.
     fn network(reach: Reach) -> (Switch, [PortId; 3], [Frames; 3]) {
         let switch = Switch::new(NetworkRules {
             reach,
@@ -387,7 +388,7 @@ mod tests {
         (switch, [a.0, b.0, gateway.0], [a.1, b.1, gateway.1])
     }
 
-    /// From 10.0.0.1 to 10.0.0.2, or another one.
+    /// Builds a frame with an IP packet from 10.0.0.1 to 10.0.0.`to`.
     fn packet(card: u8, to: u8) -> Vec<u8> {
         let mut body = vec![8, 0, 0x45, 0, 0, 20];
         body.extend([0; 8]);
@@ -396,22 +397,22 @@ mod tests {
     }
 
     #[test]
-    fn a_routed_network_delivers_through_the_gateway() {
+    fn routed_network_delivers_through_the_gateway() {
         let (switch, [a, ..], [_, at_b, at_gateway]) = network(Reach::Routed);
         switch.inject(a, &packet(9, 2));
-        // From the gateway's card, to the machine's own.
+        // The source MAC is the gateway's and the destination MAC is the machine's.
         let arrived = at_b.try_recv().unwrap();
         assert_eq!(arrived[..12], [2, 0, 0, 0, 0, 2, 2, 0, 0, 0, 0, 9]);
         assert_eq!(arrived[12..], packet(9, 2)[12..]);
         assert!(at_gateway.try_recv().is_err());
-        // Others are the gateway's business.
+        // Packets for unknown addresses go to the gateway.
         switch.inject(a, &packet(9, 77));
         assert_eq!(at_gateway.try_recv().unwrap().to_vec(), packet(9, 77));
         assert!(at_b.try_recv().is_err());
     }
 
     #[test]
-    fn who_is_alone_reaches_the_gateway() {
+    fn isolated_guest_reaches_only_the_gateway() {
         let (switch, [a, _, gateway], [at_a, at_b, at_gateway]) = network(Reach::Alone);
         switch.inject(a, &packet(2, 2));
         assert!(at_b.try_recv().is_err());
@@ -421,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guest_may_come_back() {
+    fn guest_can_reconnect() {
         let dir = tempfile::tempdir().unwrap();
         let switch = Switch::new(NetworkRules::default());
         let (a, b) = (socket_path(dir.path(), "a"), socket_path(dir.path(), "b"));

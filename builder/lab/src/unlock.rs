@@ -1,4 +1,4 @@
-//! What a machine is given to open its encrypted state: a TPM, or the key.
+//! Provides a machine with a TPM or a key to unlock its encrypted state.
 
 use crate::process::ChildProcess;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
@@ -13,15 +13,15 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The socket of a machine's TPM, in its directory.
+/// Name of the TPM socket in the machine's directory.
 pub(crate) const TPM_SOCKET: &str = "swtpm";
-/// How long swtpm may take to listen.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for swtpm to start listening.
+const SWTPM_START_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
 pub enum Unlock {
     Tpm,
-    /// A virtual machine gets it from its hypervisor, a Raspberry Pi on a medium.
+    /// A key, passed to a VM by the hypervisor and to a Raspberry Pi on a storage medium.
     Key(Arc<PrivateText>),
 }
 
@@ -34,7 +34,8 @@ impl std::fmt::Debug for Unlock {
     }
 }
 
-/// Starts the TPM of the machine with this directory. Its state stays there, in `tpm`.
+/// Starts swtpm for the machine whose directory is `scratch`. The TPM state persists in its `tpm`
+/// subdirectory.
 pub(crate) fn start_tpm(scratch: &Path) -> Result<ChildProcess, AnyError> {
     if !scratch.join("tpm").exists() {
         create_tpm(scratch)?;
@@ -49,7 +50,7 @@ pub(crate) fn start_tpm(scratch: &Path) -> Result<ChildProcess, AnyError> {
         .stdout(Stdio::null())
         .stderr(fs_err::File::create(&log)?.into_parts().0);
     let mut tpm = ChildProcess::start(&mut command).map_err(no_swtpm)?;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + SWTPM_START_TIMEOUT;
     while !scratch.join(TPM_SOCKET).exists() {
         if !tpm.is_running() || Instant::now() > deadline {
             let output = fs_err::read_to_string(&log)?;
@@ -60,7 +61,8 @@ pub(crate) fn start_tpm(scratch: &Path) -> Result<ChildProcess, AnyError> {
     Ok(tpm)
 }
 
-/// With SHA-256 alone, as libvirt does: the firmware hashes the kernel again for each bank.
+/// Creates a TPM with only the SHA-256 bank, like libvirt, because the firmware hashes the kernel
+/// once per bank.
 fn create_tpm(scratch: &Path) -> Result<(), AnyError> {
     fs_err::create_dir_all(scratch.join("tpm.new"))?;
     let output = Command::new("swtpm_setup")
@@ -99,14 +101,14 @@ fn private_file(path: &Path) -> io::Result<fs_err::File> {
         .open(path)
 }
 
-/// Writes the key as a file.
+/// Writes the key to a file and returns its path.
 pub(crate) fn key_file(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
     let path = scratch.join("state.key");
     private_file(&path)?.write_all(key.expose().as_bytes())?;
     Ok(path)
 }
 
-/// Writes a FAT medium named KEY.
+/// Writes the key to a FAT image labelled KEY.
 pub(crate) fn key_medium(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
     let path = scratch.join("key.img");
     medium(key)
@@ -116,7 +118,7 @@ pub(crate) fn key_medium(key: &PrivateText, scratch: &Path) -> io::Result<PathBu
 }
 
 fn medium(key: &PrivateText) -> Result<DiskImage, Box<dyn Error + Send + Sync>> {
-    // FAT has no earlier time than 1980.
+    // FAT timestamps start in 1980.
     let epoch = Epoch::from_u32(315_532_800);
     let mut files = Tree::new();
     files.put_file(

@@ -6,13 +6,13 @@ use imgbuild_operate::api::Endpoint;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Between an answer and the next question.
-const PAUSE: Duration = Duration::from_millis(500);
-/// The same once the member is healthy: where QEMU translates, two handshakes a second take a quarter of
-/// its processor.
-const STEADY: Duration = Duration::from_secs(3);
+/// Polling interval while the member is not healthy.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Polling interval once the member is healthy. Under QEMU emulation, two handshakes per second use
+/// a quarter of the guest's CPU.
+const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// A member under watch. Dropped, no further question is asked.
+/// Handle to a thread that polls one member. Polling stops on drop.
 #[derive(Debug)]
 pub(crate) struct Watch(Arc<SharedWatch>);
 
@@ -26,14 +26,14 @@ struct SharedWatch {
 struct WatchState {
     on: bool,
     over: bool,
-    /// How often the member was switched: an answer to a question asked before that
-    /// tells nothing any more.
+    /// Number of times the member was powered on or off. Used to discard the results of probes that
+    /// started before the last change.
     switches: u64,
     last: Option<Health>,
 }
 
 impl Watch {
-    /// Watches the member behind a loopback port, from [`Watch::set_on`] on.
+    /// Starts watching the member on a loopback port. Polling begins after [`Watch::set_on`].
     pub(crate) fn start(mut probe: Probe, port: u16) -> Self {
         Self::over(move || probe.ask(&Endpoint::loopback(port)))
     }
@@ -45,7 +45,7 @@ impl Watch {
         Self(shared)
     }
 
-    /// The member was switched on or off: nothing is known of it.
+    /// Records that the member was powered on or off, and resets its health to unknown.
     pub(crate) fn set_on(&self, on: bool) {
         let mut state = self.0.lock();
         state.on = on;
@@ -54,7 +54,7 @@ impl Watch {
         self.0.changed.notify_all();
     }
 
-    /// The last answer.
+    /// Returns the latest probe result.
     pub(crate) fn last(&self) -> Health {
         let last = self.0.lock().last.clone();
         last.unwrap_or_else(|| Health::Silent("not checked yet".to_owned()))
@@ -87,8 +87,8 @@ impl SharedWatch {
             drop(state);
             let answer = ask();
             let pause = match answer {
-                Health::Healthy { .. } => STEADY,
-                Health::Silent(_) | Health::Unhealthy(_) => PAUSE,
+                Health::Healthy { .. } => HEALTHY_POLL_INTERVAL,
+                Health::Silent(_) | Health::Unhealthy(_) => POLL_INTERVAL,
             };
             let mut state = self.lock();
             if state.switches == switches {
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_from_before_a_switch_does_not_count() {
+    fn discards_probe_started_before_a_power_cycle() {
         let (answer, answers) = channel();
         let (asked, questions) = channel();
         let watch = Watch::over(move || {
@@ -130,7 +130,7 @@ mod tests {
         questions.recv().unwrap();
         answer.send(healthy()).unwrap();
         await_last(&watch, &healthy());
-        // The next question is open while the member is switched off and on.
+        // Power-cycle the member while the next probe is in flight.
         questions.recv().unwrap();
         watch.set_on(false);
         watch.set_on(true);

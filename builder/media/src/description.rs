@@ -1,11 +1,11 @@
-//! A disk as a release's manifest describes it, and how two of them differ.
+//! Builds and compares the disk descriptions in a release manifest.
 
 use crate::opened::{OpenDiskError, Opened};
 use imgbuild_attest::manifest::{BootFile, BootRecord, DiskRecord, PartitionRecord};
 use imgbuild_base::Digest;
 use imgbuild_formats::source::Source;
 
-/// Describes a disk, whose digest is given.
+/// Builds the manifest record for a disk with the digest `sha256`.
 pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenDiskError> {
     let opened = Opened::new(disk)?;
     let ranges = opened.partitions().ranges();
@@ -36,7 +36,7 @@ pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenDi
     })
 }
 
-/// How a disk differs from what it should be, in words: the outermost thing first.
+/// Lists the differences between two disks as messages, from the outermost structure inward.
 pub fn differences(expected: &DiskRecord, found: &DiskRecord) -> Vec<String> {
     let mut lines = Vec::new();
     let mut hold = |what: &str, expected: &str, found: &str| {
@@ -109,11 +109,11 @@ mod tests {
         }
     }
 
-    /// A change, and what has to be said about it.
+    /// A modification and the message it should produce.
     type Case<'a> = (&'a dyn Fn(&mut DiskRecord), &'a str);
 
     #[test]
-    fn every_difference_is_named() {
+    fn reports_every_difference() {
         assert!(differences(&disk(), &disk()).is_empty());
         let named = |change: &dyn Fn(&mut DiskRecord)| {
             let mut found = disk();

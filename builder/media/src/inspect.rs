@@ -1,4 +1,4 @@
-//! What an image or a card is: told from the bytes alone, without recipe, lock or secret.
+//! Identifies an image or card from its contents alone, without a recipe, lock or secret.
 
 use crate::medium::Medium;
 use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
@@ -15,27 +15,27 @@ use serde::Deserialize;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-/// What is read of layers: no more than this much of each.
+/// Read limits for each layer.
 pub(crate) const LIMITS: ReadLimits = ReadLimits {
     content: 64 << 20,
     ..ReadLimits::GENEROUS
 };
 
-/// The largest disk that is unpacked to be looked at, which takes some ten seconds.
-const MOST_UNPACKED: ByteSize = ByteSize::mib(32 << 10);
+/// Maximum disk size to decompress for inspection. Decompressing this much takes about ten seconds.
+const MAX_UNPACKED_SIZE: ByteSize = ByteSize::mib(32 << 10);
 
 const DEBIAN: &str = "etc/debian_version";
 
-/// Tells what the image in a file or on a device is.
+/// Inspects the image in a file or on a device.
 pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
     if path.is_dir() {
         let error = Failure::Usage.error(format!("{} is a directory", path.display()));
-        return Err(error.hint(match an_image_in(path) {
+        return Err(error.hint(match first_image_in(path) {
             Some(image) => format!("give one of the images in it, such as {}", quoted(image)),
             None => "give an image's file, or the device of a card".to_owned(),
         }));
     }
-    let medium = Medium::open(path, MOST_UNPACKED)?;
+    let medium = Medium::open(path, MAX_UNPACKED_SIZE)?;
     let shown = path.display();
     let disk = Opened::new(&medium).map_err(|error| match error.is_lost() {
         true => AnyError::from(error).while_doing(format!("inspecting {shown}")).hint(
@@ -49,8 +49,8 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
         .map_err(|error| error.while_doing(format!("inspecting {shown}")))
 }
 
-/// The first image in a directory, by name.
-fn an_image_in(dir: &Path) -> Option<PathBuf> {
+/// Returns the first image in a directory, in name order.
+fn first_image_in(dir: &Path) -> Option<PathBuf> {
     let entries = fs_err::read_dir(dir).into_iter().flatten().flatten();
     let is_image = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -61,7 +61,7 @@ fn an_image_in(dir: &Path) -> Option<PathBuf> {
     entries.map(|entry| entry.path()).filter(is_image).min()
 }
 
-/// What was found out about an image.
+/// The result of inspecting an image.
 #[derive(Debug)]
 pub struct Inspection {
     /// The size of the disk in bytes.
@@ -70,13 +70,13 @@ pub struct Inspection {
     pub table: &'static str,
     /// Number of partitions; a card that has been booted also has the state partition.
     pub partitions: usize,
-    /// What it boots on; nothing when the boot files are those of no known board.
+    /// The target board; `None` if the boot files match no known board.
     pub board: Option<&'static str>,
-    /// The architecture in the names of its layers.
+    /// The architecture, taken from the UEFI boot file or the layer names.
     pub arch: Option<String>,
     pub debian: Option<String>,
     pub etcd: Option<String>,
-    /// The node it is for; nothing on an image without a node's layer.
+    /// The node that the image belongs to; `None` if it has no node layer.
     pub node: Option<NodeIdentity>,
     /// The certificates in the node's layer.
     pub certificates: Vec<FoundCertificate>,
@@ -84,7 +84,7 @@ pub struct Inspection {
     pub generation: u32,
     /// The layers, lowest first.
     pub layers: Vec<LayerReport>,
-    /// `None` without Secure Boot keys of the cluster's own.
+    /// `None` unless the cluster uses its own Secure Boot keys.
     pub signatures: Option<Signatures>,
     /// Whether the node's layer has moved into its encrypted state.
     pub is_encrypted: bool,
@@ -99,12 +99,12 @@ pub struct NodeIdentity {
     pub node: String,
 }
 
-/// A certificate of the node's.
+/// A certificate found in the node layer.
 #[derive(Debug)]
 pub struct FoundCertificate {
     pub file: String,
     pub subject: String,
-    /// Start of its validity, in seconds since 1970.
+    /// Start of the validity period, in seconds since the Unix epoch.
     pub from: Epoch,
     pub until: Epoch,
 }
@@ -112,18 +112,17 @@ pub struct FoundCertificate {
 #[derive(Debug)]
 pub struct LayerReport {
     pub name: String,
-    /// Its length in bytes.
+    /// Size in bytes.
     pub size: u64,
-    /// Its SHA-256.
     pub sha256: Digest,
-    /// Whether it is a node's own.
+    /// Whether this is a node layer.
     pub own: bool,
-    /// Whether the content is the one that was promised: see [`FoundLayer::promises`].
+    /// Whether the content matches its expected digest. See [`FoundLayer::promises`].
     pub sound: bool,
 }
 
 impl Inspection {
-    /// Tells what is on a disk of `size` bytes.
+    /// Inspects a disk of `size` bytes.
     pub fn of<S: Source>(disk: &Opened<S>, size: ByteSize) -> Result<Self, AnyError> {
         let mut found = Self::begin(disk, size);
         found.signatures = Signatures::of(disk)?;
@@ -149,7 +148,7 @@ impl Inspection {
         Ok(found)
     }
 
-    /// What can be said without looking into the layers.
+    /// Fills in the fields that do not require reading the layers.
     fn begin<S: Source>(disk: &Opened<S>, size: ByteSize) -> Self {
         Self {
             size: size.get(),
@@ -185,7 +184,7 @@ impl Inspection {
         });
         self.arch = self.arch.take().or_else(|| arch(layer.name));
         if !sound {
-            // What is in it says nothing about what was built.
+            // A corrupt layer's content is not reliable, so skip it.
             return Ok(());
         }
         let wanted = |path: &TreePath| {
@@ -210,7 +209,7 @@ impl Inspection {
         Ok(())
     }
 
-    /// A node's own layer.
+    /// Records the identity and certificates in a node layer.
     fn own(&mut self, tree: &Tree, name: &str) -> Result<(), AnyError> {
         let identity = tree
             .file(NODE_IDENTITY)
@@ -230,7 +229,7 @@ impl Inspection {
         self.node = Some(identity);
         let mut last = None;
         for (path, certificate) in imgbuild_cluster::certificates(tree) {
-            // A file shows its own certificate first, then those that vouch for it.
+            // Report only the leaf certificate, which comes before its issuers in the file.
             if last.replace(path) == Some(path) {
                 continue;
             }
@@ -246,7 +245,7 @@ impl Inspection {
         Ok(())
     }
 
-    /// The first day on which a certificate has ended.
+    /// Returns the earliest expiry time of the certificates.
     pub fn until(&self) -> Option<Epoch> {
         self.certificates.iter().map(|one| one.until).min()
     }
@@ -256,7 +255,7 @@ fn damaged(error: &dyn Error) -> AnyError {
     Failure::Verify.error(with_causes(error))
 }
 
-/// The board whose boot files are there.
+/// Detects the board from the boot files.
 fn board<S: Source>(disk: &Opened<S>) -> Option<Board> {
     disk.files().find_map(|(path, _)| {
         let path = path.as_str();
@@ -268,7 +267,7 @@ fn board<S: Source>(disk: &Opened<S>) -> Option<Board> {
     })
 }
 
-/// For which processors there is a file that UEFI starts (UEFI 3.5.1.1).
+/// Detects the architecture from the name of the UEFI boot file (UEFI 3.5.1.1).
 fn arch_of_firmware<S: Source>(disk: &Opened<S>) -> Option<String> {
     let arch = disk.files().find_map(|(path, _)| match path.as_str() {
         "EFI/BOOT/BOOTX64.EFI" => Some(Arch::Amd64),
@@ -278,13 +277,14 @@ fn arch_of_firmware<S: Source>(disk: &Opened<S>) -> Option<String> {
     arch.map(|arch| arch.to_string())
 }
 
-/// `00-base-amd64-0123abcd.squashfs` → `amd64`.
+/// Extracts the architecture from a layer name: `00-base-amd64-0123abcd.squashfs` → `amd64`.
 fn arch(layer: &str) -> Option<String> {
     let known = |word: &&str| word.parse::<Arch>().is_ok();
     layer.split('-').find(known).map(str::to_owned)
 }
 
-/// The version in the note of the programs' origin: upstream's, or that of Debian's package.
+/// Extracts the upstream or Debian package version of etcd from the note that records the origin of
+/// its binaries.
 fn etcd(note: &str) -> Option<String> {
     let note: EtcdNote = serde_json::from_str(note).ok()?;
     let upstream = note.upstream_version().map(|version| version.to_string());
@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_notes_are_read() {
+    fn parses_arch_and_etcd_version() {
         assert_eq!(
             arch("00-base-armhf-0123abcd.squashfs").as_deref(),
             Some("armhf")

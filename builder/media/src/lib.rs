@@ -1,10 +1,10 @@
 //! Cards, disks and image files.
 //!
-//! - [`medium`] opens an image file or a device as a source of bytes, [`opened`] finds the
-//!   partitions, files and layers on it; [`unsupported`] names what is given in place of an image.
-//! - [`inspect`] tells what an image is from its bytes alone; [`description`] describes it as a
-//!   release's manifest does, and says how two differ.
-//! - [`signatures`] checks what a cluster's own key has signed.
+//! - [`medium`] opens an image file or device as a byte source, and [`opened`] locates its
+//!   partitions, files and layers. [`unsupported`] recognises inputs that are not images.
+//! - [`inspect`] identifies an image from its contents alone. [`description`] builds and compares
+//!   the disk descriptions in a release manifest.
+//! - [`signatures`] verifies signatures made with a cluster's own key.
 //! - [`flash`] writes to cards and disks and reads them back.
 
 pub mod boards;

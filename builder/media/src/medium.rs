@@ -1,41 +1,42 @@
-//! Image files and devices as sources of bytes: read where wanted, never as a whole.
+//! Random access to image files and devices, without loading them into memory.
 
 use crate::unsupported::UnsupportedInput;
 use fs_err::File;
 use imgbuild_base::{AnyError, ByteSize, Failure};
-use imgbuild_formats::compress::{Codec, wants_too_much};
+use imgbuild_formats::compress::{Codec, exceeds_memory_limit};
 use imgbuild_formats::disk::is_zero;
 use imgbuild_formats::source::Source;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// The largest disk that a compressed image may hold: that of a recipe has no more.
+/// Maximum disk size in a compressed image. No recipe can specify a larger disk.
 pub const LARGEST: ByteSize = ByteSize::mib(2 << 20);
-/// As much of it may be something else than zeros. A disk is mostly empty, so that this is plenty
-/// for one of ours, and a file made to fill a disk ends here.
-const MOST_CONTENT: ByteSize = ByteSize::mib(8 << 10);
-/// Bytes that are unpacked and looked at together; a block of zeros becomes a hole.
+/// Maximum amount of non-zero data in a compressed image. Disks are mostly empty, so this is plenty
+/// for our images while stopping decompression bombs.
+const MAX_DATA_SIZE: ByteSize = ByteSize::mib(8 << 10);
+/// Decompression chunk size in bytes. All-zero chunks become holes.
 const BLOCK: usize = 1 << 20;
 
-/// What to do about a file that takes too much.
+/// Hint for a file that exceeds the decompression limits.
 const DECOMPRESS: &str =
     "if you trust it, decompress it first: `inspect` reads only parts of a raw image";
 
-/// It decompresses to more than the `most` that is allowed.
+/// Returns the error for a file that decompresses to more than `most`.
 pub(crate) fn too_large(path: &Path, what: &str, most: ByteSize) -> AnyError {
     let path = path.display();
     let text = format!("{path} decompresses to {what} larger than {most}");
     Failure::Verify.error(text).hint(DECOMPRESS)
 }
 
-/// Reading a file failed: the system says so with a number, a decompressor with words.
+/// Classifies a read error. OS errors have an error code, while decompression errors have only a
+/// message.
 pub(crate) fn reading_failed(path: &Path, error: io::Error) -> AnyError {
     let shown = path.display();
     if error.raw_os_error().is_some() {
         return AnyError::from(error).while_doing(format!("opening {shown}"));
     }
-    if wants_too_much(&error) {
+    if exceeds_memory_limit(&error) {
         let text = format!("decompressing {shown} would take more memory than any image needs");
         return Failure::Verify.error(text).hint(DECOMPRESS);
     }
@@ -52,9 +53,9 @@ pub struct Medium {
 }
 
 impl Medium {
-    /// Opens a raw image, a device, or an image in a `.zst` or `.xz`, which is unpacked to a
-    /// temporary file first: what is inside can only be looked at from the start on. One that
-    /// unpacks to more than `most` is refused; unpacking zeros takes time, if no space.
+    /// Opens a raw image, a device, or a `.zst` or `.xz` image. Compressed images cannot be read at
+    /// random, so they are first decompressed to a temporary file. Rejects an image that
+    /// decompresses to more than `most`, since even zeros take time to decompress.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
         let reading = |source| reading_failed(path, source);
         let (file, codec) = open(path)?;
@@ -66,7 +67,7 @@ impl Medium {
                 temporary
             }
         };
-        // Unlike its metadata, its end tells the size of a device too.
+        // Unlike metadata, seeking to the end also gives the size of a device.
         let size = file.seek(SeekFrom::End(0)).map_err(reading)?;
         Ok(Self {
             file,
@@ -85,12 +86,12 @@ impl Source for Medium {
     }
 }
 
-/// How an image's file is compressed, if it is.
+/// Detects the compression format of an image file, if any.
 pub fn codec(path: &Path) -> Result<Option<Codec>, AnyError> {
     Ok(open(path)?.1)
 }
 
-/// Opens an image's file or a device at its start, and tells how it is compressed.
+/// Opens an image file or device at offset 0 and detects its compression format.
 pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyError> {
     let opening = |source: io::Error| match source.kind() {
         io::ErrorKind::NotFound => {
@@ -105,7 +106,7 @@ pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyErr
         );
         Failure::Verify.error(text).hint(found.hint())
     };
-    // Before it is opened: a pipe would be waited for.
+    // Check the type first, because opening a pipe would block.
     let kind = fs_err::metadata(path).map_err(opening)?.file_type();
     if let Some(found) = UnsupportedInput::of_type(kind) {
         return Err(foreign(found));
@@ -147,7 +148,7 @@ fn unpack(
             content += block.len() as u64;
         }
         at += block.len() as u64;
-        for (length, what, most) in [(at, "a disk", most), (content, "data", MOST_CONTENT)] {
+        for (length, what, most) in [(at, "a disk", most), (content, "data", MAX_DATA_SIZE)] {
             if length > most.get() {
                 return Err(too_large(path, what, most));
             }

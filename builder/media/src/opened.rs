@@ -1,7 +1,7 @@
-//! An image or card, opened: partition table, boot partition, the files on it.
+//! Access to the partition table, boot partition and files of an image or card.
 //!
-//! Nothing that is read is trusted: every structure is checked by its own reader in
-//! `imgbuild-formats`, and a file is read only as far as the caller allows.
+//! All input is untrusted. Each structure is validated by its reader in `imgbuild-formats`, and
+//! file reads are bounded by the caller.
 
 use imgbuild_base::{Classified, Digest, ErrorClass, Failure, Hasher, TreePath};
 use imgbuild_formats::boot_partition::{
@@ -14,16 +14,16 @@ use imgbuild_formats::source::{Source, SourceRange};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
-/// Names the node, once its own layer has moved into the encrypted state.
+/// File that identifies the node once the node layer has moved into the encrypted state.
 pub(crate) const ENCRYPTED_NODE: &str = "node.json";
 
-/// The longest text that is read, in bytes.
-const LONGEST_TEXT: u64 = 64 << 10;
+/// Maximum number of bytes to read from a text file.
+const MAX_TEXT_LEN: u64 = 64 << 10;
 
-/// Bytes that are hashed together.
+/// Buffer size for hashing, in bytes.
 const BLOCK: usize = 256 << 10;
 
-/// Why a disk is none of ours, or a damaged one.
+/// An error for a disk that is damaged or is not an imgbuild disk.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenDiskError {
     #[error(transparent)]
@@ -45,7 +45,7 @@ pub enum OpenDiskError {
 }
 
 impl OpenDiskError {
-    /// Whether it is a disk of ours, from which its node does not start any more.
+    /// Whether this is an imgbuild disk that no longer boots.
     pub(crate) const fn is_lost(&self) -> bool {
         matches!(self, Self::NoList(_) | Self::NoLayer { .. })
     }
@@ -62,7 +62,7 @@ pub struct Opened<S> {
     partitions: Partitions,
     boot: SourceRange<S>,
     files: BTreeMap<TreePath, Listed>,
-    /// What the node starts, where it was changed while it ran.
+    /// The generation that boots, if the node has been updated since it was flashed.
     later: Option<GenerationLayers>,
 }
 
@@ -90,22 +90,22 @@ impl GenerationLayers {
     }
 }
 
-/// A layer that was found.
+/// A layer on the boot partition.
 #[derive(Clone, Copy, Debug)]
 pub struct FoundLayer<'a> {
     pub name: &'a str,
-    /// Where it lies on the boot partition.
+    /// Location on the boot partition.
     pub content: &'a Stretches,
-    /// Whether it is a node's own.
+    /// Whether this is a node layer.
     pub is_own: bool,
-    /// What its generation's list says of its content.
+    /// The digest recorded in the generation's file list.
     listed: Option<Digest>,
 }
 
 impl FoundLayer<'_> {
-    /// Whether content with this digest is the one that was promised: by the list of its generation, or
-    /// by the digest's first digits in the name. The name of a node's own layer promises nothing that
-    /// can be checked without the cluster's secret.
+    /// Whether `content` matches the expected digest, taken from the generation's file list or from
+    /// the short digest in the file name. The name of a node layer cannot be verified without the
+    /// cluster's secret.
     pub fn promises(&self, content: Digest) -> bool {
         let by_name = || {
             let plain = self.name.strip_suffix(".squashfs")?;
@@ -119,7 +119,7 @@ impl FoundLayer<'_> {
 }
 
 impl<S: Source> Opened<S> {
-    /// Finds what is on a disk. No file is read yet.
+    /// Reads a disk's partition table and lists its boot files, without reading any layers.
     pub fn new(disk: S) -> Result<Self, OpenDiskError> {
         let partitions = Partitions::read(&disk)?;
         let first = partitions.ranges().first().cloned();
@@ -142,12 +142,12 @@ impl<S: Source> Opened<S> {
         &self.partitions
     }
 
-    /// What the boot partition's volume says of itself.
+    /// Returns the boot partition's volume information.
     pub fn volume(&self) -> Result<fat::Info, OpenDiskError> {
         Ok(fat::info(&self.boot)?)
     }
 
-    /// The files of the boot partition, in the order of their paths.
+    /// Iterates over the files on the boot partition in path order.
     pub fn files(&self) -> impl Iterator<Item = (&TreePath, &Stretches)> {
         self.files
             .iter()
@@ -157,12 +157,13 @@ impl<S: Source> Opened<S> {
             })
     }
 
-    /// The number of what the node starts: 0 is what the image came with, `imgbuild deploy` adds others.
+    /// Returns the generation that boots. Generation 0 ships with the image, and `imgbuild deploy`
+    /// adds later ones.
     pub fn generation(&self) -> u32 {
         self.later.as_ref().map_or(0, |later| later.number)
     }
 
-    /// The layers that the node starts with, lowest first.
+    /// Returns the layers that the node boots with, lowest first.
     pub fn layers(&self) -> Vec<FoundLayer<'_>> {
         match &self.later {
             Some(later) => self.layers_of(later),
@@ -170,7 +171,7 @@ impl<S: Source> Opened<S> {
         }
     }
 
-    /// The layers that the image came with.
+    /// Returns the layers that shipped with the image.
     fn first_layers(&self) -> Vec<FoundLayer<'_>> {
         let layers = self.files().filter_map(|(path, content)| {
             let name = path.as_str().strip_prefix(LAYERS)?.strip_prefix('/')?;
@@ -199,7 +200,7 @@ impl<S: Source> Opened<S> {
         layers.collect()
     }
 
-    /// What the node starts, unless that is what the image came with.
+    /// Reads the generation that boots, or returns `None` for generation 0.
     fn later_generation(&self) -> Result<Option<GenerationLayers>, OpenDiskError> {
         let chosen = self.text(raspberry_pi::CHOSEN)?;
         let environment = self.text(grub::ENVIRONMENT)?;
@@ -221,7 +222,7 @@ impl<S: Source> Opened<S> {
         }
     }
 
-    /// A file of the boot partition.
+    /// Looks up a file on the boot partition.
     fn file(&self, path: &TreePath) -> Option<&Stretches> {
         match &self.files.get(path)?.kind {
             ListedKind::File(content) => Some(content),
@@ -229,12 +230,12 @@ impl<S: Source> Opened<S> {
         }
     }
 
-    /// The path of the kernel that the node starts, unless that is what the image came with.
+    /// Returns the path of the kernel that boots, or `None` for generation 0.
     pub(crate) fn later_kernel(&self) -> Option<&str> {
         self.later.as_ref()?.kernel.as_deref()
     }
 
-    /// A short text on the boot partition, as far as it is one.
+    /// Reads a short text file from the boot partition, replacing invalid UTF-8.
     pub(crate) fn text(&self, path: &str) -> io::Result<Option<String>> {
         let path = TreePath::new(path).ok();
         let Some(content) = path.and_then(|path| self.file(&path)) else {
@@ -242,11 +243,11 @@ impl<S: Source> Opened<S> {
         };
         let mut text = Vec::new();
         let reader = content.reader(&self.boot);
-        reader.take(LONGEST_TEXT).read_to_end(&mut text)?;
+        reader.take(MAX_TEXT_LEN).read_to_end(&mut text)?;
         Ok(Some(String::from_utf8_lossy(&text).into_owned()))
     }
 
-    /// The SHA-256 of a file of the boot partition.
+    /// Computes the SHA-256 of a file on the boot partition.
     pub fn digest(&self, content: &Stretches) -> io::Result<Digest> {
         let mut reader = content.reader(&self.boot);
         let mut hasher = Hasher::new();
@@ -259,7 +260,7 @@ impl<S: Source> Opened<S> {
         }
     }
 
-    /// A file of the boot partition as its own source.
+    /// Returns a byte source for a file on the boot partition.
     pub fn source<'a>(&'a self, content: &'a Stretches) -> impl Source + 'a {
         content.source(&self.boot)
     }

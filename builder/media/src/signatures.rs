@@ -1,4 +1,5 @@
-//! Checks a disk with `secure_boot = "own"` as its firmware and initramfs would, and all of each layer at once.
+//! Verifies a disk with `secure_boot = "own"` as its firmware and initramfs would, but checks each
+//! layer in full up front.
 //!
 //! The disk may be started with Secure Boot off, or in setup mode. So this also checks what the firmware would
 //! otherwise ignore or refuse: the loader's entries, other programs, and the keys that the loader enrols.
@@ -32,7 +33,7 @@ pub struct BootCertificates {
 pub struct Signatures {
     /// The kernel's signer, if the signature is valid.
     pub signer: Option<Certificate>,
-    /// The files that this signer does not vouch for.
+    /// Files that could not be verified against the signer.
     pub unverified: Vec<String>,
     /// Whether [`Self::compare_keys`] was called. Until then, the signer may be anyone.
     pub is_signer_checked: bool,
@@ -42,7 +43,7 @@ pub struct Signatures {
 }
 
 impl Signatures {
-    /// `None` for a disk without keys of its own.
+    /// Verifies a disk's signatures. Returns `None` if it does not use the cluster's own keys.
     pub fn of<S: Source>(disk: &Opened<S>) -> io::Result<Option<Self>> {
         let layers = disk.layers();
         let has_tree = layers
@@ -148,7 +149,7 @@ impl Signatures {
             .is_some_and(|signer| signer.der() != expected.signing.der())
     }
 
-    /// The SHA-256 of the signer's certificate, as of the file `db.der`.
+    /// Returns the SHA-256 of the signer's certificate, which equals that of the file `db.der`.
     pub fn signer_digest(&self) -> Option<Digest> {
         self.signer.as_ref().map(|signer| Digest::of(signer.der()))
     }
@@ -213,7 +214,8 @@ fn command_line(kernel: &[u8]) -> Option<&str> {
     std::str::from_utf8(EfiProgram::parse(kernel).ok()?.section(".cmdline")?).ok()
 }
 
-/// A shared layer has its `hash` on the command line; a node's own has a signature.
+/// Verifies a shared layer against its `hash` from the command line, or a node layer against its
+/// signature.
 fn is_verified(layer: &[u8], hash: Option<&str>, signer: &Certificate) -> bool {
     let Some(Trailer { root, signed }) = Trailer::read(layer) else {
         return false;

@@ -4,28 +4,28 @@ use std::fmt;
 use std::fs::FileType;
 use std::os::unix::fs::FileTypeExt;
 
-/// Something that holds no disk in a form that is read here.
+/// An input that is not a disk image in a supported format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnsupportedInput {
     Directory,
     /// A character device, such as `/dev/zero`.
     Endless,
     Pipe,
-    /// The `.bmap` beside an image.
+    /// The `.bmap` file that accompanies an image.
     BlockMap,
     /// A squashfs file, such as a node's layer.
     Layer,
-    /// A disk in a format of hypervisors.
+    /// A disk in a hypervisor format.
     Hypervisors(&'static str),
-    /// A file that is compressed in another way, or an archive.
+    /// An archive, or a file in an unsupported compression format.
     Packed(&'static str),
 }
 
 impl UnsupportedInput {
-    /// How many bytes of a file tell what it is.
+    /// Number of leading bytes needed to identify a file.
     pub(crate) const HEAD: usize = 512;
 
-    /// What is not a file with an end.
+    /// Classifies anything other than a regular file or block device.
     pub(crate) fn of_type(kind: FileType) -> Option<Self> {
         match kind {
             kind if kind.is_file() || kind.is_block_device() => None,
@@ -35,8 +35,8 @@ impl UnsupportedInput {
         }
     }
 
-    /// What a file is by its first bytes. A raw disk begins with a boot sector, which has none of
-    /// these.
+    /// Identifies a file by its magic bytes. A raw disk starts with a boot sector, which matches
+    /// none of them.
     pub(crate) fn of_head(head: &[u8]) -> Option<Self> {
         const MAGIC: [(&[u8], UnsupportedInput); 9] = [
             (b"QFI\xFB", UnsupportedInput::Hypervisors("qcow2")),
@@ -62,7 +62,7 @@ impl UnsupportedInput {
         known.map(|(_, found)| *found).or_else(archive).or_else(map)
     }
 
-    /// What to do instead.
+    /// Returns a hint that suggests an alternative.
     pub(crate) const fn hint(self) -> &'static str {
         match self {
             Self::Directory => "pass a file in it, such as NODE.img",
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_boot_sector_is_none_of_them() {
+    fn boot_sector_is_not_flagged_as_unsupported() {
         let mut sector = [0; UnsupportedInput::HEAD];
         sector[510..].copy_from_slice(&[0x55, 0xAA]);
         assert_eq!(UnsupportedInput::of_head(&sector), None);

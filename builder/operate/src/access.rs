@@ -11,7 +11,7 @@ use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_pki::Certificate;
 use std::path::Path;
 
-/// With what members are asked, all in PEM.
+/// TLS credentials for requests to members, in PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     /// The certificates of the CAs that the cluster trusts.
@@ -21,7 +21,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Those in an admin bundle that a build has written.
+    /// Reads the credentials from a build's admin bundle.
     pub fn read(admin: &Path) -> Result<Self, AnyError> {
         let read = |file: &str| fs_err::read(admin.join(file));
         Ok(Self {
@@ -31,8 +31,8 @@ impl Credentials {
         })
     }
 
-    /// Those that follow from a cluster's secret, or the user's own CA, and what opens its nodes where
-    /// the recipe lets them be changed. Nothing is written.
+    /// Derives the credentials from the cluster secret or the user's CA, and the ssh keys if the
+    /// recipe allows deploys. Writes nothing.
     pub fn derive(
         project: &Project,
         secret: &SecretOptions,
@@ -51,7 +51,7 @@ impl Credentials {
                  copy of a build's admin/ directory with --admin DIR",
             )
         })?;
-        // No certificate is made of files next to the recipe.
+        // Certificates do not depend on the recipe's local files.
         let sources = RecipeFiles::default();
         let composer = authority::composer(project, authority, &secret, issuance, &sources)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
@@ -59,7 +59,7 @@ impl Credentials {
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 
-    /// Those of a cluster whose certificates can be made.
+    /// Issues the administrator's credentials.
     pub fn of(composer: &Composer<'_>) -> Result<Self, ComposeNodeError> {
         let client = composer.administrator()?;
         let ca: String = composer.bundle().iter().map(Certificate::pem).collect();

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// Where a cluster's nodes answer.
+/// Network addresses of a cluster's nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
     pub members: Vec<MemberAddress>,
@@ -17,7 +17,7 @@ pub struct Addresses {
     pub others: Vec<OtherAddress>,
 }
 
-/// Where a node answers that is not a member.
+/// The address of a node that is not a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherAddress {
     pub node: String,
@@ -27,27 +27,26 @@ pub struct OtherAddress {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberAddress {
-    /// The node; nothing where only the address is known.
+    /// The node's name, or `None` if only the address is known.
     pub node: Option<String>,
     pub endpoint: Endpoint,
-    /// Where it serves `/version`, if not there.
+    /// The endpoint that serves `/version`, if it differs from `endpoint`.
     pub http: Option<Endpoint>,
-    /// Where the node's ssh server is, if that is known.
+    /// The node's ssh server, if known.
     pub ssh: Option<SocketAddr>,
 }
 
-/// The port of ssh servers.
 const SSH_PORT: u16 = 22;
 
 impl Addresses {
-    /// The names of the nodes, as far as they are known.
+    /// Returns the node names that are known.
     pub fn nodes(&self) -> impl Iterator<Item = &str> {
         let members = self.members.iter();
         let members = members.filter_map(|member| member.node.as_deref());
         members.chain(self.others.iter().map(|other| other.node.as_str()))
     }
 
-    /// A node's ssh server, if it is known.
+    /// Returns the address of a node's ssh server, if known.
     #[must_use]
     pub fn ssh(&self, node: &str) -> Option<SocketAddr> {
         let mut members = self.members.iter();
@@ -60,7 +59,7 @@ impl Addresses {
     }
 }
 
-/// Refuses a recipe without etcd, for what only members can do.
+/// Rejects a recipe without etcd, for commands that need members.
 pub fn check_members(recipe: &Recipe) -> Result<(), AnyError> {
     if recipe.members().next().is_some() {
         return Ok(());
@@ -74,10 +73,10 @@ pub fn check_members(recipe: &Recipe) -> Result<(), AnyError> {
     ))
 }
 
-/// The addresses that a recipe's nodes have on their network.
+/// Returns the addresses of a recipe's nodes on their network.
 ///
 /// # Errors
-/// [`EndpointError`] when a node is advertised at something else.
+/// [`EndpointError`] if a node's advertised URL is not a valid endpoint.
 pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
     let first = recipe
         .members()
@@ -106,13 +105,13 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
     })
 }
 
-/// The file of an output directory that says where a cluster under `imgbuild run` answers.
+/// File in the output directory that lists the addresses of a cluster under `imgbuild run`.
 const FILE: &str = ".running";
-/// Stands there for the endpoint of a node that is not a member.
+/// Placeholder for the endpoint of a node that is not a member.
 const NO_ENDPOINT: &str = "-";
 
-/// A cluster under `imgbuild run`, told to the other commands as long as this lives. They see by
-/// the file's lock (`flock(2)`) whether it still does: that ends with the process, however it ends.
+/// Advertises a cluster under `imgbuild run` to other commands until dropped. They check the file's
+/// `flock(2)` lock, which is released even if the process is killed.
 #[derive(Debug)]
 pub struct LocalCluster {
     path: PathBuf,
@@ -120,11 +119,8 @@ pub struct LocalCluster {
 }
 
 impl LocalCluster {
-    /// Tells where the nodes of the cluster that was built into `out` answer. Nothing is told when
-    /// the same images run already.
-    ///
-    /// # Errors
-    /// When the file cannot be written; the error names it.
+    /// Publishes the addresses of the cluster built into `out`. Returns `None` if that cluster is
+    /// already running.
     pub fn publish(out: &Path, addresses: &Addresses) -> io::Result<Option<Self>> {
         let path = out.join(FILE);
         let mut file = fs_err::OpenOptions::new()
@@ -155,7 +151,7 @@ impl LocalCluster {
         }))
     }
 
-    /// Where the nodes answer of a cluster that was built into `out` and runs now.
+    /// Returns the addresses of the cluster built into `out`, if it is running.
     #[must_use]
     pub fn find(out: &Path) -> Option<Addresses> {
         let file = fs_err::File::open(out.join(FILE)).ok()?;
@@ -184,7 +180,7 @@ impl LocalCluster {
 
 impl Drop for LocalCluster {
     fn drop(&mut self) {
-        // What is left is known by its lock.
+        // A leftover file is harmless: it is no longer locked.
         let _ = fs_err::remove_file(&self.path);
     }
 }
@@ -194,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_running_cluster_is_found_until_it_ends() {
+    fn finds_local_cluster_only_while_it_runs() {
         let dir = tempfile::tempdir().unwrap();
         let addresses = Addresses {
             members: vec![MemberAddress {
@@ -221,7 +217,7 @@ mod tests {
         );
         drop(running);
         assert_eq!(LocalCluster::find(dir.path()), None);
-        // As a killed process leaves it.
+        // A killed process leaves the file behind, unlocked.
         fs_err::write(dir.path().join(FILE), "e1 https://127.0.0.1:4001\n").unwrap();
         assert_eq!(LocalCluster::find(dir.path()), None);
     }

@@ -7,24 +7,24 @@ use imgbuild_base::{ByteSize, Epoch};
 use std::collections::{BTreeMap, BTreeSet};
 
 const DAY: u64 = 24 * 60 * 60;
-/// Days before its end at which a certificate is worth a word, and at which it is urgent.
+/// Days before a certificate expires at which it gets a warning, and at which that becomes urgent.
 const CERTIFICATE_DAYS: (u64, u64) = (30, 7);
-/// Seconds by which a clock may be off. Certificates are back-dated by a day, but leases and logs
-/// are read by people and programs.
-const CLOCK: u64 = 10;
-/// A database is worth defragmenting when so many bytes, and more than half of it, are not in use.
-const WASTE: u64 = 64 << 20;
+/// Tolerated clock skew in seconds. Certificates are backdated by a day, but leases and logs need
+/// accurate time.
+const MAX_CLOCK_SKEW: u64 = 10;
+/// Defragmenting is recommended once this many bytes, and more than half of the database, are
+/// unused.
+const DEFRAG_THRESHOLD: u64 = 64 << 20;
 
-/// How much haste there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
-    /// Something does not work, or will stop within days.
+    /// Something is broken, or will break within days.
     Now,
-    /// It goes on well for the time being.
+    /// The cluster still works, but needs attention.
     Soon,
 }
 
-/// One thing that is not as it should be.
+/// A problem and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Advice {
     pub urgency: Urgency,
@@ -32,17 +32,17 @@ pub struct Advice {
     pub remedy: String,
 }
 
-/// What is compared with a cluster.
+/// Context for assessing a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedCluster<'a> {
-    /// Its nodes, as far as they can be asked; or why one does not answer.
+    /// The state of each node that can be queried, or the reason why it does not respond.
     pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
-    /// How the recipe is called on the command line.
+    /// The recipe's name as given on the command line.
     pub recipe: &'a str,
     pub now: Epoch,
 }
 
-/// Everything that is to be done, most urgent first.
+/// Returns all problems with their remedies, most urgent first.
 #[must_use]
 pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = Vec::new();
@@ -73,7 +73,7 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     for (name, answer) in expected.nodes {
         match answer {
             Ok(state) => node(name, state, expected.recipe, &mut all),
-            // Members are asked in another way.
+            // Unresponsive members were reported above.
             Err(_) if survey.members.iter().any(|member| member.name == *name) => {}
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
@@ -86,8 +86,8 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     all
 }
 
-/// A member that is silent because its clock is before the others' certificates: one that was off while
-/// they got new ones, and has no time server.
+/// Detects a member that is unreachable because its clock predates the other members' certificates.
+/// This happens if it was off during a renewal and has no time server.
 fn late(member: &SurveyedMember, expected: ExpectedCluster<'_>) -> Option<Advice> {
     let time = expected.nodes.get(&member.name)?.as_ref().ok()?.time?;
     let days = expected.now.seconds().checked_sub(time.seconds())? / DAY;
@@ -115,7 +115,7 @@ fn quorum(survey: &Survey, all: &mut Vec<Advice>) {
     }
 }
 
-/// What commands need that take a member out of service where every one is needed.
+/// Returns the flag that a command needs to stop a member when the cluster has none to spare.
 fn consent(survey: &Survey) -> &'static str {
     match survey.spare() {
         Some(0) => " --yes",
@@ -202,7 +202,7 @@ fn about(
         }
     }
     if let Some(ahead) = answer.clock_ahead
-        && ahead.unsigned_abs() > CLOCK
+        && ahead.unsigned_abs() > MAX_CLOCK_SKEW
     {
         let way = if ahead > 0 { "ahead of" } else { "behind" };
         let seconds = ahead.unsigned_abs();
@@ -224,7 +224,7 @@ fn about(
         );
     }
     let waste = status.size.saturating_sub(status.in_use);
-    if waste > WASTE && waste > status.in_use {
+    if waste > DEFRAG_THRESHOLD && waste > status.in_use {
         let waste = ByteSize::bytes(waste);
         add(
             Urgency::Soon,
@@ -270,7 +270,7 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             ),
         );
     }
-    for given_up in state.given_up() {
+    for given_up in state.failed_trials() {
         add(
             format!("generation {given_up} of {name} failed its trial and was rolled back"),
             "fix the recipe and deploy again; the journal of that boot shows what failed"
@@ -297,7 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_strangers_certificate_is_no_member_that_is_down() {
+    fn untrusted_certificate_is_not_reported_as_an_outage() {
         let member = |name: &str, reason: &str| SurveyedMember {
             name: name.to_owned(),
             endpoint: None,
@@ -326,7 +326,7 @@ mod tests {
         assert!(about("b ").contains("journalctl"), "{all:?}");
     }
     #[test]
-    fn a_silent_node_without_etcd_is_urgent() {
+    fn unreachable_node_without_etcd_is_urgent() {
         let nodes = [
             ("ns1".to_owned(), Err("Connection refused".to_owned())),
             ("ns2".to_owned(), Ok(NodeState::default())),

@@ -1,4 +1,4 @@
-//! A cluster's data, saved before an operation puts them at risk.
+//! Snapshots taken before risky operations.
 
 use crate::api::EtcdClient;
 use crate::snapshot;
@@ -10,8 +10,8 @@ use imgbuild_engine::output::make_private_dir;
 use imgbuild_engine::project::request::Request;
 use std::path::{Path, PathBuf};
 
-/// Saves them in the output directory, whose other files are private, too. Returns the file, and the member
-/// that the data are from.
+/// Saves a snapshot in the output directory, which is private already. Returns its path and the
+/// member it came from.
 pub(crate) fn save(
     request: &Request,
     client: &EtcdClient,
@@ -30,7 +30,8 @@ pub(crate) fn save(
     Ok((file, saved.member))
 }
 
-/// `NAME.db`, or with a number behind the name where there is such a file: an older one has older data.
+/// Returns `NAME.db`, or `NAME-2.db` and so on if that exists, so that an older snapshot is never
+/// reused or overwritten.
 fn unused(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number: u32| dir.join(format!("{name}-{number}.db")));
     let first = dir.join(format!("{name}.db"));
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_of_an_earlier_upgrade_do_not_stand_for_todays() {
+    fn earlier_backups_are_not_reused() {
         let dir = tempfile::tempdir().unwrap();
         for name in ["before.db", "before-2.db", "before-3.db"] {
             let file = unused(dir.path(), "before");

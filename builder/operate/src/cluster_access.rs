@@ -16,8 +16,9 @@ pub(crate) struct ClusterAccess {
 }
 
 impl ClusterAccess {
-    /// The cluster that runs on this machine, if it was built into the request's directory, or else the one
-    /// at the recipe's addresses. An error if one of the request's nodes was not built to be changed.
+    /// Connects to the local cluster if one is running from the request's output directory,
+    /// otherwise to the recipe's addresses. Fails if a requested node was built without
+    /// `deploy = true`.
     pub(crate) fn find(request: &Request) -> Result<Self, AnyError> {
         let recipe = &request.project.recipe;
         if let Some(closed) = request.nodes().iter().find(|node| !node.access.deploy) {

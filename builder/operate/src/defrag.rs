@@ -1,27 +1,27 @@
-//! Giving back what deleted keys took in the members' databases.
+//! Defragmentation: releases the space of deleted keys in the members' databases.
 //!
-//! A member that is being defragmented serves no requests. So it is one at a time,
-//! each only when the one before has caught up; the leader comes last and hands over before.
+//! A member serves no requests while it is being defragmented. Members are therefore processed one
+//! at a time, each after the previous one has caught up. The leader goes last, after transferring
+//! its leadership.
 
 use crate::addresses::MemberAddress;
 use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
-use crate::leadership::{SETTLE, move_leader, settles};
+use crate::leadership::{SETTLE_TIMEOUT, move_leader, settles};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 
-/// What is asked for.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DefragOptions {
-    /// Whether the history of keys is forgotten first.
+    /// Whether to discard the history of keys first.
     pub compact: bool,
-    /// Whether writes may wait where every member is needed.
+    /// Whether writes may stall if the cluster has no member to spare.
     pub may_interrupt: bool,
 }
 
-/// What came of it.
+/// The result of a defragmentation.
 #[derive(Clone, Debug, Default)]
 pub struct Defragmented {
-    /// The members in the order in which they were done.
+    /// In the order in which they were processed.
     pub members: Vec<DefragmentedMember>,
     /// Alarms that were cleared.
     pub disarmed: Vec<Alarm>,
@@ -34,7 +34,7 @@ pub struct DefragmentedMember {
     pub after: ByteSize,
 }
 
-/// One member with a place to ask it at.
+/// A member to defragment.
 struct DefragMember {
     name: String,
     id: MemberId,
@@ -42,8 +42,7 @@ struct DefragMember {
     size: u64,
 }
 
-/// Defragments the members at `addresses`. Where one fails, those before it are done, and doing it again does
-/// no harm.
+/// Defragments the members at `addresses`. Stops at the first failure, and is safe to run again.
 pub fn defragment(
     client: &EtcdClient,
     addresses: &[MemberAddress],
@@ -91,7 +90,7 @@ pub fn defragment(
     Ok(done)
 }
 
-/// The members that can be asked for it; learners refuse.
+/// Returns the voting members that respond. Learners reject the request.
 fn targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
     survey.voters().filter_map(|member| {
         let status = &member.answer.as_ref().ok()?.status;
@@ -104,11 +103,11 @@ fn targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
     })
 }
 
-/// Forgets what keys were before now.
+/// Discards all history before the current revision.
 fn compact(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
     let revision = client.catch_up(at)?;
     match client.compact(at, revision) {
-        // Nothing was written since the last time.
+        // Nothing was written since the last compaction.
         Err(ApiError::Refused { why, .. }) if why.contains("was compacted") => Ok(()),
         other => other,
     }
@@ -120,7 +119,7 @@ fn one(client: &EtcdClient, target: &DefragMember) -> Result<DefragmentedMember,
         return Err(Failure::Cluster.error(format!(
             "{} has not caught up after {} s; the remaining members were not changed",
             target.name,
-            SETTLE.as_secs()
+            SETTLE_TIMEOUT.as_secs()
         )));
     }
     let (status, _) = client.status(&target.at)?;
@@ -131,13 +130,14 @@ fn one(client: &EtcdClient, target: &DefragMember) -> Result<DefragmentedMember,
     })
 }
 
-/// Switches off the alarms whose cause is gone: of databases that have space again, and of members that
-/// have left. etcd itself never does.
+/// Clears alarms whose cause is gone: the database has space again, or the member has left. etcd
+/// never clears them itself.
 pub fn disarm(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<Vec<Alarm>, ApiError> {
     disarm_if(client, addresses, is_over)
 }
 
-/// The same after a restore, which gives all members the same data.
+/// Like [`disarm`], but also clears corruption alarms, because a restore gives all members the same
+/// data.
 pub fn disarm_restored(
     client: &EtcdClient,
     addresses: &[MemberAddress],
@@ -179,8 +179,8 @@ fn is_over(survey: &Survey, alarm: Alarm) -> bool {
         return false;
     };
     let status = &answer.status;
-    // A tenth free, or the next writes raise it again. Before etcd 3.6 members do not say what
-    // their quota is: there the alarm goes, and comes back where it must.
+    // Require 10% free space, or the next writes raise the alarm again. Before etcd 3.6, members do
+    // not report their quota, so clear the alarm and let it return if needed.
     let has_room = status.quota == 0 || status.size < status.quota / 10 * 9;
     alarm.kind == AlarmKind::NoSpace && has_room
 }
@@ -191,9 +191,9 @@ mod tests {
     use crate::api::Member;
     use crate::survey::SurveyedMember;
 
-    /// With two members, etcd cannot tell whose data are wrong, and says 0.
+    /// With two members, etcd cannot tell which one is corrupt and reports member 0.
     #[test]
-    fn only_alarms_of_members_that_have_left_are_over_unseen() {
+    fn only_alarms_of_removed_members_clear_without_a_status() {
         let alarm = |member| Alarm {
             member: MemberId(member),
             kind: AlarmKind::Corrupt,

@@ -1,4 +1,4 @@
-//! Having members write their data in the form of an older etcd, which can then take over
+//! Converts the members' data to an older schema, so that an older etcd can read it
 //! (<https://etcd.io/docs/v3.6/downgrades/>).
 
 use crate::addresses::MemberAddress;
@@ -8,14 +8,14 @@ use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Events, Failure, event::Unit};
 use imgbuild_recipe::values::EtcdVersion;
 
-/// Whether a version, such as `3.5.0`, is of the same minor version.
+/// Whether `version`, such as `3.5.0`, has the same minor version as `to`.
 fn is_of(version: &str, to: EtcdVersion) -> bool {
     let version: Result<EtcdVersion, _> = version.parse();
     version.is_ok_and(|version| (version.major, version.minor) == (to.major, to.minor))
 }
 
-/// Waits until all members write their data as `to` does. Until one of them runs that version,
-/// `etcdctl downgrade cancel` takes it back.
+/// Starts the downgrade and waits until all members use the schema of `to`.
+/// `etcdctl downgrade cancel` can undo this until a member runs that version.
 pub(crate) fn prepare(
     client: &EtcdClient,
     addresses: &[MemberAddress],
@@ -33,7 +33,7 @@ pub(crate) fn prepare(
         let error = Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");
         error.hint("restart the members that are down first")
     })?;
-    // An earlier run may have been interrupted: etcd refuses to be asked twice.
+    // An interrupted run may have started the downgrade already, and etcd rejects a second request.
     match client.status(leader)?.0.downgrades_to {
         None => retry_until_settled(|| client.downgrade(leader, &minor))?,
         Some(version) if is_of(&version, to) => {}

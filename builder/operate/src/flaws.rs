@@ -29,7 +29,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         // Without users, the node's other certificate has full access too.
         if let Some([certificate, _]) = withheld_files(node)
             && recipe.rights.is_some()
-            && matches!(recipe.power_of(API_SERVER), ClientAccess::All)
+            && matches!(recipe.access_of(API_SERVER), ClientAccess::All)
         {
             let finding = format!("{name} holds /{certificate}, which has full access to etcd");
             flaws.push((finding, REVOKE));

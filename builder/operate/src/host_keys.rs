@@ -1,7 +1,7 @@
 //! Revokes replaced ssh host keys.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{RemoteNode, STARTS, SshKeys};
+use crate::node::{RemoteNode, FIRST_BOOT_TIMEOUT, SshKeys};
 use imgbuild_base::AnyError;
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_engine::project::request::Request;
@@ -16,7 +16,7 @@ pub(crate) fn revoke_old(request: &Request) -> Result<HostKeyGenerations, AnyErr
     let mut outdated = Vec::new();
     for node in request.nodes() {
         let remote = RemoteNode::find(node.name.as_str(), &cluster.addresses, &keys)?;
-        match remote.wait(STARTS, &request.events) {
+        match remote.wait(FIRST_BOOT_TIMEOUT, &request.events) {
             Ok(_) => {}
             Err(error) if error.is_unknown_host_key() => outdated.push(remote.name),
             Err(error) => return Err(error.into()),

@@ -1,30 +1,31 @@
-//! What a restore leaves when it is interrupted, and how it goes on.
+//! Records a restore in progress, so that it can be resumed after an interruption.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How old a restore may be that was interrupted and goes on: the members may have served since.
-const FRESH: Duration = Duration::from_secs(24 * 60 * 60);
+/// Maximum age of a restore that may be resumed. After longer, the members may have accepted new
+/// writes.
+const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A file that names the snapshot that is being restored, from before the members stop until they serve
-/// again.
+/// A marker file with the snapshot's path. It exists from before the members stop until they are
+/// healthy again.
 #[derive(Debug)]
 pub struct InterruptedRestore(PathBuf);
 
 impl InterruptedRestore {
-    /// That of the cluster with this output directory.
+    /// Returns the marker for the cluster with this output directory.
     #[must_use]
     pub fn of(out: &Path) -> Self {
         Self(out.join(".restoring"))
     }
 
-    /// The snapshot of a restore that was interrupted not long ago.
+    /// Returns the snapshot of a recently interrupted restore.
     #[must_use]
     pub fn snapshot(&self) -> Option<PathBuf> {
         let age = fs_err::metadata(&self.0).ok()?.modified().ok()?.elapsed();
         let file = PathBuf::from(fs_err::read_to_string(&self.0).ok()?);
-        (age.ok()? < FRESH && file.exists()).then_some(file)
+        (age.ok()? < MAX_RESUME_AGE && file.exists()).then_some(file)
     }
 
     pub(crate) fn begin(&self, file: &Path) -> io::Result<()> {
@@ -36,7 +37,7 @@ impl InterruptedRestore {
     }
 
     pub(crate) fn end(&self) {
-        // Without an output directory there is no such file.
+        // The file does not exist if there is no output directory.
         let _ = fs_err::remove_file(&self.0);
     }
 }

@@ -1,4 +1,4 @@
-//! Taking a member out of service without stopping the others.
+//! Leadership transfer, and waiting for a cluster to settle.
 
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, MemberId};
@@ -6,14 +6,14 @@ use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Failure};
 use std::time::{Duration, Instant};
 
-/// How long members may take to agree on a leader, or one to catch up with the others: some
-/// elections at the slowest pace.
-pub(crate) const SETTLE: Duration = Duration::from_secs(120);
-/// How often they are looked at meanwhile.
-const LOOK: Duration = Duration::from_millis(500);
+/// Timeout for electing a leader or for a member to catch up: several elections at the slowest
+/// setting.
+pub(crate) const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Makes another member lead, so that writes go on while this one is busy. Nothing happens where it
-/// does not lead.
+/// Transfers leadership away from this member, so that writes continue while it is busy. Does
+/// nothing if it is not the leader.
 pub(crate) fn move_leader(
     client: &EtcdClient,
     addresses: &[MemberAddress],
@@ -33,8 +33,7 @@ pub(crate) fn move_leader(
     let follower = members.find(|member| member.role() == Some(MemberRole::Follower));
     let to = follower.and_then(|member| member.id()).ok_or_else(still)?;
     match client.move_leader(at, to) {
-        // With etcd's authentication, this may be denied: the others elect a
-        // leader when this one stops.
+        // etcd's authentication may deny this. The others then elect a leader once this one stops.
         Err(error) if error.is_denial() => return Ok(()),
         asked => asked?,
     }
@@ -45,28 +44,28 @@ pub(crate) fn move_leader(
     settles(has_changed).then_some(()).ok_or_else(still)
 }
 
-/// Asks again until members have settled; the last refusal counts.
+/// Retries for up to [`SETTLE_TIMEOUT`], and returns the last error on timeout.
 pub(crate) fn retry_until_settled<T, E>(ask: impl Fn() -> Result<T, E>) -> Result<T, E> {
-    patiently_for(SETTLE, ask)
+    retry_for(SETTLE_TIMEOUT, ask)
 }
 
-/// Asks again for so long; the last refusal counts.
-pub(crate) fn patiently_for<T, E>(
+/// Retries for up to `patience`, and returns the last error on timeout.
+pub(crate) fn retry_for<T, E>(
     patience: Duration,
     ask: impl Fn() -> Result<T, E>,
 ) -> Result<T, E> {
     let deadline = Instant::now() + patience;
     loop {
         match ask() {
-            Err(_) if Instant::now() < deadline => std::thread::sleep(LOOK),
+            Err(_) if Instant::now() < deadline => std::thread::sleep(POLL_INTERVAL),
             answer => return answer,
         }
     }
 }
 
-/// Whether something becomes true as soon as members have settled.
+/// Whether the condition becomes true within [`SETTLE_TIMEOUT`].
 pub(crate) fn settles(is_so: impl Fn() -> bool) -> bool {
-    let deadline = Instant::now() + SETTLE;
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
         if is_so() {
             return true;
@@ -74,6 +73,6 @@ pub(crate) fn settles(is_so: impl Fn() -> bool) -> bool {
         if Instant::now() >= deadline {
             return false;
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

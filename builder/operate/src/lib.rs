@@ -1,22 +1,25 @@
-//! Running clusters: how their members are, snapshots of their data, and their upkeep.
+//! Operations on running clusters: status, snapshots and maintenance.
 //!
-//! Operations that change nodes take a request, and report each [`stage`] as soon as it is finished; they need
-//! no terminal:
+//! Operations that change nodes take a request and report each [`stage`] as it finishes. They do no
+//! terminal I/O:
 //!
-//! - [`deploy::run()`] brings nodes to what was built, or back, one at a time.
-//! - [`renew::run`] replaces certificates, keys and the CA, [`upgrade::run`] the version of etcd.
-//! - [`member::run`] has a node join or leave, [`restore::run`] makes a new cluster of a snapshot.
+//! - [`deploy::run()`] deploys a build or rolls it back, one node at a time.
+//! - [`renew::run`] replaces certificates, keys and the CA; [`upgrade::run`] changes the etcd
+//!   version.
+//! - [`member::run`] adds or removes a member; [`restore::run`] recreates the cluster from a
+//!   snapshot.
 //!
-//! What they and the other commands are made of:
+//! Building blocks for these and the other commands:
 //!
-//! - [`access`] has the administrator's credentials, [`addresses`] those of the members, on their network or
-//!   under `imgbuild run`.
-//! - [`api`] asks one member through etcd's API, over mutual TLS; [`survey`] asks all of them at once, and
+//! - [`access`] provides the administrator's credentials, and [`addresses`] the members' addresses
+//!   on their network or under `imgbuild run`.
+//! - [`api`] queries one member over mutual TLS, [`survey`] queries all of them in parallel, and
 //!   [`advice`] derives problems and their remedies.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
-//! - [`maintenance_lock`] lets only one process take members out of service. [`unfinished`] and
-//!   [`interrupted_restore`] know what an operation leaves when it is interrupted.
+//! - [`maintenance_lock`] ensures that only one process takes members out of service.
+//!   [`unfinished`] and [`interrupted_restore`] track the state that an interrupted operation
+//!   leaves behind.
 
 pub mod access;
 pub mod addresses;

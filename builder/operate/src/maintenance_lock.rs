@@ -10,14 +10,14 @@ pub use held::{MaintenanceLock, MaintenanceLockError};
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, EtcdClient, Lease};
 use crate::unfinished::release_at_end;
-use held::{BEAT, LIVES, LOOK};
+use held::{HEARTBEAT_INTERVAL, LOCK_TTL, LOOK};
 use imgbuild_base::Events;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 impl MaintenanceLock {
-    /// Acquires the lock for `who`, and waits as long as that of a process that was killed may last.
+    /// Acquires the lock for `who`. Waits long enough for the lock of a killed process to expire.
     pub fn acquire(
         client: &EtcdClient,
         addresses: &[MemberAddress],
@@ -26,7 +26,7 @@ impl MaintenanceLock {
     ) -> Result<Self, MaintenanceLockError> {
         let was_left = full::wait(client, addresses, events)?;
         match Self::take_by_lease(client, addresses, who, events) {
-            // A deploy may be what frees space.
+            // The deploy may be needed to free space, so it must still get a lock.
             Err(MaintenanceLockError::Api(error)) if error.is_no_space() => {
                 full::take(client, addresses, who, was_left)
             }
@@ -40,7 +40,7 @@ impl MaintenanceLock {
         who: &str,
         events: &Events,
     ) -> Result<Self, MaintenanceLockError> {
-        let deadline = Instant::now() + LIVES + BEAT;
+        let deadline = Instant::now() + LOCK_TTL + HEARTBEAT_INTERVAL;
         let mut told = false;
         loop {
             let holder = match first(addresses, |at| Self::try_take(client, at, who))? {
@@ -60,13 +60,13 @@ impl MaintenanceLock {
         }
     }
 
-    /// The lease of the lock, or who holds it.
+    /// Returns the lock's lease on success, or else the current holder.
     fn try_take(
         client: &EtcdClient,
         at: &Endpoint,
         who: &str,
     ) -> Result<Result<Lease, String>, ApiError> {
-        let lease = client.lease(at, LIVES)?;
+        let lease = client.lease(at, LOCK_TTL)?;
         if client.create(at, KEY, who, lease)? {
             return Ok(Ok(lease));
         }
@@ -82,7 +82,7 @@ impl MaintenanceLock {
             let (client, addresses, who) = (client.clone(), addresses.to_vec(), who.to_owned());
             let lease = Arc::clone(&lease);
             move || {
-                while ended.recv_timeout(BEAT) == Err(RecvTimeoutError::Timeout) {
+                while ended.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                     Self::keep(&client, &addresses, &who, &lease);
                 }
                 Self::release(&client, &addresses, &lease);
@@ -110,7 +110,8 @@ impl MaintenanceLock {
         let Ok(lease) = *held.lock().unwrap_or_else(PoisonError::into_inner) else {
             return;
         };
-        // A cluster of one does not answer during its restart. Its leases are renewed afterwards.
+        // A single-member cluster does not respond while it restarts. It renews its leases
+        // afterwards.
         if let Ok(false) = first(addresses, |at| client.keep_alive(at, lease))
             && let Ok(taken) = first(addresses, |at| Self::try_take(client, at, who))
         {

@@ -1,9 +1,9 @@
-//! A node that joins a running cluster, leaves it, or takes the place of a lost member.
+//! Adds, removes or replaces a member of a running cluster.
 
 use crate::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::membership::{JoiningNode, Membership};
-use crate::node::{RemoteNode, STARTS};
+use crate::node::{RemoteNode, FIRST_BOOT_TIMEOUT};
 use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
@@ -15,15 +15,15 @@ use std::collections::BTreeSet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
     Add,
-    /// The node has lost its data, and joins as a new member.
+    /// The node has lost its data and rejoins as a new member.
     Replace {
-        /// Whether a member that serves may lose its data.
+        /// Whether a healthy member's data may be discarded.
         may_serve: bool,
     },
     Remove,
 }
 
-/// Changes the membership of the request's only node. Returns the nodes that are members then.
+/// Changes the membership of the request's single node, and returns the resulting members.
 pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>, AnyError> {
     check_members(&request.project.recipe)?;
     let cluster = ClusterAccess::find(request)?;
@@ -39,12 +39,12 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
         let hint = "remove that, build again and write the node's disk: then it can join";
         return Err(Failure::Recipe.error(text).hint(hint));
     }
-    // No member is removed for a replacement that cannot join.
+    // Reach the new node first, so that no member is removed for a replacement that cannot join.
     let newcomer = match change {
         MemberChange::Remove => None,
         MemberChange::Add | MemberChange::Replace { .. } => {
             let newcomer = RemoteNode::find(node.name.as_str(), &cluster.addresses, &cluster.keys)?;
-            newcomer.wait(STARTS, &request.events)?;
+            newcomer.wait(FIRST_BOOT_TIMEOUT, &request.events)?;
             newcomer.hold()?;
             Some(newcomer)
         }

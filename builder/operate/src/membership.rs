@@ -1,12 +1,12 @@
-//! Members that leave a running cluster, and members that come to it.
+//! Membership changes in a running cluster.
 //!
-//! A member whose data are gone never comes back as what it was: the cluster would count votes that it
-//! does not remember. It leaves, and its node joins as a new member, first as a learner without a vote.
+//! A member that has lost its data must not return under its old ID, because it would have
+//! forgotten its votes. It is removed, and its node joins as a new member, initially as a learner.
 
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::disarm;
-use crate::leadership::{SETTLE, move_leader, retry_until_settled};
+use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
 use crate::node::{NodeError, RemoteNode, own_directory};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
@@ -18,46 +18,46 @@ use imgbuild_recipe::resolved::{self, MemberNode};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// How long a new member may take to receive the others' data, as long as it answers: 2 GiB over a
-/// slow network onto the slowest card.
-const RECEIVES: Duration = Duration::from_secs(60 * 60);
-/// How often the others are asked whether it has.
-const LOOK: Duration = Duration::from_secs(1);
+/// Maximum time for a responsive learner to catch up: enough for 2 GiB over a slow network onto the
+/// slowest SD card.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+/// Interval between attempts to promote it.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A cluster whose members change.
+/// Changes the members of a cluster.
 #[derive(Clone, Copy)]
 pub(crate) struct Membership<'a> {
     pub(crate) client: &'a EtcdClient,
     pub(crate) addresses: &'a [MemberAddress],
 }
 
-/// A node that is to become a member.
+/// A node that is about to become a member.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JoiningNode<'a> {
-    /// As the recipe has it.
     pub(crate) node: MemberNode<'a>,
     pub(crate) reached: &'a RemoteNode<'a>,
-    /// What it runs as one that joins.
+    /// The system configured to join an existing cluster.
     pub(crate) system: &'a NodeSystem,
-    /// Its own layer as one that founds a cluster, which is what it runs.
+    /// The node layer that it runs now, which is configured to bootstrap a new cluster.
     pub(crate) founding: &'a Tree,
 }
 
 impl Membership<'_> {
-    /// The nodes of a recipe that are members.
+    /// Returns those of `nodes` that are currently members.
     pub(crate) fn members<'n>(
         &self,
         nodes: impl IntoIterator<Item = &'n resolved::Node>,
     ) -> Result<BTreeSet<NodeName>, AnyError> {
-        let listed = self.client.members(&self.spokesman()?)?;
+        let listed = self.client.members(&self.leader_endpoint()?)?;
         let nodes = nodes.into_iter();
         let members = nodes.filter(|node| find(&listed, node).is_some());
         Ok(members.map(|node| node.name.clone()).collect())
     }
 
-    /// Takes a node's member out of the cluster. One that serves stays unless `may_serve`.
+    /// Removes a node's member from the cluster. Refuses to remove a healthy one unless `may_serve`
+    /// is set.
     pub(crate) fn remove(&self, node: &resolved::Node, may_serve: bool) -> Result<(), AnyError> {
-        let listed = self.client.members(&self.spokesman()?)?;
+        let listed = self.client.members(&self.leader_endpoint()?)?;
         let name = &node.name;
         let member = find(&listed, node).ok_or_else(|| no_member(name))?;
         if !member.is_learner {
@@ -87,15 +87,15 @@ impl Membership<'_> {
                 )?;
             }
         }
-        let at = self.spokesman()?;
-        // For some seconds after every change etcd calls the cluster unhealthy.
+        let at = self.leader_endpoint()?;
+        // etcd reports the cluster as unhealthy for a few seconds after every membership change.
         retry_until_settled(|| self.client.remove(&at, member.id))?;
         disarm(self.client, self.addresses)?;
         Ok(())
     }
 
-    /// Has a node join, and waits until it has a vote. Data that it has are kept aside, with `now` in
-    /// their name.
+    /// Adds a node and waits until it is a voting member. Its existing data is moved aside, to a
+    /// name that contains `now`.
     pub(crate) fn add(
         &self,
         newcomer: JoiningNode<'_>,
@@ -103,7 +103,7 @@ impl Membership<'_> {
         events: &Events,
     ) -> Result<(), AnyError> {
         let JoiningNode { node, reached, .. } = newcomer;
-        let at = self.spokesman()?;
+        let at = self.leader_endpoint()?;
         let urls: Vec<String> = peer_urls(node).collect();
         match find(&self.client.members(&at)?, &node) {
             Some(member) if !member.is_learner => {
@@ -111,17 +111,17 @@ impl Membership<'_> {
                 let hint = "`replace` removes it and adds it again as a new member";
                 return Err(Failure::Cluster.error(text).hint(hint));
             }
-            // Of a run that was interrupted, and on its way.
+            // An interrupted run added this learner, and it is catching up.
             Some(learner) if self.answers(node.name.as_str(), learner.id) => {
                 return self.promote(&at, &node, learner.id, events);
             }
-            // The same, but its current data is unknown.
+            // An interrupted run added this learner, but the state of its data is unknown.
             Some(learner) => retry_until_settled(|| self.client.remove(&at, learner.id))?,
             None => {}
         }
         let state = reached.health()?;
-        // systemd starts it again and again. Once it has begun as the new member its data are part of
-        // the cluster's memory, and must not be put aside any more.
+        // Stop etcd first, as systemd keeps restarting it. Once it has started as the new member,
+        // the cluster relies on its data, which must no longer be moved aside.
         reached.stop_etcd()?;
         configure(&newcomer, state.running, events)?;
         retry_until_settled(|| self.client.add_learner(&at, &urls))?;
@@ -131,13 +131,13 @@ impl Membership<'_> {
         let learner = find(&listed, &node);
         let learner = learner.ok_or_else(|| no_member(&node.name))?;
         self.promote(&at, &node, learner.id, events)?;
-        // What only brought the configuration is used no more.
+        // Remove the temporary layer that carried the join configuration.
         let numbers: Vec<u32> = state.generations.keys().copied().collect();
         reached.prune_generations(&numbers)?;
         Ok(())
     }
 
-    /// Gives a learner its vote as soon as it has what the others have.
+    /// Promotes a learner as soon as it has caught up.
     fn promote(
         &self,
         at: &Endpoint,
@@ -156,10 +156,10 @@ impl Membership<'_> {
             if self.answers(node.name.as_str(), learner) {
                 seen = Instant::now();
             }
-            if seen.elapsed() > SETTLE || begun.elapsed() > RECEIVES {
+            if seen.elapsed() > SETTLE_TIMEOUT || begun.elapsed() > CATCH_UP_TIMEOUT {
                 return Err(refused.into());
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
         }
         task.done();
         Ok(())
@@ -172,8 +172,8 @@ impl Membership<'_> {
         matches!(status, Some(Ok((status, _))) if status.id() == member)
     }
 
-    /// A member that can speak for the cluster: the leader.
-    fn spokesman(&self) -> Result<Endpoint, AnyError> {
+    /// Returns the leader's endpoint, provided that the cluster has a quorum.
+    fn leader_endpoint(&self) -> Result<Endpoint, AnyError> {
         let survey = Survey::take(self.client, self.addresses);
         let members = survey.members.iter();
         let leader = members
@@ -195,8 +195,8 @@ fn no_member(node: &NodeName) -> AnyError {
     Failure::Cluster.error(format!("{node} is not a member of the cluster"))
 }
 
-/// Puts a configuration into the running system that has its member join. After its next start the
-/// node has the other one again, which says nothing to a member with data.
+/// Applies the join configuration to the running system. The next boot restores the original one,
+/// which etcd ignores once it has data.
 fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Result<(), NodeError> {
     let (system, reached) = (newcomer.system, newcomer.reached);
     let Some(layer) = system.layers.last() else {
@@ -221,7 +221,7 @@ fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Resul
     Ok(())
 }
 
-/// A node's member, which has no name before its first start.
+/// Finds a node's member by name or peer URL. A member has no name before its first start.
 fn find<'m>(listed: &'m [Member], node: &resolved::Node) -> Option<&'m Member> {
     let urls: Vec<String> = node.member().into_iter().flat_map(peer_urls).collect();
     listed.iter().find(|member| {

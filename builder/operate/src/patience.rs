@@ -1,25 +1,25 @@
-//! Waiting for something outside, and saying so.
+//! Polling with a timeout, and progress for long waits.
 
 use imgbuild_base::{Events, event::Unit};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 /// The delay before the reason for a wait is shown.
-const SILENCE: Duration = Duration::from_secs(3);
-/// How often is looked.
-const LOOK: Duration = Duration::from_secs(1);
+const PROGRESS_DELAY: Duration = Duration::from_secs(3);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What a look found.
+/// The result of one poll.
 pub(crate) enum Waited<T, E> {
-    /// What was waited for, or a reason not to wait.
+    /// Stop waiting and return this value.
     Done(T),
     NotYet(E),
 }
 
-/// Looks until there is something, for at most `patience`, and says within seconds what is waited for.
+/// Polls for up to `patience`, and shows `what` as progress if that takes more than a few seconds.
 ///
 /// # Errors
-/// The last reason when nothing came.
+/// The last error, on timeout.
 pub(crate) fn wait_for<T, E>(
     what: &str,
     patience: Duration,
@@ -32,20 +32,20 @@ pub(crate) fn wait_for<T, E>(
             match look() {
                 Waited::Done(found) => return Ok(found),
                 Waited::NotYet(why) if Instant::now() >= deadline => return Err(why),
-                Waited::NotYet(_) => std::thread::sleep(LOOK),
+                Waited::NotYet(_) => std::thread::sleep(POLL_INTERVAL),
             }
         }
     })
 }
 
-/// Does something that may take long, and says what if it does.
+/// Runs `act`, and shows `what` as progress if it takes more than a few seconds.
 pub(crate) fn told<T>(what: &str, events: &Events, act: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (end, ended) = channel::<()>();
         scope.spawn(move || {
-            if ended.recv_timeout(SILENCE) == Err(RecvTimeoutError::Timeout) {
+            if ended.recv_timeout(PROGRESS_DELAY) == Err(RecvTimeoutError::Timeout) {
                 let task = events.start(what, None, Unit::Items);
-                // Until the other end is dropped. Whether it went well is said by others.
+                // Block until the sender is dropped. The caller reports the outcome.
                 let _ = ended.recv();
                 drop(task);
             }
@@ -63,7 +63,7 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     #[test]
-    fn who_waits_is_told_for_what() {
+    fn only_long_waits_show_progress() {
         let said = Arc::new(Mutex::new(Vec::new()));
         let heard = Arc::clone(&said);
         let events = Events::new(move |event| {
@@ -73,7 +73,7 @@ mod tests {
         });
         assert_eq!(told("short", &events, || 1), 1);
         let look = || Waited::<(), _>::NotYet("off");
-        let waited = wait_for("long", SILENCE + LOOK, &events, look);
+        let waited = wait_for("long", PROGRESS_DELAY + POLL_INTERVAL, &events, look);
         assert_eq!(waited, Err("off"));
         assert_eq!(*said.lock().unwrap(), ["long"]);
     }

@@ -22,7 +22,7 @@ fn rewrite_boot(node: &str) -> String {
     )
 }
 
-/// Refuses changes that a running node cannot make.
+/// Rejects changes to encryption or Secure Boot, which cannot be applied to a running node.
 pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), AnyError> {
     let node = system.node.as_str();
     let (key, remedy) = if system.encrypt.is_on() != has.encryption.is_on() {
@@ -37,7 +37,8 @@ pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), An
     Err(Failure::Recipe.error(text).hint(remedy))
 }
 
-/// Where a node has less protection than its recipe asks for. `NAME` stands for the recipe.
+/// Reports where a node has less protection than its recipe requires. Remedies use `NAME` as a
+/// placeholder for the recipe.
 #[must_use]
 pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     let name = node.name.as_str();

@@ -1,4 +1,4 @@
-//! New certificates, keys or another CA for a running cluster.
+//! Renews the certificates, keys or CA of a running cluster.
 
 use crate::deploy::run::{DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
@@ -12,31 +12,31 @@ use imgbuild_engine::project::request::{Request, RequestSource};
 use imgbuild_engine::project::{boot_keys, epoch};
 use imgbuild_recipe::resolved::PkiAuthority;
 
-/// What is replaced besides certificates.
+/// Options for replacing more than the certificates.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RenewOptions {
-    /// Whether members and clients get other keys.
+    /// Whether members and clients get new keys.
     pub new_keys: bool,
     pub ca: Option<ReplaceCa>,
-    /// Whether the cluster may stand still where every member is needed.
+    /// Whether the cluster may become unavailable if it has no member to spare.
     pub may_interrupt: bool,
 }
 
-/// How far the replacement of the CA may go.
+/// The stage up to which a CA rotation proceeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplaceCa {
-    /// Members trust both CAs, and clients can get files of the new one.
+    /// Members trust both CAs, and client files from the new one become available.
     Begin,
-    /// All clients trust both: members show certificates of the new one.
+    /// Members present certificates from the new CA. All clients must trust both by now.
     Switch,
-    /// All clients have certificates of the new one: the old one is no longer trusted.
+    /// The old CA is no longer trusted. All clients must have new certificates by now.
     Finish,
 }
 
 /// Renews the certificates of a running cluster.
 ///
-/// The lock says how far the replacement of a CA has come. Each step is written there first and then brought
-/// to all members, so that a run that resumes after an interruption begins with the step that was under way.
+/// The lock records the progress of a CA rotation. Each step is written to it before being
+/// deployed, so an interrupted run resumes with the step that was in progress.
 pub fn run(
     source: &RequestSource<'_>,
     options: RenewOptions,
@@ -77,7 +77,7 @@ pub fn run(
         }
         lock = lock.with_keys(keys);
         if matches!(keys.exchange(), Exchange::Offered | Exchange::Settled) {
-            // Nothing is left to be done on the nodes.
+            // These steps change only the lock.
             put_text(&project.lock_path()?, &lock.to_text()?)?;
             continue;
         }
@@ -101,8 +101,8 @@ pub fn run(
     Ok(())
 }
 
-/// Replaces the key that signs what nodes start, in two deploys: see `deploy::boot_chain`. The lock says that
-/// this is under way, so that an interrupted run is continued.
+/// Replaces the Secure Boot signing key in two deploys; see `deploy::boot_chain`. The lock records
+/// the rotation, so that an interrupted run can be resumed.
 pub fn boot_key(
     source: &RequestSource<'_>,
     may_interrupt: bool,
@@ -141,8 +141,8 @@ pub fn boot_key(
     Ok(())
 }
 
-/// How far it goes in this run. Where clients cannot have files of the new CA yet, members do not switch to
-/// it, whatever is asked for.
+/// Returns the stage to reach in this run. Members never switch to the new CA before clients have
+/// had a chance to get its files.
 fn goal(ca: ReplaceCa, begun: Exchange) -> Exchange {
     match (begun, ca) {
         (Exchange::Settled | Exchange::Introduced, _) => Exchange::Offered,
@@ -153,8 +153,8 @@ fn goal(ca: ReplaceCa, begun: Exchange) -> Exchange {
     }
 }
 
-/// Brings all nodes to what a lock says. It is written just before the first node changes: if something fails
-/// before, it still says what the nodes have.
+/// Deploys a lock to all nodes. The lock is written just before the first node changes, so after an
+/// earlier failure it still matches the nodes.
 fn deploy(
     source: &RequestSource<'_>,
     options: DeployOptions,
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_do_not_switch_before_clients_can_have_files() {
+    fn rotation_pauses_before_switching_to_the_new_ca() {
         for ca in [ReplaceCa::Begin, ReplaceCa::Switch, ReplaceCa::Finish] {
             assert_eq!(goal(ca, Exchange::Settled), Exchange::Offered, "{ca:?}");
             assert_eq!(goal(ca, Exchange::Introduced), Exchange::Offered, "{ca:?}");

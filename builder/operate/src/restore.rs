@@ -1,16 +1,16 @@
-//! A cluster created again of a snapshot.
+//! Recreates a cluster from a snapshot.
 //!
-//! Every node gets the snapshot and makes its member's data of it beside those that it has. Only when
-//! all have done so do all stop, and begin with the new ones: until then the cluster is what it was.
-//! The new one has its own identity, so that a node that missed it does not mix with it, and higher
-//! revisions, so that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
+//! Every member first restores the snapshot next to its current data, which leaves the cluster
+//! unchanged. Only when all have succeeded do they stop and restart with the restored data. The new
+//! cluster has a new ID, so a node that missed the restore cannot join it, and higher revisions, so
+//! that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
 
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::disarm_restored;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::settles;
-use crate::node::{NodeError, RemoteNode, RestoreSpec, STARTS};
+use crate::node::{NodeError, RemoteNode, RestoreSpec, FIRST_BOOT_TIMEOUT};
 use crate::snapshot::{self, OpenSnapshot};
 use crate::stage::Report;
 use crate::survey::Survey;
@@ -24,20 +24,20 @@ use imgbuild_recipe::resolved::MemberNode;
 use std::io::Seek as _;
 use std::path::{Path, PathBuf};
 
-/// More than any cluster writes between a snapshot and its loss.
+/// Revision bump: more than any cluster writes between a snapshot and its loss.
 const MORE_REVISIONS: u64 = 1_000_000_000;
 
-/// Where the data come from.
+/// The source of the restored data.
 pub enum RestoreSource<'a> {
     Snapshot(OpenSnapshot),
-    /// The only member that is left. Its data are saved to a file, which this opens.
+    /// The only surviving member. Its data is saved to a file, which this function opens.
     Survivor(&'a dyn Fn(&Path) -> Result<OpenSnapshot, AnyError>),
 }
 
-/// The name of the file with the data of the only member that is left.
+/// File name for the surviving member's snapshot.
 const SURVIVOR: &str = "survivor";
 
-/// Makes all members of a request's recipe a new cluster with a snapshot's data.
+/// Restores all members of the request's recipe from a snapshot, as a new cluster.
 pub fn run(
     request: &Request,
     source: RestoreSource<'_>,
@@ -54,8 +54,8 @@ pub fn run(
     Ok(())
 }
 
-/// The file with the data of the only member that is left. It is kept: should something fail on the way, it
-/// may be all that there is.
+/// Saves the surviving member's data and returns the path. The file is kept, because it may be the
+/// only copy if the restore fails.
 fn survivor(
     request: &Request,
     cluster: &ClusterAccess,
@@ -77,8 +77,8 @@ fn survivor(
     Ok(file)
 }
 
-/// Replaces the data of all nodes; those that they had are kept aside. Before the last node has made its data
-/// nothing has changed.
+/// Replaces the data on all members, and moves the old data aside. Nothing changes until every
+/// member has restored the snapshot.
 fn restore(
     request: &Request,
     cluster: &ClusterAccess,
@@ -110,7 +110,7 @@ fn restore(
     let mut nodes = Vec::new();
     for node in recipe.members() {
         let reached = RemoteNode::find(node.node.name.as_str(), addresses, keys)?;
-        reached.wait(STARTS, events)?;
+        reached.wait(FIRST_BOOT_TIMEOUT, events)?;
         reached.hold()?;
         let dirs: Vec<&TreePath> = directories(node.etcd).collect();
         nodes.push((node, reached, dirs));
@@ -169,13 +169,14 @@ fn restore(
         let hint = "`imgbuild status` shows what is missing";
         return Err(Failure::Cluster.error(text).hint(hint));
     }
-    // The snapshot has the alarms of its time, of members that are no more.
+    // The snapshot may contain alarms of members that no longer exist.
     disarm_restored(client, &addresses.members)?;
     task.done();
     Ok(())
 }
 
-/// What makes a node's data of the snapshot that it finds in its data directory. No word has a blank.
+/// Builds the command that restores the snapshot in a node's data directory. No argument contains a
+/// space.
 fn command(recipe: &Recipe, node: MemberNode<'_>, mark: u32) -> String {
     let data = node.etcd.data_dir.absolute();
     let restored = format!("{data}/restored-{mark}");
@@ -197,7 +198,7 @@ fn command(recipe: &Recipe, node: MemberNode<'_>, mark: u32) -> String {
         format!("--bump-revision={MORE_REVISIONS}"),
         "--mark-compacted".to_owned(),
     ];
-    // In whichever of the member's directories it is.
+    // The WAL may be in any of the member's directories.
     let dirs = directories(node.etcd).map(TreePath::absolute);
     let log = log_dir(node.etcd).and_then(|log| {
         let mut addresses = dirs.filter_map(|dir| {
@@ -215,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_log_is_made_where_etcd_will_look_for_it() {
+    fn restores_the_wal_to_its_configured_directory() {
         let command = |etcd: &str| {
             let text = format!(
                 "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[etcd]\n{etcd}\n[network]\n\

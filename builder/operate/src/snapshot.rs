@@ -1,7 +1,7 @@
-//! A cluster's data in a file, as `etcdutl snapshot restore` takes it.
+//! Snapshot files, in the format that `etcdutl snapshot restore` reads.
 //!
-//! The file is a member's database with its SHA-256 behind it. It has every key of the cluster, so
-//! it is written for its owner's eyes only, and only when it is complete does it get its name.
+//! A snapshot is a member's database followed by its SHA-256. It contains every key of the cluster,
+//! so only its owner may read it. It gets its final name only once it is complete.
 
 use crate::api::{Endpoint, EtcdClient};
 use crate::survey::{MemberRole, Survey};
@@ -14,26 +14,25 @@ use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-/// A snapshot that was written and checked.
+/// A snapshot that has been written and verified.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub member: String,
-    /// The revision that it has at least; nothing when there was no quorum to ask.
+    /// A lower bound for the snapshot's revision, or `None` if the cluster had no quorum.
     pub revision: Option<u64>,
-    /// Its length, before it was encrypted.
+    /// Size in bytes, before encryption.
     pub size: u64,
     /// SHA-256 of the database.
     pub sha256: Digest,
 }
 
-/// Length of the digest behind the database.
+/// Length of the digest that follows the database.
 const DIGEST: usize = 32;
 
-/// Writes a snapshot to `file`, which must not be there, encrypted where there are `recipients`.
+/// Writes a snapshot to `file`, which must not exist, and encrypts it if there are `recipients`.
 ///
-/// It is taken from a follower, so that the leader is not kept from its work, and only after that
-/// has caught up with everything acknowledged before.
-/// Nothing is left of an incomplete one.
+/// It is taken from a follower to spare the leader, after that follower has applied all
+/// acknowledged writes. An incomplete file is removed.
 pub fn save(
     client: &EtcdClient,
     survey: &Survey,
@@ -72,7 +71,7 @@ pub fn save(
             receive(client, at, &mut written, events, &broken)?;
             check(&mut written).map_err(broken)?
         }
-        // Nothing plain touches the disk: it is checked on its way.
+        // Verify while streaming, so that no plaintext reaches the disk.
         Some(recipients) => {
             let sealed = recipients.seal(&mut written);
             let sealed = sealed.map_err(|error| Failure::Storage.error(with_causes(&error)))?;
@@ -98,20 +97,20 @@ pub fn save(
     })
 }
 
-/// Where the file is until it is complete: next to its final place.
+/// Returns the temporary path of an incomplete snapshot, in the same directory.
 fn partial_path(file: &Path) -> PathBuf {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     file.with_file_name(format!(".{name}.partial"))
 }
 
-/// Whom to ask: a follower before the leader, and either before one that is cut off; of several, the one
-/// that has most.
+/// Picks the member to take the snapshot from: preferably a follower, then the leader, then one
+/// without a leader. Ties go to the highest raft index.
 fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
     let rank = |role| match role {
         MemberRole::Follower => 0,
         MemberRole::Leader => 1,
         MemberRole::Lost => 2,
-        // It may be far behind.
+        // A learner may be far behind.
         MemberRole::Learner => 3,
     };
     let answering = survey.members.iter().filter_map(|member| {
@@ -151,7 +150,7 @@ fn receive(
     Ok(())
 }
 
-/// Passes a snapshot on, and compares the database with the digest behind it.
+/// Forwards a snapshot to a writer while verifying its trailing digest.
 struct VerifyingReader<W> {
     to: W,
     database: Hasher,
@@ -170,7 +169,7 @@ impl<W: Write> VerifyingReader<W> {
         }
     }
 
-    /// The writer, and the snapshot's length with the digest of its database where they go together.
+    /// Returns the writer and, if the digest matches, the snapshot's length and digest.
     fn finish(self) -> (W, Option<(u64, Digest)>) {
         let digest = self.database.finish();
         let right = self.last == digest.as_bytes();
@@ -194,8 +193,7 @@ impl<W: Write> Write for VerifyingReader<W> {
     }
 }
 
-/// Reads the file back and compares it with the digest behind the database. Returns its length and
-/// that digest, or nothing when they do not go together.
+/// Verifies a snapshot file. Returns its length and digest, or `None` if the digest does not match.
 pub(crate) fn check(file: &mut (impl Read + Seek)) -> io::Result<Option<(u64, Digest)>> {
     let size = file.seek(SeekFrom::End(0))?;
     file.rewind()?;
@@ -213,15 +211,15 @@ pub(crate) fn check(file: &mut (impl Read + Seek)) -> io::Result<Option<(u64, Di
 /// A snapshot that can be restored.
 #[derive(Debug)]
 pub struct OpenSnapshot {
-    /// The file, as it was given.
+    /// The path as the user gave it.
     pub path: PathBuf,
-    /// Its content, decrypted where it was encrypted.
+    /// The content, decrypted if necessary.
     pub(crate) content: File,
 }
 
 impl OpenSnapshot {
-    /// Opens a snapshot's file; one that is encrypted, with a key of `identities`. What was encrypted gets
-    /// no name on this machine's disk.
+    /// Opens a snapshot, and decrypts it with `identities` if necessary. The plaintext goes to an
+    /// unnamed temporary file.
     pub fn open(
         path: &Path,
         identities: &[IdentityFile],
@@ -270,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_is_checked_on_its_way() {
+    fn verifies_a_snapshot_while_streaming() {
         let database = vec![7; 100_000];
         let digest = *Digest::of(&database).as_bytes();
         let whole = [&database[..], &digest].concat();

@@ -1,4 +1,4 @@
-//! What operations report while they work: each result as soon as it is there.
+//! Intermediate results that operations report as they become available.
 
 use crate::deploy::Effect;
 use crate::snapshot::Snapshot;
@@ -13,29 +13,29 @@ use std::time::Duration;
 /// A finished part of an operation.
 #[derive(Clone, Copy, Debug)]
 pub enum Stage<'a> {
-    /// The cluster's data are in this file.
+    /// A snapshot was saved to this file.
     Saved(&'a Path, &'a Snapshot),
     /// The lock was written, or compared in a dry run.
     Locked(&'a LockReport),
-    /// What the nodes need. Nothing has changed yet.
+    /// The plan for each node. Nothing has changed yet.
     Planned(&'a [NodeReport]),
-    /// So many nodes were changed.
+    /// The number of nodes that were changed.
     Updated(usize),
-    /// The nodes of this request are done, or were only looked at in a dry run.
+    /// The request's nodes have been deployed, or only inspected in a dry run.
     Deployed(&'a Request, &'a DeployReport),
-    /// The replacement of the CA has come so far.
+    /// The CA rotation has reached this stage.
     CaReplaced(Exchange),
 }
 
-/// Takes each stage when it is finished.
+/// A callback for finished stages.
 pub type Report<'a> = &'a dyn Fn(Stage<'_>);
 
 #[derive(Clone, Debug)]
 pub struct DeployReport {
     pub dry_run: bool,
-    /// In the order of the recipe.
+    /// In recipe order.
     pub nodes: Vec<NodeReport>,
-    /// Files that changed, and of which machines elsewhere need new copies.
+    /// Changed files that must be copied to client machines again.
     pub copies: Vec<ClientCopies>,
 }
 
@@ -45,10 +45,10 @@ pub struct NodeReport {
     pub effect: Effect,
     /// `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`), and paths of the node's own files.
     pub changes: Vec<String>,
-    /// How much is to be sent.
+    /// Bytes to upload.
     pub size: ByteSize,
-    /// The one that runs.
+    /// The running generation.
     pub generation: u32,
-    /// How long it took, if anything was done.
+    /// Duration of the deploy, or `None` if the node was not changed.
     pub took: Option<Duration>,
 }

@@ -6,53 +6,50 @@ use crate::api::{
 };
 use imgbuild_cluster::Quorum;
 
-/// How a cluster is.
+/// The observed state of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
-    /// Its members, and slots for missing ones: first those that were asked, in their order.
+    /// The queried members in order, followed by any that only the member list names.
     pub members: Vec<SurveyedMember>,
-    /// The member that most of those who answer follow.
+    /// The leader of the latest term that any responding member reports.
     pub leader: Option<MemberId>,
     pub alarms: Vec<Alarm>,
 }
 
-/// A member as it was seen.
+/// The observed state of one member.
 #[derive(Clone, Debug)]
 pub struct SurveyedMember {
-    /// Its name, or its endpoint where it has none.
+    /// The member's name, or its endpoint if it has none.
     pub name: String,
-    /// Where it was asked; nothing for one that only the others know of.
+    /// The queried endpoint, or `None` for a member that only the member list names.
     pub endpoint: Option<Endpoint>,
-    /// As the cluster lists it; nothing when it does not, or no member answered.
+    /// The entry in the member list, or `None` if it is not listed or no member responded.
     pub listed: Option<Member>,
-    /// What it answered, or why it did not.
+    /// The response, or the reason why there was none.
     pub answer: Result<MemberStatus, String>,
 }
 
-/// What a member answered.
+/// A member's response to a survey.
 #[derive(Clone, Debug)]
 pub struct MemberStatus {
     pub status: EndpointStatus,
     pub connection: ConnectionInfo,
-    /// By how many seconds its clock is ahead of this machine's.
+    /// Seconds by which the member's clock is ahead of ours.
     pub clock_ahead: Option<i64>,
 }
 
-/// What a member is to its cluster.
+/// A member's raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberRole {
-    /// All writes go through it.
     Leader,
-    /// It follows the leader and votes.
     Follower,
-    /// It follows the leader and has no vote.
+    /// Follows the leader without voting.
     Learner,
-    /// It knows no leader.
+    /// Has no leader.
     Lost,
 }
 
 impl MemberRole {
-    /// The word for it.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -65,7 +62,6 @@ impl MemberRole {
 }
 
 impl MemberStatus {
-    /// What the member is to its cluster.
     #[must_use]
     pub fn role(&self) -> MemberRole {
         match self.status.leader() {
@@ -78,20 +74,20 @@ impl MemberStatus {
 }
 
 impl SurveyedMember {
-    /// Whether it counts for a quorum now.
+    /// Whether the member currently counts towards the quorum.
     #[must_use]
     pub fn serves(&self) -> bool {
         self.role()
             .is_some_and(|role| matches!(role, MemberRole::Leader | MemberRole::Follower))
     }
 
-    /// What it is to its cluster, if it answers.
+    /// Returns the member's role, if it responded.
     #[must_use]
     pub fn role(&self) -> Option<MemberRole> {
         self.answer.as_ref().ok().map(MemberStatus::role)
     }
 
-    /// Its number, if it is known.
+    /// Returns the member's ID, if known.
     #[must_use]
     pub fn id(&self) -> Option<MemberId> {
         let answered = self.answer.as_ref().ok().map(|answer| answer.status.id());
@@ -100,7 +96,7 @@ impl SurveyedMember {
 }
 
 impl Survey {
-    /// Asks the members at `addresses`, all at once.
+    /// Queries the members at `addresses` in parallel.
     #[must_use]
     pub fn take(client: &EtcdClient, addresses: &[MemberAddress]) -> Self {
         let answers: Vec<_> = std::thread::scope(|scope| {
@@ -112,11 +108,11 @@ impl Survey {
                 .collect()
         });
         let leader = leader(answers.iter().flatten());
-        let (list, alarms) = match spokesman(addresses, &answers, leader) {
+        let (list, alarms) = match preferred_endpoint(addresses, &answers, leader) {
             None => Default::default(),
             Some(at) => (
                 client.members(at).unwrap_or_default(),
-                // Without a leader there is nobody to tell.
+                // Listing alarms needs a leader.
                 leader
                     .and_then(|_| client.alarms(at).ok())
                     .unwrap_or_default(),
@@ -129,13 +125,13 @@ impl Survey {
         }
     }
 
-    /// The member with this number.
+    /// Finds a member by ID.
     #[must_use]
     pub fn member(&self, id: MemberId) -> Option<&SurveyedMember> {
         self.members.iter().find(|member| member.id() == Some(id))
     }
 
-    /// The name of the member with this number, or else the number.
+    /// Returns the name of the member with this ID, or the ID itself if there is none.
     #[must_use]
     pub fn name_of(&self, id: MemberId) -> String {
         match self.member(id) {
@@ -145,7 +141,7 @@ impl Survey {
         }
     }
 
-    /// The members that have a vote.
+    /// Returns the voting members.
     pub fn voters(&self) -> impl Iterator<Item = &SurveyedMember> {
         let has_vote = |member: &&SurveyedMember| {
             let listed = member.listed.as_ref();
@@ -154,8 +150,8 @@ impl Survey {
         self.members.iter().filter(has_vote)
     }
 
-    /// How many more members may fail before nothing can be written any more; nothing when that is
-    /// so already.
+    /// Returns how many more members can fail without losing the quorum, or `None` if it is already
+    /// lost.
     #[must_use]
     pub fn spare(&self) -> Option<usize> {
         let quorum = Quorum::of(self.voters().count()).majority();
@@ -181,8 +177,8 @@ fn leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<MemberI
     known.max().map(|(_, leader)| leader)
 }
 
-/// The member to query about the others: the leader, or else any that answers.
-fn spokesman<'a>(
+/// Picks the member to query for the member list: the leader, or else any that responds.
+fn preferred_endpoint<'a>(
     addresses: &'a [MemberAddress],
     answers: &[Result<MemberStatus, String>],
     leader: Option<MemberId>,

@@ -1,14 +1,14 @@
-//! What an operation leaves behind when it ends here and now. On interruption the user is told, and the cluster
-//! does not wait for it.
+//! Tracks the state of the running operation, so that an interruption can report it and release the
+//! maintenance lock.
 
 use std::sync::mpsc::channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// The longest wait after Ctrl-C.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// Maximum time for releasing the lock after Ctrl-C.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What gives back a lock that others would wait for.
+/// A callback that releases the maintenance lock.
 type ReleaseLockFn = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ fn with<T>(act: impl FnOnce(&mut Option<Left>) -> T) -> T {
     act(&mut LEFT.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// An operation under way, of which there is one at a time; dropped, it has ended by itself.
+/// A guard for the operation in progress. There is at most one, and dropping it marks a normal end.
 #[derive(Debug)]
 pub(crate) struct Unfinished(());
 
@@ -34,12 +34,12 @@ impl Unfinished {
         Self(())
     }
 
-    /// Says how things are if the operation ends now: a sentence without its end.
+    /// Sets the clause that describes the current state if the operation is interrupted.
     pub(crate) fn now(&self, how: impl Into<String>) {
         with(|left| left.get_or_insert_default().now = Some(how.into()));
     }
 
-    /// Says that a node needs nothing more.
+    /// Marks a node as finished.
     pub(crate) fn done(&self, node: &str) {
         with(|left| {
             let left = left.get_or_insert_default();
@@ -55,7 +55,7 @@ impl Drop for Unfinished {
     }
 }
 
-/// Has something given back if the operation is interrupted.
+/// Registers a callback to run if the operation is interrupted.
 pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
     with(|left| {
         if let Some(left) = left {
@@ -64,7 +64,8 @@ pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
     });
 }
 
-/// Ends the operation under way, if there is one, and says what it leaves. The process has to end, too.
+/// Aborts the operation in progress, if any, and describes the state that it leaves. The process
+/// must exit afterwards.
 #[must_use]
 pub fn end() -> Option<String> {
     let left = with(Option::take)?;
@@ -75,7 +76,7 @@ pub fn end() -> Option<String> {
             // The receiver may be gone.
             let _ = done.send(());
         });
-        let _ = is_done.recv_timeout(PATIENCE);
+        let _ = is_done.recv_timeout(RELEASE_TIMEOUT);
     }
     let done = match left.done.as_slice() {
         [] => None,
@@ -96,7 +97,7 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
 
     #[test]
-    fn whoever_interrupts_is_told_what_is_left() {
+    fn interruption_reports_progress_and_releases_the_lock() {
         assert_eq!(end(), None);
         let unfinished = Unfinished::begin();
         assert_eq!(end().as_deref(), Some("nothing has changed"));

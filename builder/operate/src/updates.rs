@@ -1,6 +1,6 @@
 //! Shows and pauses the nodes' automatic updates.
 //!
-//! Nodes and this agree on keys in the cluster; `overlays/updates/update` describes them.
+//! The nodes coordinate through keys in the cluster, which `overlays/updates/update` describes.
 
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient};
@@ -12,23 +12,23 @@ const PREFIX: &str = "imgbuild/updates/";
 const HOLD: &str = "imgbuild/updates/hold";
 const BAD: &str = "imgbuild/updates/bad/";
 
-/// How updates stand in a cluster.
+/// The state of a cluster's automatic updates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpdateStatus {
-    /// Why no node is to change anything, if so.
+    /// The reason why updates are paused, if they are.
     pub held: Option<String>,
-    /// Members that are down, or about to be.
+    /// The holder of the maintenance lock, if any.
     pub turn: Option<String>,
-    /// Releases that were rolled back, with the node that did so.
+    /// Releases that were rolled back, with the node that rolled each back.
     pub bad: BTreeMap<String, String>,
     /// The last action of each node.
     pub nodes: BTreeMap<String, UpdateReport>,
 }
 
-/// What a node said.
+/// A node's last status message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateReport {
-    /// When, by its clock.
+    /// According to the node's clock.
     pub at: Epoch,
     pub what: String,
 }
@@ -42,7 +42,7 @@ impl UpdateReport {
     }
 }
 
-/// Asks how updates stand.
+/// Reads the state of automatic updates from the cluster.
 pub fn status(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<UpdateStatus, ApiError> {
     let values = first(addresses, |at| client.values(at, PREFIX))?;
     Ok(read(values))
@@ -74,12 +74,12 @@ fn read(values: BTreeMap<String, String>) -> UpdateStatus {
     updates
 }
 
-/// Has no node change anything until [`release`]. One that is restarting goes on.
+/// Pauses updates until [`release`] is called. A node that is already rebooting continues.
 pub fn hold(client: &EtcdClient, addresses: &[MemberAddress], why: &str) -> Result<(), ApiError> {
     first(addresses, |at| client.put(at, HOLD, why))
 }
 
-/// Lets nodes resume, and retry releases that were rolled back.
+/// Resumes updates, and allows releases that were rolled back to be tried again.
 pub fn release(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<(), ApiError> {
     first(addresses, |at| client.delete(at, HOLD))?;
     first(addresses, |at| client.delete(at, BAD))
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nodes_say_is_read() {
+    fn parses_the_update_keys() {
         let said = [
             ("hold", "holidays"),
             ("turn", "e1"),

@@ -1,4 +1,4 @@
-//! Another version of etcd for a running cluster.
+//! Changes the etcd version of a running cluster.
 
 use crate::addresses::{Addresses, check_members};
 use crate::backup;
@@ -21,17 +21,17 @@ use std::path::PathBuf;
 #[derive(Clone, Debug)]
 pub struct UpgradeOptions {
     pub version: EtcdVersion,
-    /// Whether it may be one minor version older than what runs.
+    /// Whether the version may be one minor version older than the running one.
     pub may_downgrade: bool,
-    /// Whether the cluster may stand still where every member is needed.
+    /// Whether the cluster may become unavailable if it has no member to spare.
     pub may_interrupt: bool,
-    /// The keys that may sign Debian's archive, instead of its own.
+    /// A keyring for verifying Debian's archive, instead of the built-in one.
     pub keyring: Option<PathBuf>,
-    /// Whether the lock is only compared, and no node changes.
+    /// Whether to only show the lock's changes, without changing any node.
     pub dry_run: bool,
 }
 
-/// Has recipe, lock and nodes get another version of etcd. The data are saved first.
+/// Changes the etcd version in the recipe, in the lock and on the nodes, after saving a snapshot.
 pub fn run(
     source: &RequestSource<'_>,
     options: UpgradeOptions,
@@ -78,7 +78,8 @@ pub fn run(
     if is_downgrade {
         downgrade::prepare(&client, &addresses, version, source.events)?;
     }
-    // If something fails before, recipe and lock still say what the nodes have.
+    // Write them only now, so that after an earlier failure the recipe and the lock still match the
+    // nodes.
     let is_written = Cell::new(false);
     let record = || {
         new.write()?;
@@ -106,7 +107,7 @@ pub fn run(
     done
 }
 
-/// Tells which file sets the version for other clusters as well, if one does: it stays.
+/// Warns if the version came from a base recipe, which is left unchanged for other clusters.
 fn warn_of_others(before: &Project, events: &Events) {
     let (own, place) = (before.file_name(), before.places().get("etcd.version"));
     if let Some(place) = place.filter(|place| place.file != own) {

@@ -15,24 +15,24 @@ use rcgen::{
     Issuer, KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
 };
 
-/// The longest common name (RFC 5280 A.1, `ub-common-name`), in characters.
+/// Maximum length of a common name in characters (RFC 5280 A.1, `ub-common-name`).
 const COMMON_NAME_MAX: usize = 64;
 
-/// Seconds of a day.
+/// Seconds per day.
 const DAY: u64 = 86_400;
 
-/// A certificate and the private key it is for.
+/// A certificate and its private key.
 pub struct Issued {
     pub certificate: Certificate,
-    /// The certificates between it and the root, nearest first: none,
-    /// unless the authority was brought and is itself vouched for by another.
+    /// Intermediate certificates, nearest first. Empty unless the CA is user-supplied and is itself
+    /// signed by another CA.
     pub chain: Vec<Certificate>,
-    /// The key, PKCS #8 PEM.
+    /// The private key as PKCS #8 PEM.
     pub key: PrivateText,
 }
 
 impl Issued {
-    /// The PEM file to show to others: the certificate, then its chain.
+    /// Returns the PEM file to present to peers: the certificate followed by its chain.
     #[must_use]
     pub fn pem(&self) -> String {
         let all = std::iter::once(&self.certificate).chain(&self.chain);
@@ -53,21 +53,21 @@ pub enum IssueError {
     )]
     OutsideAuthority {
         name: String,
-        /// Start of the wanted validity.
+        /// Start of the requested validity period.
         leaf_from: Epoch,
-        /// End of the wanted validity.
+        /// End of the requested validity period.
         leaf_until: Epoch,
-        /// Start of the authority's.
+        /// Start of the CA's validity period.
         from: Epoch,
-        /// End of the authority's.
+        /// End of the CA's validity period.
         until: Epoch,
     },
-    /// The authority's own certificate, or one above it, excludes what it would sign.
+    /// A constraint in the CA's certificate or its chain forbids this certificate.
     #[error(transparent)]
     Limit(#[from] LimitError),
     #[error(transparent)]
     Key(#[from] PrivateKeyError),
-    /// The certificate writer's own output cannot be read back.
+    /// The generated certificate cannot be parsed.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
     #[error("the certificate for {0:?} cannot be encoded: {1}")]
@@ -96,13 +96,13 @@ impl Classified for IssueError {
     }
 }
 
-/// A certificate authority: its certificate and the key that signs. The key leaves it only
-/// through [`Authority::expose_key`].
+/// A certificate authority: its certificate and signing key. The key is only accessible through
+/// [`Authority::expose_key`].
 pub struct Authority {
     certificate: Certificate,
-    /// What those that it issues to have to show besides their own certificate.
+    /// The chain that must be presented along with each issued certificate.
     chain: Vec<Certificate>,
-    /// Those above it, nearest first, as far as they are known.
+    /// The known parent CAs, nearest first.
     above: Vec<Certificate>,
     key_id: Vec<u8>,
     issuer: Issuer<'static, KeyPair>,
@@ -110,12 +110,12 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// The authority that `secret` gives for `spec`: self-signed, for signing leaf
-    /// certificates only (path length 0). With the same secret and label, a later validity
-    /// gives a new certificate for the same key, so that what it signed before stays trusted.
+    /// Derives a self-signed CA from `secret` that can only sign leaf certificates (path length 0).
+    /// The same secret and label with a later validity period give a new certificate for the same
+    /// key, so existing certificates stay trusted.
     ///
     /// # Errors
-    /// [`IssueError`] when the certificate cannot be encoded.
+    /// Returns [`IssueError`] if the certificate cannot be encoded.
     pub fn derive(secret: &ClusterSecret, spec: &AuthoritySpec) -> Result<Self, IssueError> {
         let name = check_common_name(&spec.common_name)?;
         let label = generation(&spec.label, spec.generation);
@@ -152,31 +152,31 @@ impl Authority {
         })
     }
 
-    /// Its certificate, which everyone who trusts it needs.
+    /// Returns the CA certificate.
     #[must_use]
     pub const fn certificate(&self) -> &Certificate {
         &self.certificate
     }
 
-    /// The authorities that vouch for it, nearest first, as far as the user has brought them. OpenSSL, and
-    /// with it Python, trusts no certificate unless it has all of them, up to a self-signed one.
+    /// Returns the parent CAs supplied by the user, nearest first. OpenSSL, and therefore Python,
+    /// only trusts a certificate if it has the full chain up to a self-signed root.
     #[must_use]
     pub fn above(&self) -> &[Certificate] {
         &self.above
     }
 
-    /// Whether a self-signed certificate is at its end, or above it.
+    /// Whether the chain ends in a self-signed certificate.
     #[must_use]
     pub fn has_root(&self) -> bool {
         let last = self.above.last().unwrap_or(&self.certificate);
         last.is_self_issued()
     }
 
-    /// Its private key as PKCS #8 PEM, for handing the authority to other tools. It belongs in
-    /// no image.
+    /// Exports the private key as PKCS #8 PEM, for use with other tools. It must never be put in an
+    /// image.
     ///
     /// # Errors
-    /// [`PrivateKeyError::Encoding`] when it cannot be encoded.
+    /// Returns [`PrivateKeyError::Encoding`] if the key cannot be encoded.
     pub fn expose_key(&self) -> Result<PrivateText, PrivateKeyError> {
         self.issuer.key().to_pem()
     }
@@ -184,7 +184,7 @@ impl Authority {
     /// Derives a key from `secret` and issues the certificate that `spec` describes.
     ///
     /// # Errors
-    /// [`IssueError`] when a name is unfit or the validity leaves the authority's own.
+    /// Returns [`IssueError`] if a name is invalid or the validity period exceeds the CA's.
     pub fn issue(&self, secret: &ClusterSecret, spec: &LeafSpec) -> Result<Issued, IssueError> {
         let name = check_common_name(&spec.common_name)?;
         self.limits.check(&spec.names, spec.usage)?;
@@ -217,7 +217,7 @@ impl Authority {
             })
             .collect::<Result<_, _>>()?;
         params.is_ca = IsCa::ExplicitNoCa;
-        // RFC 8813 3: a key that only signs must not claim to encipher keys.
+        // RFC 8813 3: signing-only keys must not claim key encipherment.
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         if spec.kind.enciphers() {
             params.key_usages.push(KeyUsagePurpose::KeyEncipherment);
@@ -274,7 +274,7 @@ pub(crate) fn key_identifier(public: &[u8]) -> Vec<u8> {
     imgbuild_base::Digest::of(public).as_bytes()[..20].to_vec()
 }
 
-/// Sets what follows from the rest: key identifiers, validity, and the serial number.
+/// Fills in the derived fields: key identifiers, validity and serial number.
 fn finish(params: &mut CertificateParams, key_id: &[u8], content: &CertificateContent<'_>) {
     params.not_before = date(content.validity.not_before());
     params.not_after = date(content.validity.not_after());

@@ -1,8 +1,9 @@
-//! A cluster's own keys for Secure Boot: the platform key (PK and KEK), which decides what the firmware trusts,
-//! and the signing key (db), which signs all that runs.
+//! A cluster's custom Secure Boot keys: the platform key (PK and KEK), which controls what the
+//! firmware trusts, and the signing key (db), which signs all code that runs.
 //!
-//! Signatures are deterministic, so a recorded one can stand in for its private key. That is how a release is
-//! made without the platform key, and rebuilt bit for bit without any key.
+//! Signatures are deterministic, so a recorded signature can be reused instead of signing again.
+//! This allows building a release without the platform key, and rebuilding it bit for bit without
+//! any key.
 
 use crate::authority::key_identifier;
 use crate::certificate::read;
@@ -33,7 +34,7 @@ struct BootKey {
 pub struct BootKeys {
     platform: BootKey,
     signing: BootKey,
-    /// The signatures that were read, and those that were made.
+    /// Signatures loaded from a file or created so far.
     recorded: Mutex<BTreeSet<Vec<u8>>>,
 }
 
@@ -52,7 +53,8 @@ fn signing_name(replaced: u32) -> String {
 }
 
 impl BootKey {
-    /// Firmware and nodes recognise the certificate by its bytes: nothing in it may ever change.
+    /// Derives a key and its certificate. Firmware and nodes match the certificate byte for byte,
+    /// so its content must never change.
     fn derive(secret: &ClusterSecret, cluster: &ClusterName, name: &str) -> Result<Self, AnyError> {
         let label = KeyLabel::new(["secure-boot", name]);
         let key = KeyPair::derive(secret, &label, KeyKind::Rsa2048).map_err(unusable)?;
@@ -99,7 +101,7 @@ impl BootKeys {
     /// 1 January 2020.
     pub const VALID_FROM: Epoch = Epoch::from_u32(1_577_836_800);
 
-    /// The keys of a cluster whose signing key was `replaced` so many times.
+    /// Derives the keys of a cluster whose signing key has been rotated `replaced` times.
     pub fn derive(
         secret: &ClusterSecret,
         cluster: &ClusterName,
@@ -109,7 +111,7 @@ impl BootKeys {
         Self::with(secret, cluster, BootKey::derive(secret, cluster, &name)?)
     }
 
-    /// The same with the user's own signing key; both texts are PEM.
+    /// Like [`Self::derive`], but with a user-supplied signing key. Both arguments are PEM.
     pub fn bring(
         secret: &ClusterSecret,
         cluster: &ClusterName,
@@ -132,7 +134,7 @@ impl BootKeys {
         })
     }
 
-    /// Reads what [`Self::public_pem`] or [`Self::signing_pem`] has written.
+    /// Parses the output of [`Self::public_pem`] or [`Self::signing_pem`].
     pub fn parse(text: &str) -> Result<Self, AnyError> {
         let certificates = Certificate::parse_all(text).unwrap_or_default();
         let Ok([signing, platform]) = <[Certificate; 2]>::try_from(certificates) else {
@@ -150,7 +152,7 @@ impl BootKeys {
         })
     }
 
-    /// Both certificates, and all signatures so far.
+    /// Returns both certificates and all recorded signatures as PEM.
     pub fn public_pem(&self) -> String {
         let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
         let mut text = [self.certificate().pem(), self.platform_certificate().pem()].concat();
@@ -160,7 +162,7 @@ impl BootKeys {
         text
     }
 
-    /// The same with the private signing key.
+    /// Like [`Self::public_pem`], but includes the private signing key.
     pub fn signing_pem(&self) -> Result<PrivateText, AnyError> {
         let key = self
             .signing
@@ -180,13 +182,13 @@ impl BootKeys {
         &self.platform.certificate
     }
 
-    /// The SHA-256 of the signing key's certificate, by which nodes recognise it.
+    /// Returns the SHA-256 of the signing certificate, which nodes use to identify it.
     pub fn signer(&self) -> Digest {
         Digest::of(self.certificate().der())
     }
 
-    /// Whether they are named as those of this cluster; `replaced` as in [`Self::derive`], unless the signing key
-    /// is the user's own. That finds a mistake, not a forgery.
+    /// Whether the certificate subjects match this cluster. `replaced` is as in [`Self::derive`],
+    /// or `None` for a user-supplied signing key. This catches mistakes, not forgeries.
     pub fn are_named_for(&self, cluster: &ClusterName, replaced: Option<u32>) -> bool {
         let is_current = |replaced| {
             self.certificate()
@@ -199,12 +201,12 @@ impl BootKeys {
             && replaced.is_none_or(is_current)
     }
 
-    /// A bare signature by the signing key.
+    /// Creates a raw signature with the signing key.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, AnyError> {
         self.sign_with(&self.signing, message)
     }
 
-    /// The Authenticode signature of the EFI program with this digest.
+    /// Creates the Authenticode signature of the EFI binary with this digest.
     pub fn sign_program(&self, digest: Digest) -> Result<Vec<u8>, AnyError> {
         let program = Authenticode(digest);
         let signature = self.sign(&program.message())?;
@@ -213,7 +215,7 @@ impl BootKeys {
             .map_err(unusable)
     }
 
-    /// The platform key's signature of an update of PK, KEK or db.
+    /// Signs an update of PK, KEK or db with the platform key.
     pub fn sign_variable(&self, message: &[u8]) -> Result<Vec<u8>, AnyError> {
         let signature = self.sign_with(&self.platform, message)?;
         pkcs7::detached(self.platform_certificate(), &signature).map_err(unusable)
@@ -243,7 +245,7 @@ fn public_key(certificate: &Certificate) -> Option<RsaPublicKey> {
     RsaPublicKey::from_public_key_der(read(certificate.der()).ok()?.public_key().raw).ok()
 }
 
-/// Checks a signature of [`BootKeys::sign`].
+/// Verifies a signature created by [`BootKeys::sign`].
 pub fn is_signed_by(certificate: &Certificate, message: &[u8], signature: &[u8]) -> bool {
     let digest = Digest::of(message);
     public_key(certificate).is_some_and(|key| {
@@ -252,7 +254,8 @@ pub fn is_signed_by(certificate: &Certificate, message: &[u8], signature: &[u8])
     })
 }
 
-/// Checks a signature of [`BootKeys::sign_program`]; the signer, if it is valid.
+/// Verifies a signature created by [`BootKeys::sign_program`] and returns the signer if it is
+/// valid.
 pub fn program_signer(digest: Digest, signature: &[u8]) -> Option<Certificate> {
     let program = Authenticode(digest);
     let (signer, signature) = program.decode(signature)?;
@@ -268,9 +271,10 @@ mod tests {
         BootKeys::derive(&secret, &"home".parse().unwrap(), replaced).unwrap()
     }
 
-    /// Enrolled firmware would refuse what a different certificate signs.
+    /// Firmware that has enrolled these certificates would reject signatures made with different
+    /// ones.
     #[test]
-    fn the_certificates_are_pinned() {
+    fn derived_certificates_are_stable() {
         let (first, second) = (keys(0), keys(1));
         assert_eq!(
             Digest::of(first.public_pem().as_bytes()).short(),
@@ -284,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_key_only_what_it_has_signed_is_signed_again() {
+    fn only_recorded_signatures_are_available_without_the_key() {
         let keys = keys(0);
         let (signed, other) = (Digest::of(b"signed"), Digest::of(b"other"));
         let signature = keys.sign_program(signed).unwrap();

@@ -2,7 +2,7 @@ use crate::Validity;
 use imgbuild_base::{Digest, Epoch};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// A public certificate: its PEM text and the facts others ask for.
+/// A parsed X.509 certificate and its PEM text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
     pem: String,
@@ -25,10 +25,10 @@ pub enum CertificateError {
 }
 
 impl Certificate {
-    /// Reads a PEM text that holds exactly one certificate; text around the block is dropped.
+    /// Parses PEM text with exactly one certificate, ignoring any surrounding text.
     ///
     /// # Errors
-    /// [`CertificateError`] saying what was found instead.
+    /// Returns a [`CertificateError`] that describes the problem.
     pub fn parse(text: &str) -> Result<Self, CertificateError> {
         let blocks =
             pem::parse_many(text).map_err(|error| CertificateError::Pem(error.to_string()))?;
@@ -40,10 +40,10 @@ impl Certificate {
         }
     }
 
-    /// Reads a PEM text that holds one certificate or more, in their order.
+    /// Parses PEM text with one or more certificates, preserving their order.
     ///
     /// # Errors
-    /// [`CertificateError`] saying what was found instead.
+    /// Returns a [`CertificateError`] that describes the problem.
     pub fn parse_all(text: &str) -> Result<Vec<Self>, CertificateError> {
         let blocks =
             pem::parse_many(text).map_err(|error| CertificateError::Pem(error.to_string()))?;
@@ -58,16 +58,16 @@ impl Certificate {
         Ok(found)
     }
 
-    /// Whether these bytes are a certificate in DER, not in PEM.
+    /// Whether `bytes` is a DER-encoded certificate.
     #[must_use]
     pub fn is_der(bytes: &[u8]) -> bool {
         read(bytes).is_ok()
     }
 
-    /// Reads a DER certificate.
+    /// Parses a DER certificate.
     ///
     /// # Errors
-    /// [`CertificateError`] when it is none, or bytes follow its end.
+    /// Returns [`CertificateError`] if the input is not a certificate or has trailing bytes.
     pub fn from_der(der: Vec<u8>) -> Result<Self, CertificateError> {
         let parsed = read(&der)?;
         let instant = |time: x509_parser::time::ASN1Time| {
@@ -93,25 +93,24 @@ impl Certificate {
         })
     }
 
-    /// The PEM text, one block with LF line ends.
+    /// Returns the certificate as one PEM block with LF line endings.
     #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
     }
 
-    /// The DER bytes.
     #[must_use]
     pub fn der(&self) -> &[u8] {
         &self.der
     }
 
-    /// The subject's distinguished name, as text for people.
+    /// Returns the subject's distinguished name in human-readable form.
     #[must_use]
     pub fn subject(&self) -> &str {
         &self.subject
     }
 
-    /// The SHA-256 of its public key (SubjectPublicKeyInfo, RFC 5280 4.1).
+    /// Returns the SHA-256 of the public key (SubjectPublicKeyInfo, RFC 5280 4.1).
     #[must_use]
     pub const fn key(&self) -> Digest {
         self.key
@@ -122,13 +121,13 @@ impl Certificate {
         self.validity
     }
 
-    /// Whether it is self-issued (RFC 5280 3.2).
+    /// Whether the certificate is self-issued (RFC 5280 3.2).
     #[must_use]
     pub fn is_self_issued(&self) -> bool {
         read(&self.der).is_ok_and(|read| read.subject().as_raw() == read.issuer().as_raw())
     }
 
-    /// The SHA-256 of its DER bytes, written as `openssl x509 -fingerprint -sha256` does.
+    /// Returns the SHA-256 of the DER encoding, formatted like `openssl x509 -fingerprint -sha256`.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         let digest = Digest::of(&self.der);
@@ -140,20 +139,20 @@ impl Certificate {
         bytes.join(":")
     }
 
-    /// Whether this and `other` are for the same name and for different keys of one kind: the same
-    /// authority of two clusters.
+    /// Whether `other` has the same subject but a different key of the same type, as the CAs of two
+    /// different clusters do.
     #[must_use]
     pub fn is_namesake_of(&self, other: &Self) -> bool {
         let (Ok(one), Ok(two)) = (read(&self.der), read(&other.der)) else {
             return false;
         };
         let (one, two) = (one.public_key().raw, two.public_key().raw);
-        // Keys of one kind have encodings of one length.
+        // Keys of the same type have encodings of the same length.
         self.subject == other.subject && one.len() == two.len() && one != two
     }
 }
 
-/// The certificate in `der`, all of it.
+/// Parses `der` as a certificate, rejecting trailing bytes.
 pub(crate) fn read(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
     match X509Certificate::from_der(der) {
         Ok(([], certificate)) => Ok(certificate),
@@ -171,7 +170,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn counts_blocks() {
+    fn requires_exactly_one_certificate_block() {
         assert_eq!(Certificate::parse("text"), Err(CertificateError::Blocks(0)));
         let junk = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         assert_eq!(
@@ -186,7 +185,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn never_panics(der in prop::collection::vec(any::<u8>(), 0..300)) {
+        fn rejects_arbitrary_der_without_panicking(der in prop::collection::vec(any::<u8>(), 0..300)) {
             prop_assert!(Certificate::from_der(der).is_err());
         }
     }

@@ -2,18 +2,18 @@ use crate::{ClusterSecret, KeyLabel};
 use std::fmt;
 use std::str::FromStr;
 
-/// By what a cluster's secret is recognised where the secret itself must not be: 16 bytes that are
-/// derived from it and tell nothing about it. Written as 32 hexadecimal digits.
+/// A public identifier for a cluster secret: 16 bytes derived from it that reveal nothing about it.
+/// Displayed as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SecretFingerprint([u8; Self::LENGTH]);
 
-/// A text is not a fingerprint.
+/// An error parsing a fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a secret's fingerprint is 32 hexadecimal digits")]
 pub struct FingerprintError;
 
 impl SecretFingerprint {
-    /// How many bytes it has.
+    /// Length in bytes.
     pub(crate) const LENGTH: usize = 16;
 
     pub(crate) const fn from_bytes(bytes: [u8; Self::LENGTH]) -> Self {
@@ -66,8 +66,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_pinned_and_reads_back() {
-        // Computed with Python's hmac, as the derivation's own test.
+    fn fingerprint_is_stable_and_round_trips() {
+        // Computed with Python's hmac, as in the key derivation test.
         let print = ClusterSecret::from_bytes([7; 32]).fingerprint();
         assert_eq!(print.to_string(), "6c5e856cfa3d9139ac4ff399a02dcdfa");
         assert_eq!(print.to_string().parse(), Ok(print));

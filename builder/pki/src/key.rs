@@ -12,7 +12,7 @@ use rsa::pkcs1::EncodeRsaPublicKey as _;
 use rsa::{BigUint, Pkcs1v15Sign, RsaPrivateKey};
 use zeroize::Zeroizing;
 
-/// Why a private key cannot be used. The key itself is never repeated.
+/// An error loading or encoding a private key. Messages never include the key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PrivateKeyError {
     #[error("expected one PEM block with a private key, found {0}")]
@@ -33,12 +33,12 @@ pub enum PrivateKeyError {
     Encoding(String),
 }
 
-/// A key pair; the only place that signs. Signatures are deterministic: RFC 6979 for ECDSA,
-/// PKCS #1 v1.5 for RSA, RFC 8032 for Ed25519. The memory is wiped when it is dropped.
+/// A key pair. All signing goes through this type and is deterministic: RFC 6979 for ECDSA, PKCS #1
+/// v1.5 for RSA and RFC 8032 for Ed25519. The key is zeroized on drop.
 pub(crate) struct KeyPair {
     secret: KeyMaterial,
-    /// The public key as X.509 stores it: a point, uncompressed (SEC 1 2.3.3), an
-    /// `RSAPublicKey` (RFC 8017 A.1.1), or 32 bytes.
+    /// The public key in X.509 form: an uncompressed point (SEC 1 2.3.3), an `RSAPublicKey` (RFC
+    /// 8017 A.1.1) or 32 raw bytes.
     public: Vec<u8>,
 }
 
@@ -72,10 +72,11 @@ impl KeyPair {
         }
     }
 
-    /// The key of `kind` that `secret` gives for `label`. Different kinds are unrelated.
+    /// Derives a key of `kind` from `secret` and `label`. Keys of different kinds are independent.
     ///
     /// # Errors
-    /// [`PrivateKeyError::Encoding`] when the primes found make no RSA key, which does not happen.
+    /// Returns [`PrivateKeyError::Encoding`] if the primes do not form an RSA key, which cannot
+    /// happen in practice.
     pub(crate) fn derive(
         secret: &ClusterSecret,
         label: &KeyLabel,
@@ -89,8 +90,8 @@ impl KeyPair {
         }
     }
 
-    /// A candidate is 32 derived bytes; one outside of 1..order is skipped (FIPS 186-5 A.2.2),
-    /// which happens once in four thousand million times.
+    /// Derives 32-byte candidates until one is in 1..order (FIPS 186-5 A.2.2). About one in four
+    /// billion is rejected.
     fn derive_p256(secret: &ClusterSecret, label: &KeyLabel) -> Self {
         (0_u64..)
             .find_map(|attempt| {
@@ -109,7 +110,7 @@ impl KeyPair {
             .and_then(Self::rsa)
     }
 
-    /// The key as a PKCS #8 PEM file ("PRIVATE KEY"), which Go, OpenSSL and Java all read.
+    /// Encodes the key as PKCS #8 PEM ("PRIVATE KEY"), which Go, OpenSSL and Java can all read.
     pub(crate) fn to_pem(&self) -> Result<PrivateText, PrivateKeyError> {
         match &self.secret {
             KeyMaterial::P256(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
@@ -119,12 +120,12 @@ impl KeyPair {
         .map(PrivateText::new)
     }
 
-    /// The public key as X.509 stores it.
+    /// Returns the public key in X.509 form.
     pub(crate) fn public(&self) -> &[u8] {
         &self.public
     }
 
-    /// Whether it can encipher another key.
+    /// Whether the key supports key encipherment.
     pub(crate) const fn enciphers(&self) -> bool {
         matches!(self.secret, KeyMaterial::Rsa(_))
     }
@@ -134,7 +135,7 @@ fn encoding(error: impl std::fmt::Display) -> PrivateKeyError {
     PrivateKeyError::Encoding(error.to_string())
 }
 
-/// PKCS #8 around an Ed25519 seed (RFC 8410 7), as PEM.
+/// Encodes an Ed25519 seed as PKCS #8 PEM (RFC 8410 7).
 fn ed25519_pem(seed: &[u8; 32]) -> Zeroizing<String> {
     // SEQUENCE, version 0, algorithm 1.3.101.112, OCTET STRING in OCTET STRING.
     const HEAD: [u8; 16] = [
@@ -164,7 +165,7 @@ impl PublicKeyData for KeyPair {
     }
 }
 
-/// What precedes a SHA-256 digest in a PKCS #1 v1.5 signature (RFC 8017 9.2, note 1).
+/// The prefix of a SHA-256 digest in a PKCS #1 v1.5 signature (RFC 8017 9.2, note 1).
 const SHA256_INFO: [u8; 19] = [
     0x30, 0x31, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x01, 0x05,
     0x00, 0x04, 0x20,
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_survives_its_pem() {
+    fn key_round_trips_through_pem() {
         for (kind, length) in [
             (KeyKind::P256, 65),
             (KeyKind::Rsa2048, 270),
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_pinned() {
+    fn derived_keys_are_stable() {
         // A change here breaks every existing cluster.
         let digest = |kind| imgbuild_base::Digest::of(key(kind).public()).short();
         assert_eq!(
@@ -229,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn signatures_repeat() {
+    fn signatures_are_deterministic() {
         use rcgen::SigningKey as _;
         for kind in [KeyKind::P256, KeyKind::Rsa2048, KeyKind::Ed25519] {
             let key = key(kind);
@@ -239,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_text_without_a_key() {
+    fn rejects_pem_without_exactly_one_unencrypted_key() {
         assert_eq!(
             KeyPair::parse("hello").err(),
             Some(PrivateKeyError::Blocks(0))

@@ -1,25 +1,26 @@
-//! Keys and certificates derived from one cluster secret; the only crate that holds key material.
+//! Keys and certificates derived from a single cluster secret. This is the only crate that handles
+//! the cluster's key material.
 //!
-//! A tour, from the root of all keys to what ends up on a node:
+//! The main types, from the root secret to the files on a node:
 //!
-//! - [`ClusterSecret`]: 32 bytes, made once per cluster. Making it is the only use of chance in
-//!   imgbuild; whatever looks random afterwards is computed from it.
-//!   Its [`SecretFingerprint`] is public; it can be [split](ClusterSecret::split) into
-//!   parts, and encrypted to [`Recipients`].
-//! - [`KeyLabel`]: names one derived key. Different labels give unrelated keys.
+//! - [`ClusterSecret`]: 32 bytes, generated once per cluster. This is imgbuild's only source of
+//!   randomness; everything else that looks random is derived from it. Its [`SecretFingerprint`] is
+//!   public. It can be [split](ClusterSecret::split) into parts and encrypted to [`Recipients`].
+//! - [`KeyLabel`]: identifies a derived key. Different labels give independent keys.
 //! - [`KeyKind`]: P-256, RSA or Ed25519.
 //! - [`Authority`]: a certificate authority, [derived](Authority::derive) from the secret or
-//!   [brought](Authority::bring) by the user. It [issues](Authority::issue) certificates.
-//! - [`LeafSpec`], [`AltName`], [`CertificateUsage`]: what a certificate says. [`Issued`]: the
+//!   [supplied](Authority::bring) by the user. It [issues](Authority::issue) certificates.
+//! - [`LeafSpec`], [`AltName`], [`CertificateUsage`]: the content of a certificate. [`Issued`]: a
 //!   certificate with its key.
-//! - [`Certificate`]: a public certificate with the facts others ask for; [`Validity`]: when
-//!   it holds.
-//! - [`HostKey`]: the ed25519 host key of an ssh server. [`SshAgent`]: lets ssh log in with such a key.
-//! - [`BootKeys`]: a cluster's own keys for Secure Boot. [`state_key`]: opens a node's encrypted state.
+//! - [`Certificate`]: a parsed certificate. [`Validity`]: its validity period.
+//! - [`HostKey`]: an SSH server's Ed25519 host key. [`SshAgent`]: an agent for logging in with such
+//!   a key.
+//! - [`BootKeys`]: a cluster's custom Secure Boot keys. [`state_key`]: unlocks a node's encrypted
+//!   state.
 //! - [`PrivateText`]: a private key or the secret, as text. It cannot be printed by accident.
 //!
-//! Equal inputs give equal bytes: signatures are deterministic, serial numbers and key identifiers
-//! are digests of what they stand for, times come from the caller.
+//! All output is deterministic: signatures use no randomness, serial numbers and key identifiers
+//! are digests, and times are supplied by the caller.
 //!
 //! ```
 //! use imgbuild_base::Epoch;

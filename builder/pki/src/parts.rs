@@ -1,11 +1,11 @@
-//! A secret in parts of which some give it back: Shamir's scheme ("How to share a secret",
-//! Communications of the ACM 22, 1979) over the field of 256 elements.
+//! Threshold secret sharing with Shamir's scheme ("How to share a secret", Communications of the
+//! ACM 22, 1979) over GF(256).
 //!
-//! Each byte of the secret is the value at 0 of a polynomial with random coefficients and as many
-//! terms as parts are needed; a part holds the polynomials' values at its own place. The field is
-//! that of libgfshare (modulo x⁸+x⁴+x³+x²+1), whose `gfcombine` judges the arithmetic in the tests.
-//! It is written here because the one maintained crate for it, blahaj, would have most of the
-//! workspace compiled with other features.
+//! Each byte of the secret is the value at 0 of a random polynomial whose number of terms equals
+//! the threshold. A part holds the polynomials' values at its own x-coordinate. The field is the
+//! one used by libgfshare (modulo x⁸+x⁴+x³+x²+1), and the tests check the arithmetic against its
+//! `gfcombine`. It is implemented here because the only maintained crate, blahaj, would change the
+//! features that most of the workspace is compiled with.
 
 use crate::fingerprint::SecretFingerprint;
 use crate::secret::checksum;
@@ -14,30 +14,30 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::{Zeroize, Zeroizing};
 
-/// The word that opens a part's line; the number changes with the format.
+/// Prefix of a part's line. The number is the format version.
 const TAG: &str = "imgbuild-secret-part-1";
 
-/// Bytes of a part before its share: how many are needed, its place, the secret's fingerprint.
+/// Length of a part's header: the threshold, the x-coordinate and the secret's fingerprint.
 const HEAD: usize = 2 + SecretFingerprint::LENGTH;
 
-/// A part of a secret. Fewer than are needed tell nothing of it.
+/// One share of a secret. Fewer parts than the threshold reveal nothing about it.
 #[derive(Clone)]
 pub struct SecretPart {
     needed: u8,
-    /// Where the polynomials were evaluated: never 0, which is where the secret is.
+    /// The x-coordinate. Never 0, since the value there is the secret.
     place: u8,
     of: SecretFingerprint,
     share: Zeroizing<[u8; 32]>,
 }
 
-/// Why a secret is not split, or does not come out of its parts.
+/// An error splitting or reconstructing a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PartError {
     #[error(
         "cannot split into {parts} parts with {needed} needed: expected at least 2 needed, and no more than there are parts"
     )]
     Numbers {
-        /// How many are needed.
+        /// The threshold.
         needed: u8,
         parts: u8,
     },
@@ -49,15 +49,15 @@ pub enum PartError {
     Mixed,
     #[error("{needed} different parts are needed, but only {given} were given")]
     TooFew {
-        /// How many are needed.
+        /// The threshold.
         needed: u8,
-        /// How many different ones there are.
+        /// Number of distinct parts.
         given: usize,
     },
 }
 
 impl SecretPart {
-    /// Reads the text of a part's file; empty lines and lines that start with `#` do not count.
+    /// Parses a part file, ignoring blank lines and lines that start with `#`.
     pub fn parse(text: &str) -> Result<Self, PartError> {
         let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
         let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -84,7 +84,7 @@ impl SecretPart {
         })
     }
 
-    /// The text of the part's file.
+    /// Returns the content of the part's file.
     #[must_use]
     pub fn to_text(&self) -> PrivateText {
         let mut bytes = Zeroizing::new(Vec::with_capacity(HEAD + 36));
@@ -101,7 +101,7 @@ impl SecretPart {
         )))
     }
 
-    /// Whose part it is.
+    /// Returns the fingerprint of the secret that this part belongs to.
     #[must_use]
     pub const fn fingerprint(&self) -> SecretFingerprint {
         self.of
@@ -109,16 +109,16 @@ impl SecretPart {
 }
 
 impl ClusterSecret {
-    /// Splits the secret into `parts`, of which any `needed` give it back. Chance has a share in
-    /// it: every time the parts are others.
+    /// Splits the secret into `parts` parts, any `needed` of which can reconstruct it. The parts
+    /// are randomised, so each call gives different ones.
     ///
     /// # Errors
-    /// [`PartError`] when fewer than two are needed, or more than there are.
+    /// Returns [`PartError`] if `needed` is less than two or greater than `parts`.
     pub fn split(&self, needed: u8, parts: u8) -> Result<Vec<SecretPart>, PartError> {
         if needed < 2 || parts < needed {
             return Err(PartError::Numbers { needed, parts });
         }
-        // The polynomials' terms from the highest to the one before the last, which is the secret.
+        // The coefficients, from the highest degree down. The constant term is the secret.
         let mut terms: Vec<Zeroizing<[u8; 32]>> = Vec::with_capacity(usize::from(needed));
         for _ in 1..needed {
             terms.push(Self::generate()?.into_bytes());
@@ -142,10 +142,10 @@ impl ClusterSecret {
         Ok((1..=parts).map(part).collect())
     }
 
-    /// The secret that these are parts of.
+    /// Reconstructs a secret from its parts.
     ///
     /// # Errors
-    /// [`PartError`] when they are too few or do not belong together.
+    /// Returns [`PartError`] if there are too few parts or they come from different splits.
     pub fn join(parts: &[SecretPart]) -> Result<Self, PartError> {
         let first = parts.first().ok_or(PartError::TooFew {
             needed: 2,
@@ -185,7 +185,7 @@ impl ClusterSecret {
     }
 }
 
-/// Lagrange's polynomial that is 1 at `place` and 0 at the others, evaluated at 0.
+/// Evaluates the Lagrange basis polynomial for `place` at 0.
 fn at_zero(place: u8, all: &[&SecretPart]) -> u8 {
     let others = all.iter().map(|part| part.place);
     others
@@ -195,7 +195,7 @@ fn at_zero(place: u8, all: &[&SecretPart]) -> u8 {
         })
 }
 
-/// The product in the field. What it does, and for how long, does not depend on the factors.
+/// Multiplies in GF(256), in constant time.
 fn multiply(mut one: u8, other: u8) -> u8 {
     const MODULUS: u8 = 0x1d;
     let mut product = 0;
@@ -206,7 +206,7 @@ fn multiply(mut one: u8, other: u8) -> u8 {
     product
 }
 
-/// What gives 1 when multiplied with `value`, unless that is 0.
+/// Returns the multiplicative inverse of a nonzero `value`.
 fn inverse(value: u8) -> u8 {
     (0..254).fold(1, |product, _| multiply(product, value))
 }
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn any_sufficient_choice_gives_the_secret_back_and_no_smaller_one() {
+    fn any_subset_that_meets_the_threshold_recovers_the_secret() {
         let secret = ClusterSecret::from_bytes([7; 32]);
         let all = secret.split(3, 5).unwrap();
         for chosen in 0_u32..32 {
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn one_part_twice_is_one_and_other_splits_do_not_mix() {
+    fn rejects_duplicate_parts_and_parts_from_different_splits() {
         let secret = ClusterSecret::from_bytes([7; 32]);
         let (one, two) = (secret.split(2, 2).unwrap(), secret.split(2, 2).unwrap());
         let join = |parts: &[&SecretPart]| {
@@ -271,9 +271,9 @@ mod tests {
         assert_eq!(secret.split(255, 255).unwrap().len(), 255);
     }
 
-    /// The shares are libgfshare's: its program puts the secret together.
+    /// The shares are compatible with libgfshare.
     #[test]
-    fn gfcombine_agrees() {
+    fn gfcombine_recovers_the_secret() {
         let dir = tempfile::tempdir().unwrap();
         let secret = ClusterSecret::from_bytes(*b"0123456789abcdefghijklmnopqrstuv");
         let parts = secret.split(3, 200).unwrap();
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_part_is_refused() {
+    fn rejects_corrupt_parts() {
         let part = &ClusterSecret::from_bytes([7; 32]).split(2, 3).unwrap()[1];
         let text = part.to_text();
         let line = text.expose().lines().last().unwrap();
@@ -315,7 +315,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_field_is_one(a: u8, b: u8, c: u8) {
+        fn gf256_satisfies_the_field_axioms(a: u8, b: u8, c: u8) {
             prop_assert_eq!(multiply(a, b), multiply(b, a));
             prop_assert_eq!(multiply(multiply(a, b), c), multiply(a, multiply(b, c)));
             prop_assert_eq!(multiply(a, b ^ c), multiply(a, b) ^ multiply(a, c));

@@ -1,5 +1,5 @@
-//! `SignedData` of PKCS #7 (RFC 2315) in the two forms that UEFI firmware takes. Neither has a time in it, so
-//! equal inputs give equal bytes.
+//! PKCS #7 `SignedData` (RFC 2315) in the two forms that UEFI firmware accepts. Neither contains a
+//! timestamp, so the output is deterministic.
 
 use crate::certificate::{Certificate, CertificateError, read};
 use imgbuild_base::Digest;
@@ -75,7 +75,7 @@ fn signed_data(
     ]))
 }
 
-/// For the update of a variable: without content and attributes (UEFI 2.10, 8.2.2).
+/// Encodes a signature for a variable update, without content or attributes (UEFI 2.10, 8.2.2).
 pub(crate) fn detached(
     signer: &Certificate,
     signature: &[u8],
@@ -83,7 +83,7 @@ pub(crate) fn detached(
     signed_data(&sequence(&[&oid(DATA)]), &[], signer, signature)
 }
 
-/// The signature of the EFI program with this digest.
+/// The Authenticode signature of the EFI binary with this digest.
 pub(crate) struct Authenticode(pub(crate) Digest);
 
 impl Authenticode {
@@ -108,7 +108,7 @@ impl Authenticode {
         .concat()
     }
 
-    /// What the key signs.
+    /// Returns the bytes to sign.
     pub(crate) fn message(&self) -> Vec<u8> {
         set(&self.attributes())
     }
@@ -126,7 +126,7 @@ impl Authenticode {
         Ok(sequence(&[&oid(SIGNED_DATA), &tagged(0, &signed)]))
     }
 
-    /// The signer and the signature of what [`Self::encode`] has written for this program.
+    /// Extracts the signer and signature from the output of [`Self::encode`] for this binary.
     pub(crate) fn decode<'a>(&self, der: &'a [u8]) -> Option<(Certificate, &'a [u8])> {
         let signer = Certificate::from_der(field(der, &[0, 1, 0, 3])?.to_vec()).ok()?;
         let signature = field(der, &[0, 1, 0, 4, 0, 5])?;
@@ -135,7 +135,7 @@ impl Authenticode {
     }
 }
 
-/// The content of a nested value, by its position on each level.
+/// Returns the content of a nested DER value, given its index at each level.
 fn field<'a>(der: &'a [u8], path: &[usize]) -> Option<&'a [u8]> {
     use x509_parser::asn1_rs::{Any, FromDer as _};
     path.iter().try_fold(der, |values, position| {

@@ -2,19 +2,18 @@ use zeroize::Zeroizing;
 
 /// A private key, or the cluster's secret, as text.
 ///
-/// It has neither `Debug`, `Display` nor `Serialize`: the text leaves only through
-/// [`PrivateText::expose`], which is easy to search for. The memory is wiped when it is
-/// dropped.
+/// It implements none of `Debug`, `Display` and `Serialize`, so the text is only accessible through
+/// [`PrivateText::expose`], which is easy to grep for. It is zeroized on drop.
 #[derive(Clone)]
 pub struct PrivateText(Zeroizing<String>);
 
 impl PrivateText {
-    /// Takes over text that holds a secret.
+    /// Wraps secret text.
     pub(crate) fn new(text: Zeroizing<String>) -> Self {
         Self(text)
     }
 
-    /// The text, to be written where the secret belongs and nowhere else.
+    /// Returns the secret text. Write it only to its intended destination.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0

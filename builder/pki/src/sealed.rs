@@ -1,5 +1,5 @@
-//! Files encrypted in age's format (age-encryption.org/v1): to people's age or ssh
-//! keys, or to a passphrase. `age` itself opens them, and what `age` encrypts is opened here.
+//! Encryption in the age format (age-encryption.org/v1), to age or SSH keys or to a passphrase.
+//! Files are interoperable with the `age` tool in both directions.
 
 use crate::PrivateText;
 use age::armor::{ArmoredReader, ArmoredWriter, Format};
@@ -11,29 +11,30 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zeroize::Zeroizing;
 
-/// How the text of an encrypted file begins.
+/// Header of an ASCII-armoured file.
 const ARMOUR: &[u8] = b"-----BEGIN AGE ENCRYPTED FILE-----";
-/// How its bytes do where they are not text.
+/// Header of a binary file.
 const BINARY: &[u8] = b"age-encryption.org/";
-/// The longest secret's file, decrypted.
-const LONGEST: u64 = 1 << 20;
-/// What a passphrase may cost to try: as much as age's own program accepts (2²² times 1 KiB).
-const WORK: u8 = 22;
+/// Maximum decrypted size of a secret file.
+const MAX_PLAINTEXT_SIZE: u64 = 1 << 20;
+/// Maximum scrypt work factor, the same as the `age` tool accepts (2²² times 1 KiB).
+const MAX_WORK_FACTOR: u8 = 22;
 
-/// Asks for a passphrase; the argument says for which. `None`: no prompt is possible.
+/// Prompts for the passphrase of the item named by the argument. Returns `None` if prompting is not
+/// possible.
 pub type AskPassphrase = fn(&str) -> Option<Zeroizing<String>>;
 
-/// Whether a secret's file is encrypted.
+/// Whether a secret file is encrypted.
 #[must_use]
 pub fn is_sealed(file: &[u8]) -> bool {
     let start = file.trim_ascii_start();
     start.starts_with(ARMOUR) || start.starts_with(BINARY)
 }
 
-/// For whom a secret is encrypted: each of them can open it.
+/// The recipients of an encrypted file. Any one of them can decrypt it.
 pub struct Recipients(Vec<Box<dyn age::Recipient + Send>>);
 
-/// Why a text is not a valid recipient.
+/// An error parsing a list of recipients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecipientError {
     #[error("line {0} is a private key: expected a public one (age1…, ssh-ed25519 …, ssh-rsa …)")]
@@ -45,10 +46,10 @@ pub enum RecipientError {
 }
 
 impl Recipients {
-    /// Reads public keys of age and ssh, one a line; empty lines and `#` comments do not count.
+    /// Parses age and SSH public keys, one per line, ignoring blank lines and `#` comments.
     ///
     /// # Errors
-    /// [`RecipientError`] with the number of the line.
+    /// Returns a [`RecipientError`] with the line number.
     pub fn parse(text: &str) -> Result<Self, RecipientError> {
         let mut found: Vec<Box<dyn age::Recipient + Send>> = Vec::new();
         for (number, line) in (1..).zip(text.lines()) {
@@ -73,17 +74,17 @@ impl Recipients {
         }
     }
 
-    /// Anyone with the passphrase.
+    /// Creates a passphrase recipient.
     #[must_use]
     pub fn passphrase(text: &Zeroizing<String>) -> Self {
         let text = SecretString::from(text.as_str());
         Self(vec![Box::new(scrypt::Recipient::new(text))])
     }
 
-    /// Encrypts for them what is written, to `out`.
+    /// Returns a writer that encrypts to these recipients and writes to `out`.
     ///
     /// # Errors
-    /// [`SealError`] when nothing can be written there.
+    /// Returns [`SealError`] if `out` cannot be written to.
     pub fn seal<W: io::Write>(&self, out: W) -> Result<Sealing<W>, SealError> {
         let each = self.0.iter().map(|one| &**one as &dyn age::Recipient);
         let encryptor = Encryptor::with_recipients(each).map_err(io::Error::other);
@@ -98,14 +99,11 @@ impl Recipients {
     }
 }
 
-/// A file that is being encrypted. It can be opened only when it was finished.
+/// An encrypting writer. Its output can only be decrypted after it has been finished.
 pub struct Sealing<W: io::Write>(StreamWriter<W>);
 
 impl<W: io::Write> Sealing<W> {
-    /// Writes its end.
-    ///
-    /// # Errors
-    /// When it cannot be written.
+    /// Writes the final chunk and returns the inner writer.
     pub fn finish(self) -> io::Result<W> {
         self.0.finish()
     }
@@ -121,16 +119,16 @@ impl<W: io::Write> io::Write for Sealing<W> {
     }
 }
 
-/// Something cannot be encrypted.
+/// An encryption error.
 #[derive(Debug, thiserror::Error)]
 #[error("it cannot be encrypted")]
 pub struct SealError(#[source] io::Error);
 
 impl PrivateText {
-    /// The text encrypted, itself as text. Chance has a share in it: every time it is another.
+    /// Encrypts the text to ASCII armour. The output is randomised, so it differs on every call.
     ///
     /// # Errors
-    /// [`SealError`] when there are no recipients.
+    /// Returns [`SealError`] if there are no recipients.
     pub fn seal(&self, recipients: &Recipients) -> Result<String, SealError> {
         let armour = ArmoredWriter::wrap_output(Vec::new(), Format::AsciiArmor);
         let mut out = recipients.seal(armour.map_err(SealError)?)?;
@@ -140,7 +138,7 @@ impl PrivateText {
         text.map_err(SealError)
     }
 
-    /// Decrypts the file of a secret with the keys of `identities`, or a passphrase.
+    /// Decrypts a secret file with `identities` or a passphrase.
     pub fn open(
         sealed: &[u8],
         identities: &[IdentityFile],
@@ -149,14 +147,14 @@ impl PrivateText {
         let sealed = sealed.trim_ascii_start();
         let opened = open(sealed, "the cluster's secret", identities, ask)?;
         let mut text = Zeroizing::new(String::new());
-        let read = opened.take(LONGEST).read_to_string(&mut text);
+        let read = opened.take(MAX_PLAINTEXT_SIZE).read_to_string(&mut text);
         read.map_err(|_| OpenSecretError::Damaged)?;
         Ok(Self::new(text))
     }
 }
 
-/// Decrypts a file as it is read, with the keys of `identities` or a passphrase, which is asked for by
-/// `what` the file is. Damage shows as an error of the reader's.
+/// Returns a reader that decrypts `sealed` with `identities` or a passphrase. `what` describes the
+/// file in the passphrase prompt. Corruption is reported as a read error.
 pub fn open<R: BufRead>(
     sealed: R,
     what: &str,
@@ -168,7 +166,7 @@ pub fn open<R: BufRead>(
     let keys: Vec<Box<dyn age::Identity>> = if decryptor.is_scrypt() {
         let text = ask(what).ok_or(OpenSecretError::NoPassphrase)?;
         let mut key = scrypt::Identity::new(SecretString::from(text.as_str()));
-        key.set_max_work_factor(WORK);
+        key.set_max_work_factor(MAX_WORK_FACTOR);
         vec![Box::new(key)]
     } else if identities.is_empty() {
         return Err(OpenSecretError::NoIdentity);
@@ -183,7 +181,7 @@ pub fn open<R: BufRead>(
         DecryptError::DecryptionFailed | DecryptError::NoMatchingKeys if is_passphrase => {
             OpenSecretError::WrongPassphrase
         }
-        // A key without its passphrase is skipped like one that does not match.
+        // A key whose passphrase is unavailable is skipped like a non-matching one.
         DecryptError::NoMatchingKeys if unanswered.load(Ordering::Relaxed) => {
             OpenSecretError::NoPassphrase
         }
@@ -201,7 +199,7 @@ pub enum OpenSecretError {
     WrongPassphrase,
     #[error("the key {file}: {source}")]
     Identity {
-        /// The file, as it was given.
+        /// The file name as given by the user.
         file: String,
         source: IdentityError,
     },
@@ -221,7 +219,7 @@ impl From<DecryptError> for OpenSecretError {
     }
 }
 
-/// Why a file holds no private key that can be used.
+/// An error loading a private key file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
     #[error("expected a private key of age (AGE-SECRET-KEY-1…) or ssh")]
@@ -232,20 +230,20 @@ pub enum IdentityError {
     Kind,
 }
 
-/// A file with private keys: age's, also with a passphrase, or one of ssh.
+/// A private key file: age keys, optionally passphrase-protected, or an SSH key.
 pub struct IdentityFile {
     name: String,
     content: Zeroizing<Vec<u8>>,
 }
 
 impl IdentityFile {
-    /// A file of this name and content.
     #[must_use]
     pub fn new(name: String, content: Zeroizing<Vec<u8>>) -> Self {
         Self { name, content }
     }
 
-    /// Its keys. `unanswered` becomes true when one has a passphrase and no prompt was possible.
+    /// Parses the file's keys. Sets `unanswered` if a key needs a passphrase but prompting is not
+    /// possible.
     fn keys(
         &self,
         ask: AskPassphrase,
@@ -264,7 +262,7 @@ impl IdentityFile {
         if is_sealed(content) {
             let content = io::Cursor::new(content.to_vec());
             let input = ArmoredReader::new(BufReader::new(content));
-            let key = age::encrypted::Identity::from_buffer(input, None, asking, Some(WORK))?;
+            let key = age::encrypted::Identity::from_buffer(input, None, asking, Some(MAX_WORK_FACTOR))?;
             let key = key.ok_or_else(|| failed(IdentityError::Unknown))?;
             return Ok(vec![Box::new(key)]);
         }
@@ -288,7 +286,7 @@ impl IdentityFile {
     }
 }
 
-/// Lets age's library ask for the passphrases of keys, and for nothing else.
+/// Callbacks that let the age library prompt for key passphrases and nothing else.
 #[derive(Clone)]
 struct PassphrasePrompt {
     ask: AskPassphrase,

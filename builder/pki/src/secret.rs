@@ -7,26 +7,26 @@ use imgbuild_base::Digest;
 use sha2::Sha256;
 use zeroize::{Zeroize, Zeroizing};
 
-/// The word that opens a secret's line; the number changes with the format.
+/// Prefix of the secret's line. The number is the format version.
 const TAG: &str = "imgbuild-secret-1";
 
-/// Salt of the key derivation (RFC 5869 2.2): separates imgbuild from any other use of the
-/// same 32 bytes. Changing it changes every key of every cluster.
+/// Key derivation salt (RFC 5869 2.2), which separates imgbuild from any other use of the same 32
+/// bytes. Changing it changes every key of every cluster.
 const SALT: &[u8] = b"imgbuild cluster secret, derivation 1";
 
-/// How many bytes of checksum follow the secret in its text, so that a mistyped secret is an
-/// error instead of another cluster.
+/// Length in bytes of the checksum after the secret, which makes a typo an error rather than a
+/// different cluster.
 const CHECKSUM: usize = 4;
 
-/// The root of every key of a cluster: 32 bytes from the operating system's random source.
+/// The root of all of a cluster's keys: 32 bytes from the operating system's random source.
 ///
-/// Its file is text: a comment, then one line `imgbuild-secret-1 <base64>`, where the base64
-/// holds the 32 bytes and the first four bytes of a SHA-256 over tag and secret. It has no
-/// `Debug`, and its memory is wiped when it is dropped.
+/// The file format is a comment followed by one line, `imgbuild-secret-1 <base64>`. The base64
+/// encodes the 32 bytes and the first four bytes of a SHA-256 of the tag and the secret. The type
+/// does not implement `Debug` and is zeroized on drop.
 #[derive(Clone)]
 pub struct ClusterSecret(Zeroizing<[u8; 32]>);
 
-/// Why a text holds no secret. The text itself is never repeated.
+/// An error parsing or generating a secret. Messages never include the input.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SecretError {
     #[error("it contains no secret: expected a line that starts with \"{TAG}\"")]
@@ -49,17 +49,18 @@ pub enum SecretError {
 }
 
 impl ClusterSecret {
-    /// A secret of these bytes. For tests and for secrets kept elsewhere; the bytes must come
-    /// from a random source.
+    /// Creates a secret from raw bytes, for tests and externally stored secrets. The bytes must
+    /// come from a random source.
     #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(Zeroizing::new(bytes))
     }
 
-    /// A new secret from the operating system's randomness: the one random thing in imgbuild.
+    /// Generates a secret from the operating system's random source. This is imgbuild's only source
+    /// of randomness.
     ///
     /// # Errors
-    /// [`SecretError::Random`] when the operating system has none to give.
+    /// Returns [`SecretError::Random`] if the random source fails.
     pub fn generate() -> Result<Self, SecretError> {
         let mut bytes = Zeroizing::new([0; 32]);
         getrandom::fill(bytes.as_mut_slice())
@@ -67,13 +68,13 @@ impl ClusterSecret {
         Ok(Self(bytes))
     }
 
-    /// Reads the text of a secret file; empty lines and lines that start with `#` do not count.
+    /// Parses a secret file, ignoring blank lines and lines that start with `#`.
     ///
     /// # Errors
-    /// [`SecretError`] with the number of the line; never with its content.
+    /// Returns a [`SecretError`] with the line number, but never the line's content.
     pub fn parse(text: &str) -> Result<Self, SecretError> {
         let mut found = None;
-        // Editors of Windows put a byte order mark before the first line.
+        // Windows editors may add a byte order mark.
         let text = text.trim_start_matches('\u{feff}');
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
@@ -108,7 +109,7 @@ impl ClusterSecret {
         Ok(secret)
     }
 
-    /// The text of a secret file; [`ClusterSecret::parse`] reads it.
+    /// Serialises the secret in the format that [`ClusterSecret::parse`] reads.
     #[must_use]
     pub fn to_text(&self) -> PrivateText {
         let mut bytes = Zeroizing::new(self.0.to_vec());
@@ -122,12 +123,12 @@ impl ClusterSecret {
         )))
     }
 
-    /// The 32 bytes themselves.
+    /// Returns the raw bytes.
     pub(crate) fn into_bytes(self) -> Zeroizing<[u8; 32]> {
         self.0
     }
 
-    /// Fills `out` with HKDF-SHA256 (RFC 5869) of the secret for `purpose` and `label`.
+    /// Derives `N` bytes for `purpose` and `label` with HKDF-SHA256 (RFC 5869).
     pub(crate) fn expand<const N: usize>(
         &self,
         purpose: &str,
@@ -141,17 +142,17 @@ impl ClusterSecret {
         out
     }
 
-    /// Bytes that look random, are always the same for this secret and label, and tell
-    /// nothing about it: machine-ids, tokens.
+    /// Derives pseudorandom bytes for `label`, for uses such as machine IDs and tokens. They are
+    /// deterministic and reveal nothing about the secret.
     #[must_use]
     pub fn derive_bytes<const N: usize>(&self, label: &KeyLabel) -> [u8; N] {
         let bytes = self.expand("bytes", label);
         *bytes
     }
 
-    /// A digest of `bytes` that only the holder of the secret can compute (HMAC-SHA256,
-    /// RFC 2104, under a key derived for `label`). What depends on private keys may be
-    /// remembered by it: unlike a plain digest it confirms no guess.
+    /// Returns the HMAC-SHA256 (RFC 2104) of `bytes` under a key derived for `label`. Unlike a
+    /// plain digest, it cannot be used to confirm a guess without the secret, so it is safe to
+    /// record for data that depends on private keys.
     #[must_use]
     pub fn keyed_digest(&self, label: &KeyLabel, bytes: &[u8]) -> Digest {
         let mut key = self.expand::<32>("digest", label);
@@ -163,7 +164,7 @@ impl ClusterSecret {
     }
 }
 
-/// The first bytes of a SHA-256 over a format's tag and content.
+/// Returns a truncated SHA-256 of a format's tag and content.
 pub(crate) fn checksum(tag: &str, content: &[u8]) -> [u8; CHECKSUM] {
     let mut keyed = Zeroizing::new(tag.as_bytes().to_vec());
     keyed.extend_from_slice(content);
@@ -183,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_stable() {
+    fn text_format_is_stable() {
         let text = ClusterSecret::from_bytes([7; 32]).to_text();
         assert_eq!(
             line(text.expose()),
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn derivation_is_pinned() {
+    fn key_derivation_is_stable() {
         // Computed with Python's hmac; a change here breaks every existing cluster.
         let secret = ClusterSecret::from_bytes([7; 32]);
         let bytes: [u8; 16] = secret.derive_bytes(&KeyLabel::new(["machine-id", "n1"]));
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn says_what_is_wrong_and_never_the_secret() {
+    fn parse_errors_are_specific_and_omit_the_secret() {
         let good = ClusterSecret::from_bytes([7; 32]).to_text();
         let good = line(good.expose());
         let edited = format!("\u{feff}# kept\r\n{good} \r\n\r\n");
@@ -224,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn purposes_and_labels_are_unrelated() {
+    fn different_purposes_and_labels_give_different_output() {
         let secret = ClusterSecret::from_bytes([1; 32]);
         let (a, b) = (KeyLabel::new(["a"]), KeyLabel::new(["b"]));
         assert_ne!(secret.derive_bytes::<32>(&a), secret.derive_bytes::<32>(&b));
@@ -238,14 +239,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reads_what_it_writes(bytes: [u8; 32]) {
+        fn round_trips(bytes: [u8; 32]) {
             let secret = ClusterSecret::from_bytes(bytes);
             let read = ClusterSecret::parse(secret.to_text().expose()).unwrap();
             prop_assert_eq!(*read.0, bytes);
         }
 
         #[test]
-        fn never_panics(text in ".{0,200}") {
+        fn parsing_never_panics(text in ".{0,200}") {
             let _ = ClusterSecret::parse(&text);
             let _ = ClusterSecret::parse(&format!("{TAG} {text}"));
         }

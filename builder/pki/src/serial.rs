@@ -1,39 +1,38 @@
-//! Serial numbers of certificates.
+//! Certificate serial numbers.
 
 use crate::Validity;
 use crate::spec::{AltName, CertificateUsage, LeafSpec};
 use imgbuild_base::Hasher;
 use std::net::IpAddr;
 
-/// What a certificate says, as far as it decides its serial number.
+/// The certificate fields that determine the serial number.
 pub(crate) struct CertificateContent<'a> {
-    /// Identifies the key that signs.
+    /// Key identifier of the issuer.
     pub(crate) issuer: &'a [u8],
-    /// The public key, as X.509 stores it.
+    /// The public key in X.509 form.
     pub(crate) public: &'a [u8],
     pub(crate) validity: Validity,
     pub(crate) subject: Subject<'a>,
 }
 
-/// Whom a certificate is for.
+/// The subject of a certificate.
 pub(crate) enum Subject<'a> {
-    /// An authority, by its common name.
+    /// A CA, identified by its common name.
     Authority(&'a str),
     Leaf(&'a LeafSpec),
 }
 
-/// The serial number: a digest of all that the certificate says and of who signs it, so that
-/// two different certificates of one authority never share one. It is positive and has 20
-/// bytes, the most that RFC 5280 4.1.2.2 allows.
+/// Derives the serial number from a digest of the certificate's content and issuer, so that
+/// different certificates from one CA never share one. It is positive and 20 bytes long, the
+/// maximum that RFC 5280 4.1.2.2 allows.
 ///
-/// What is hashed are these fields, in the encoding of [`Hasher::field`]: the text
-/// `imgbuild certificate serial 2`, the issuer's key identifier, the public key, the first and
-/// the last second of the validity as four big-endian bytes each, and the common name. Then, for
-/// an authority, `authority`; for others `leaf`, the number of organisations (0 or 1) as one
-/// byte and the organisation if there is one, the usages of the key (`server`, `client`), the
-/// number of alternative names as four big-endian bytes, and for each its kind, `dns` or `ip`,
-/// and the name as text or the address as 4 or 16 bytes. A change here changes every
-/// certificate and with it the layer of every node.
+/// The hashed fields, in the encoding of [`Hasher::field`], are the text
+/// `imgbuild certificate serial 2`, the issuer's key identifier, the public key, the start and end
+/// of validity (four big-endian bytes each) and the common name. A CA adds `authority`. A leaf adds
+/// `leaf`, the number of organisations (0 or 1, one byte), the organisation if any, the key usages
+/// (`server`, `client`), the number of alternative names (four big-endian bytes), and each name's
+/// kind (`dns` or `ip`) and value (text, or 4 or 16 bytes). Changing this changes every
+/// certificate, and therefore every node layer.
 pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
     let mut hasher = Hasher::new();
     hasher
@@ -49,7 +48,7 @@ pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
         Subject::Leaf(spec) => leaf(&mut hasher, spec),
     }
     let mut serial = hasher.finish().as_bytes()[..20].to_vec();
-    // Neither negative nor shorter than 20 bytes.
+    // Keep the number positive and exactly 20 bytes long.
     serial[0] = serial[0] & 0x3f | 0x40;
     serial
 }
@@ -67,7 +66,7 @@ fn leaf(hasher: &mut Hasher, spec: &LeafSpec) {
         CertificateUsage::Client => "client",
         CertificateUsage::ServerAndClient => "server, client",
     });
-    // No certificate has so many names that their number does not fit.
+    // The count always fits in practice.
     let count = u32::try_from(spec.names.len()).unwrap_or(u32::MAX);
     hasher.field(count.to_be_bytes());
     for name in &spec.names {

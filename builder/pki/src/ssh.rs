@@ -3,19 +3,19 @@ use ed25519_dalek::SigningKey;
 use ssh_key::private::{Ed25519Keypair, KeypairData};
 use ssh_key::{LineEnding, PrivateKey};
 
-/// The ed25519 host key of an ssh server (RFC 8709), derived from the cluster's secret so that
-/// a rebuilt node keeps its identity.
+/// An SSH server's Ed25519 host key (RFC 8709), derived from the cluster secret so that a rebuilt
+/// node keeps its identity.
 pub struct HostKey {
     private: PrivateText,
     public: String,
 }
 
 impl HostKey {
-    /// The key that `secret` gives for `label`; `comment` ends the public line, usually the
-    /// host's name.
+    /// Derives the key for `label`. `comment`, usually the host name, is appended to the public key
+    /// line.
     ///
     /// # Errors
-    /// [`PrivateKeyError::Encoding`] when the comment cannot be encoded.
+    /// Returns [`PrivateKeyError::Encoding`] if the comment cannot be encoded.
     pub fn derive(
         secret: &ClusterSecret,
         label: &KeyLabel,
@@ -23,8 +23,8 @@ impl HostKey {
     ) -> Result<Self, PrivateKeyError> {
         let seed = secret.expand::<32>("ssh-ed25519", label);
         let pair = KeypairData::Ed25519(Ed25519Keypair::from_seed(&seed));
-        // For an unencrypted key the format's "checkint" repeats bytes of the key: it is not
-        // random, and so the file is a function of the seed and the comment.
+        // For an unencrypted key, the format's "checkint" is derived from the key rather than
+        // random, so the file depends only on the seed and the comment.
         let fail = |error: ssh_key::Error| PrivateKeyError::Encoding(error.to_string());
         let key = PrivateKey::new(pair, comment).map_err(fail)?;
         Ok(Self {
@@ -33,13 +33,14 @@ impl HostKey {
         })
     }
 
-    /// The file `ssh_host_ed25519_key`, in OpenSSH's own format.
+    /// Returns the content of `ssh_host_ed25519_key`, in OpenSSH format.
     #[must_use]
     pub const fn private(&self) -> &PrivateText {
         &self.private
     }
 
-    /// The line of `ssh_host_ed25519_key.pub`: type, base64, comment; without a line end.
+    /// Returns the line for `ssh_host_ed25519_key.pub` (type, base64 and comment), without a
+    /// trailing newline.
     #[must_use]
     pub fn public(&self) -> &str {
         &self.public
@@ -54,7 +55,7 @@ impl HostKey {
         Ok(SigningKey::from_bytes(&pair.private.to_bytes()))
     }
 
-    /// The line for a `known_hosts` file (sshd(8)) under all of `hosts`, with its line end.
+    /// Returns a newline-terminated `known_hosts` line (sshd(8)) for all of `hosts`.
     #[must_use]
     pub fn known_hosts_line<H: AsRef<str>>(&self, hosts: &[H]) -> String {
         let names: Vec<&str> = hosts.iter().map(AsRef::as_ref).collect();

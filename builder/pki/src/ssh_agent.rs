@@ -1,10 +1,10 @@
-//! What an ssh agent answers that has one key, so that ssh can log in with it while no file holds it
+//! A minimal single-key SSH agent, which lets ssh log in without the key being written to a file
 //! (<https://datatracker.ietf.org/doc/draft-ietf-sshm-ssh-agent/>).
 
 use crate::{HostKey, PrivateKeyError};
 use ed25519_dalek::{Signer as _, SigningKey};
 
-/// The name of the only kind of key here.
+/// The only supported key type.
 const ED25519: &[u8] = b"ssh-ed25519";
 
 const FAILURE: u8 = 5;
@@ -13,27 +13,28 @@ const IDENTITIES_ANSWER: u8 = 12;
 const SIGN_REQUEST: u8 = 13;
 const SIGN_RESPONSE: u8 = 14;
 
-/// An ssh agent with one ed25519 key. It cannot be printed by accident.
+/// An SSH agent with one Ed25519 key. It cannot be printed by accident.
 pub struct SshAgent {
     key: SigningKey,
 }
 
 impl SshAgent {
-    /// An agent that signs with `key`.
+    /// Creates an agent that signs with `key`.
     ///
     /// # Errors
-    /// [`PrivateKeyError::Encoding`] never in practice: the key was encoded here.
+    /// Returns [`PrivateKeyError::Encoding`] if the key is malformed, which cannot happen for keys
+    /// from this crate.
     pub fn new(key: &HostKey) -> Result<Self, PrivateKeyError> {
         Ok(Self { key: key.signer()? })
     }
 
-    /// The answer to a message, both without the length in front.
+    /// Returns the response to `message`. Neither includes the length prefix.
     #[must_use]
     pub fn answer(&self, message: &[u8]) -> Vec<u8> {
         let answer = match message.split_first() {
             Some((&REQUEST_IDENTITIES, _)) => Some(self.identities()),
             Some((&SIGN_REQUEST, rest)) => self.sign(rest),
-            // Extensions, and requests to change what keys there are.
+            // Extensions and requests to add or remove keys are not supported.
             _ => None,
         };
         answer.unwrap_or_else(|| vec![FAILURE])
@@ -65,14 +66,14 @@ impl SshAgent {
     }
 }
 
-/// Bytes with their length before them, as ssh writes texts (RFC 4251, section 5).
+/// Encodes a length-prefixed SSH string (RFC 4251, section 5).
 fn text(bytes: &[u8]) -> Vec<u8> {
     // Keys, signatures and names are short.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     [&length.to_be_bytes(), bytes].concat()
 }
 
-/// Such bytes, and what is behind them.
+/// Decodes a length-prefixed SSH string and returns it with the remaining input.
 fn read(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     rest.split_at_checked(u32::from_be_bytes(*length) as usize)
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn only_its_own_key_signs() {
+    fn signs_only_with_its_own_key() {
         let (ours, other) = (agent(1), agent(2));
         let ask = |key: &[u8]| [&[SIGN_REQUEST], &text(key)[..], &text(b"data"), &[0; 4]].concat();
         assert_eq!(ours.answer(&ask(&ours.public()))[0], SIGN_RESPONSE);
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_does_not_know_is_refused() {
+    fn rejects_unknown_and_truncated_requests() {
         let ours = agent(1);
         let cut_off = [SIGN_REQUEST, 0, 0, 0, 9, 1];
         for message in [&[][..], &[27, 1], &[SIGN_REQUEST], &cut_off] {

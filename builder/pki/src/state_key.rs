@@ -4,10 +4,12 @@ use crate::{ClusterSecret, KeyLabel, PrivateText};
 use imgbuild_base::NodeName;
 use zeroize::Zeroizing;
 
-/// Letters that are in the same place on most keyboards ("modhex"): a console knows only the US layout.
+/// The "modhex" alphabet, whose letters are in the same position on most keyboards. A console only
+/// supports the US layout.
 const LETTERS: &[u8; 16] = b"cbdefghijklnrtuv";
 
-/// 160 bits, as eight groups of five letters. This text, with its dashes, is the LUKS passphrase.
+/// Derives a 160-bit key, formatted as eight groups of five letters. This text, including the
+/// dashes, is the LUKS passphrase.
 #[must_use]
 pub fn state_key(secret: &ClusterSecret, node: &NodeName) -> PrivateText {
     let bytes = secret.expand::<40>("state", &KeyLabel::new([node.as_str()]));
@@ -25,9 +27,9 @@ pub fn state_key(secret: &ClusterSecret, node: &NodeName) -> PrivateText {
 mod tests {
     use super::*;
 
-    /// A different key would lock owners out of their nodes.
+    /// Changing the derivation would lock users out of their nodes.
     #[test]
-    fn the_key_is_pinned_and_differs_between_nodes() {
+    fn key_is_stable_and_differs_between_nodes() {
         let secret = ClusterSecret::from_bytes([7; 32]);
         let key = |node: &str| state_key(&secret, &node.parse().unwrap());
         assert_eq!(

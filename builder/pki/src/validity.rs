@@ -1,31 +1,32 @@
 use imgbuild_base::{Epoch, EpochError};
 use time::OffsetDateTime;
 
-/// How long before "now" a certificate starts to hold: one day, for clocks that are late.
+/// Certificates are backdated by one day, to allow for slow clocks.
 pub const BACKDATED_SECONDS: u64 = 86_400;
 
-/// From when until when a certificate holds (RFC 5280 4.1.2.5), both inclusive.
+/// A certificate's validity period (RFC 5280 4.1.2.5), inclusive at both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Validity {
     not_before: Epoch,
     not_after: Epoch,
 }
 
-/// The times make no validity.
+/// An invalid validity period.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ValidityError {
     #[error("a certificate cannot be valid for {0} days: expected at least 1")]
     Empty(u32),
-    /// It ends after the last instant of an [`Epoch`].
+    /// The period ends after the maximum [`Epoch`].
     #[error("{0} days from the lock's epoch is too late: {1}")]
     TooLate(u32, EpochError),
 }
 
 impl Validity {
-    /// Holds for `days` from `now` on, back-dated by [`BACKDATED_SECONDS`].
+    /// Creates a period that ends `days` after `now`, with its start backdated by
+    /// [`BACKDATED_SECONDS`].
     ///
     /// # Errors
-    /// [`ValidityError`] when `days` is zero or leads beyond the year 2106.
+    /// Returns [`ValidityError`] if `days` is zero or the period extends past 2106.
     pub fn starting(now: Epoch, days: u32) -> Result<Self, ValidityError> {
         if days == 0 {
             return Err(ValidityError::Empty(days));
@@ -41,8 +42,7 @@ impl Validity {
         })
     }
 
-    /// The same, but not from before the authority on: nothing an authority issues holds before it
-    /// does itself.
+    /// Clamps the start to that of `authority`, since a certificate cannot be valid before its CA.
     #[must_use]
     pub fn not_before_that_of(self, authority: Self) -> Self {
         Self {
@@ -51,7 +51,7 @@ impl Validity {
         }
     }
 
-    /// A validity read from a certificate.
+    /// Creates a period from the times in a certificate.
     pub(crate) const fn read(not_before: Epoch, not_after: Epoch) -> Self {
         Self {
             not_before,
@@ -59,26 +59,24 @@ impl Validity {
         }
     }
 
-    /// The first instant.
     #[must_use]
     pub const fn not_before(self) -> Epoch {
         self.not_before
     }
 
-    /// The last instant.
     #[must_use]
     pub const fn not_after(self) -> Epoch {
         self.not_after
     }
 }
 
-/// The day of an instant (UTC), as people write it (ISO 8601).
+/// Formats a timestamp as an ISO 8601 date in UTC.
 #[must_use]
 pub fn day(epoch: Epoch) -> String {
     date(epoch).date().to_string()
 }
 
-/// As the certificate writer wants it.
+/// Converts a timestamp to the type that rcgen expects.
 pub(crate) fn date(epoch: Epoch) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp(i64::from(epoch.seconds_u32()))
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)
@@ -89,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn starts_a_day_early() {
+    fn validity_is_backdated_by_one_day() {
         let now = Epoch::from_u32(1_000_000);
         let validity = Validity::starting(now, 365).unwrap();
         assert_eq!(validity.not_before(), Epoch::from_u32(1_000_000 - 86_400));
@@ -100,12 +98,12 @@ mod tests {
     }
 
     #[test]
-    fn days_are_dates() {
+    fn formats_timestamps_as_dates() {
         assert_eq!(day(Epoch::from_u32(1_790_000_000)), "2026-09-21");
     }
 
     #[test]
-    fn refuses_what_never_holds_or_ends_too_late() {
+    fn rejects_empty_and_overlong_periods() {
         let now = Epoch::from_u32(1_780_000_000);
         assert_eq!(Validity::starting(now, 0), Err(ValidityError::Empty(0)));
         assert!(matches!(

@@ -1,7 +1,7 @@
-//! What is given to others: releases, and whether they are what they say.
+//! Creates and verifies releases.
 //!
-//! [`release`] makes a directory that can be published, [`verify`] holds one against what it says
-//! of itself. What the files of a release look like is in [`imgbuild_attest`].
+//! [`release`] creates a publishable directory, and [`verify`] checks one against its own metadata.
+//! The file formats are defined in [`imgbuild_attest`].
 
 pub mod release;
 pub mod verify;

@@ -1,7 +1,7 @@
-//! Reads a parsed TOML document against the [`crate::language`] and gathers mistakes.
+//! Validates a parsed TOML document against the [`crate::language`] and collects errors.
 //!
-//! Reading goes on after a mistake. A reader that cannot go on returns [`Reported`], which
-//! only this module can make: a value that is missing has always been complained about.
+//! Validation continues after an error. A reader that cannot continue returns [`Reported`], which
+//! only this module can construct, so every missing value has a matching error.
 
 mod forms;
 mod found;
@@ -25,7 +25,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::DeTable;
 
-/// Proof that a mistake was reported.
+/// Proof that an error was reported.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reported(());
 
@@ -36,21 +36,21 @@ pub(crate) struct Checker {
     defaults: LockedDefaults,
 }
 
-/// That a recipe extends another file.
+/// Records that the recipe extends another file.
 pub(crate) struct Extends {
     pub(crate) at: Range<usize>,
     pub(crate) base: usize,
 }
 
 impl Checker {
-    /// The same for a recipe whose lock decides what some keys default to.
+    /// Uses the defaults pinned by the recipe's lock file.
     pub(crate) fn with_defaults(self, defaults: LockedDefaults) -> Self {
         Self { defaults, ..self }
     }
 
-    /// What a key defaults to, by its dotted name; `today` where no lock decides.
+    /// Returns the locked default for the dotted `key`, or `today` if the lock has none.
     pub(crate) fn default_of<'d>(&'d self, key: &str, today: &'d str) -> &'d str {
-        // A node's section has the keys of the cluster's.
+        // Node sections use the same keys as cluster sections.
         let key = key.strip_prefix("node.").unwrap_or(key);
         self.defaults.get(key).unwrap_or(today)
     }
@@ -60,25 +60,25 @@ impl Checker {
         Reported(())
     }
 
-    /// Tells that there is more than the recipe's own file.
+    /// Records that the recipe extends another file.
     pub(crate) fn extends(&self, extends: Extends) {
-        // Only the recipe's own word counts, which is the first.
+        // Only the first call counts: it is for the recipe's own `extends`.
         let _ = self.extends.set(extends);
     }
 
-    /// Where the recipe extends the file that has this place, if it is not in the recipe itself.
+    /// Returns the span of the recipe's `extends` if offset `place` is in an extended file.
     pub(crate) fn extended_at(&self, place: usize) -> Option<Range<usize>> {
         let extends = self.extends.get()?;
         (extends.base <= place).then(|| extends.at.clone())
     }
 
-    /// Everything that was reported.
+    /// Returns all reported errors.
     pub(crate) fn into_mistakes(self) -> Vec<Mistake> {
         self.mistakes.into_inner()
     }
 }
 
-/// A mistake at `span`; add to it with [`Mistake::label`] and its like.
+/// Creates an error at `span`. Add details with [`Mistake::label`] and similar methods.
 pub(crate) fn mistake(span: Range<usize>, message: impl Into<String>) -> Mistake {
     Mistake {
         message: message.into(),
@@ -108,8 +108,8 @@ impl Mistake {
     }
 }
 
-/// The document, as far as it can be read, and whether that is all of it. Every syntax error is
-/// reported.
+/// Parses as much of the document as possible and reports every syntax error. The second value is
+/// `Ok` if there were none.
 pub(crate) fn parse<'a>(
     checker: &Checker,
     language: &'static Section,

@@ -1,5 +1,5 @@
-//! What the programs that read a node's files would reject in them, or read in another way than it is
-//! meant. Each kind of file has a module; the tests hold them against the programs themselves.
+//! Detects content in a node's files that the programs reading them would reject or misinterpret.
+//! Each file type has a module, and the tests compare the checks with the real programs.
 
 mod cron;
 mod fstab;
@@ -19,12 +19,12 @@ use crate::values::FileMode;
 use imgbuild_base::TreePath;
 use imgbuild_systemd::{SettingsFile, check_settings};
 
-/// What a file is told by its path.
+/// A file's syntax, inferred from its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FileSyntax {
-    /// crontab(5) with a user in each line.
+    /// crontab(5) with a user field on each line.
     Cron,
-    /// Programs that cron starts through run-parts(8).
+    /// Programs that cron runs through run-parts(8).
     CronScript,
     Logrotate,
     Sudoers,
@@ -96,10 +96,10 @@ fn reader(path: &TreePath) -> Option<FileSyntax> {
     })
 }
 
-/// Checks a file of a node by its path, permissions and content.
+/// Validates a node file's path, permissions and content.
 ///
 /// # Errors
-/// [`ContentProblem`] for the first thing that the program which reads the file would reject.
+/// Returns the first [`ContentProblem`] that would make the consuming program reject the file.
 pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), ContentProblem> {
     place::check(path)?;
     script::check(path, mode, content)?;
@@ -133,10 +133,10 @@ pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), Cont
 mod tests {
     use super::*;
 
-    /// A place with its permissions, a text, and what is said of it: nothing where it is right. The
-    /// same cases are put before the programs themselves (tests/programs.rs).
+    /// Each case has a path and mode, the content, and the expected error (none if the file is
+    /// valid). tests/programs.rs runs the same cases against the real programs.
     #[test]
-    fn what_programs_reject_is_found() {
+    fn detects_content_that_programs_reject() {
         let cases = include_str!("content/rejected.txt");
         let mut found = String::new();
         for case in cases.split("\n\n") {

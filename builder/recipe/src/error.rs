@@ -1,4 +1,4 @@
-//! The mistakes of a recipe, all of them, each pointing at its place in the file.
+//! Recipe errors, each with its source location.
 
 use crate::extend::source_files::{ChainFile, ExtendsChain};
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, visible_in_place};
@@ -9,26 +9,26 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// What is wrong and what was expected.
+    /// The problem and what was expected instead.
     pub message: String,
-    /// The bytes of the file it is about.
+    /// Byte range in the file.
     pub span: Range<usize>,
-    /// A few words under the underlined place.
+    /// Short text shown under the highlighted span.
     pub label: String,
     pub help: Option<String>,
-    /// A second place that matters, with its own words: the first of two equal names.
+    /// A labeled secondary span, such as the first of two duplicate names.
     pub also: Option<(Range<usize>, String)>,
-    /// The same in another file.
+    /// A secondary span in a different file.
     pub elsewhere: Option<RelatedLocation>,
-    /// The file, where it is one that the recipe extends.
+    /// The file containing the error, if it is one that the recipe extends.
     pub file: Option<Arc<NamedSource<String>>>,
 }
 
-/// A place that matters to a mistake in another file.
+/// A location related to an error, in a different file than the error itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelatedLocation {
     pub text: String,
-    /// The bytes of its file.
+    /// Byte range in `file`.
     pub span: Range<usize>,
     pub file: Arc<NamedSource<String>>,
 }
@@ -90,9 +90,8 @@ impl Diagnostic for Mistake {
     }
 }
 
-/// Everything that is wrong with a recipe: at least one [`Mistake`], in the order of the file, and
-/// behind them those of the files that it extends.
-/// Render it with any of miette's report handlers; the mistakes are its related diagnostics.
+/// All errors in a recipe: at least one [`Mistake`], in source order, with those in extended files
+/// last. Any of miette's report handlers can render it; the errors are its related diagnostics.
 #[derive(Debug)]
 pub struct RecipeErrors {
     source: Arc<NamedSource<String>>,
@@ -100,7 +99,7 @@ pub struct RecipeErrors {
 }
 
 impl RecipeErrors {
-    /// The text may be a stranger's, from a release: what could command a terminal is shown.
+    /// Escapes terminal control characters, because the text may come from an untrusted release.
     pub(crate) fn new(chain: &ExtendsChain, mut mistakes: Vec<Mistake>) -> Self {
         for mistake in &mut mistakes {
             let Mistake {
@@ -120,7 +119,7 @@ impl RecipeErrors {
         let sources = chain.files().map(|file| (file.start(), source(file)));
         let sources: Vec<_> = sources.collect();
         for mistake in &mut mistakes {
-            put_in_place(mistake, &sources);
+            localize_spans(mistake, &sources);
         }
         let recipe = sources.into_iter().next().map(|(_, source)| source);
         Self {
@@ -129,13 +128,13 @@ impl RecipeErrors {
         }
     }
 
-    /// The mistakes in the order of the file.
+    /// Returns the errors in source order.
     #[must_use]
     pub fn mistakes(&self) -> &[Mistake] {
         &self.mistakes
     }
 
-    /// The file's name as it was given.
+    /// Returns the file name as originally given.
     #[must_use]
     pub fn file_name(&self) -> &str {
         self.source.name()
@@ -178,8 +177,9 @@ fn source(file: &ChainFile) -> Arc<NamedSource<String>> {
     Arc::new(NamedSource::new(name, visible_in_place(file.text())).with_language("toml"))
 }
 
-/// Has a mistake point into its own file. `sources` are the files with where they begin.
-fn put_in_place(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<String>>)]) {
+/// Makes an error's spans relative to the file that contains them. `sources` lists the files with
+/// their start offsets.
+fn localize_spans(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<String>>)]) {
     let file_of = |span: &Range<usize>| {
         let place = sources.iter().rposition(|(start, _)| *start <= span.start);
         place.and_then(|place| Some((place, sources.get(place)?)))
@@ -206,7 +206,7 @@ fn put_in_place(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<String
     mistake.file = (own > 0).then(|| Arc::clone(source));
 }
 
-/// The candidate that `word` was probably meant to be.
+/// Returns the candidate closest to `word`, if any is close enough.
 pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
@@ -224,7 +224,7 @@ pub(crate) fn nearest<'a>(
         .map(|(_, candidate)| candidate)
 }
 
-/// `a`, `b` or `c`, each in backquotes.
+/// Formats names as "`a`, `b` or `c`".
 pub(crate) fn one_of<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| format!("`{name}`")).collect();
     match names.split_last() {

@@ -1,9 +1,9 @@
-//! etcd's own options (`etcd --help`): which there are in which series, what they look like,
-//! and how the configuration file spells them.
+//! etcd's native options (`etcd --help`): the series that support them, their types, and their keys
+//! in the configuration file.
 //!
-//! The [`ALL`] table follows the flag definitions of upstream's 3.5.35, 3.6.16 and 3.7.3; Debian
-//! trixie's 3.5.16 has the same flags as 3.5.35. A test holds it against the help text of the
-//! etcd that is built.
+//! The [`ALL`] table follows the flag definitions of upstream 3.5.35, 3.6.16 and 3.7.3; Debian
+//! trixie's 3.5.16 has the same flags as 3.5.35. A test compares it with the help text of the built
+//! etcd.
 
 mod option;
 mod table;
@@ -14,13 +14,13 @@ pub use table::ALL;
 pub(crate) use value::nanoseconds;
 pub use value::{OptionValue, ValueMistake};
 
-/// The option of that name, in whatever series.
+/// Looks up an option by name, in any series.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static EtcdOption> {
     ALL.iter().find(|option| option.name == name)
 }
 
-/// The options of `series` that a recipe may set in `[etcd.options]`.
+/// Returns the options of `series` that a recipe may set in `[etcd.options]`.
 pub fn free(series: Option<Series>) -> impl Iterator<Item = &'static EtcdOption> {
     ALL.iter().filter(move |option| {
         option.keeper == OptionOwner::Recipe && series.is_none_or(|series| option.is_in(series))
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_in_order() {
+    fn table_is_sorted_and_unique() {
         let names: Vec<&str> = ALL.iter().map(|option| option.name).collect();
         let mut sorted = names.clone();
         sorted.sort_unstable();
@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_has_a_series() {
+    fn maps_versions_to_series() {
         let of = |text: &str| Series::of(text.parse().unwrap());
         assert_eq!(of("3.5.16"), Some(Series::V3_5));
         assert_eq!(of("3.7.0"), Some(Series::V3_7));

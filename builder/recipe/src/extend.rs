@@ -1,15 +1,14 @@
-//! `extends`: a recipe and the files that it extends, as one document.
+//! Implements `extends`: merges a recipe and the files that it extends into one document.
 //!
-//! The file that is nearest to the recipe decides, key by key: a section is made of the keys of
-//! all files, any other value (an array too) is that of the nearest file that has the key, and so
-//! are repeated sections (`[[node]]`), all of them together. Paths of files start at the directory
-//! of the file that names them.
+//! Sections are merged key by key, and the file nearest to the recipe wins. Any other value,
+//! including an array or the whole list of a repeated section (`[[node]]`), comes from the nearest
+//! file that sets it. File paths are relative to the directory of the file that contains them.
 
 pub(crate) mod source_files;
 
 use crate::checker::{At, Checker, Extends, Reported, mistake, parse};
 use crate::error::nearest;
-use crate::keys::{self, is_of_this_machine};
+use crate::keys::{self, is_host_path};
 use crate::language::{Section, Shape};
 use crate::values::SourcePath;
 use crate::write::print::dotted;
@@ -19,16 +18,16 @@ use std::path::{Component, Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// A recipe's text and where it is from.
+/// A recipe's text and origin.
 #[derive(Clone, Copy)]
 pub(crate) struct SourceText<'w> {
     pub(crate) text: &'w str,
     pub(crate) name: &'w str,
-    /// The file. Only what is one can extend another.
+    /// The file path. Only recipes read from a file can use `extends`.
     pub(crate) path: Option<&'w Path>,
 }
 
-/// Reads a recipe and all that it extends into `chain`, and makes one document of it.
+/// Reads a recipe and everything it extends into `chain`, and merges them into one document.
 pub(crate) fn document<'c>(
     checker: &Checker,
     chain: &'c ExtendsChain,
@@ -44,7 +43,7 @@ pub(crate) fn document<'c>(
     let (mut document, mut whole) =
         parse(checker, &keys::RECIPE, first.map_or("", ChainFile::padded));
     let mut extends = document.get_mut().remove(keys::EXTENDS.spec.name);
-    // From the recipe's directory.
+    // Path of the current file, relative to the recipe's directory.
     let mut at = PathBuf::new();
     while let Some(value) = extends {
         let (path, file) = bases.next(&at, &value)?;
@@ -57,7 +56,7 @@ pub(crate) fn document<'c>(
         extends = base.get_mut().remove(keys::EXTENDS.spec.name);
         let dir = path.parent().unwrap_or(Path::new(""));
         if dir != Path::new("") {
-            move_paths(base.get_mut(), &keys::RECIPE, dir);
+            rebase_paths(base.get_mut(), &keys::RECIPE, dir);
         }
         merge(document.get_mut(), base.into_inner());
         at = path;
@@ -65,17 +64,18 @@ pub(crate) fn document<'c>(
     whole.map(|()| document)
 }
 
-/// Finds the files that are extended.
+/// Locates the files that a recipe extends.
 struct Bases<'b, 'c> {
     checker: &'b Checker,
     chain: &'c ExtendsChain,
     recipe: Option<&'b Path>,
-    /// The files so far, as the file system has them, and what they are called.
+    /// Canonical path and display name of each file visited so far.
     seen: Vec<(PathBuf, String)>,
 }
 
 impl<'c> Bases<'_, 'c> {
-    /// Reads the file that the one at `from` extends; gives its path from the recipe's directory.
+    /// Reads the file extended by `from`, and returns it with its path relative to the recipe's
+    /// directory.
     fn next(
         &mut self,
         from: &Path,
@@ -145,7 +145,7 @@ impl<'c> Bases<'_, 'c> {
     }
 }
 
-/// A path without `.`, and without `..` behind the name of a directory.
+/// Normalizes a path lexically, removing `.` and any `..` that follows a directory name.
 pub(crate) fn tidy(path: &Path) -> PathBuf {
     let mut tidy = PathBuf::new();
     for part in path.components() {
@@ -160,7 +160,7 @@ pub(crate) fn tidy(path: &Path) -> PathBuf {
     tidy
 }
 
-/// A recipe next to the file that is not there, of nearly its name.
+/// Finds a similarly named recipe in the directory of the missing file.
 fn near(missing: &Path) -> Option<String> {
     let dir = match missing.parent()? {
         dir if dir == Path::new("") => Path::new("."),
@@ -175,22 +175,22 @@ fn near(missing: &Path) -> Option<String> {
     near.map(str::to_owned)
 }
 
-/// Has the paths of files on this machine, which start at `dir`, start where that is seen from.
-fn move_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) {
+/// Prefixes relative host paths with `dir`.
+fn rebase_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) {
     for (name, value) in table.iter_mut() {
         let shape = section.key(name.get_ref()).map(|key| key.shape());
         match (shape, value.get_mut()) {
             (Some(Shape::Table(inner)), DeValue::Table(entries)) => {
-                move_paths(entries, inner, dir);
+                rebase_paths(entries, inner, dir);
             }
             (Some(Shape::Tables(inner)), DeValue::Array(sections)) => {
                 for section in sections.iter_mut() {
                     if let DeValue::Table(entries) = section.get_mut() {
-                        move_paths(entries, inner, dir);
+                        rebase_paths(entries, inner, dir);
                     }
                 }
             }
-            (Some(Shape::Text(form)), DeValue::String(path)) if is_of_this_machine(form) => {
+            (Some(Shape::Text(form)), DeValue::String(path)) if is_host_path(form) => {
                 let moved = tidy(&dir.join(&**path));
                 *path = moved.to_string_lossy().into_owned().into();
             }
@@ -199,7 +199,7 @@ fn move_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) {
     }
 }
 
-/// Adds to a table what only the `base` has.
+/// Adds the keys that only `base` has to `table`.
 fn merge<'t>(table: &mut DeTable<'t>, base: DeTable<'t>) {
     for (name, value) in base {
         match table.get_mut(&**name.get_ref()) {
@@ -217,8 +217,8 @@ fn merge<'t>(table: &mut DeTable<'t>, base: DeTable<'t>) {
     }
 }
 
-/// Where the keys of a document are written, by their dotted names; of repeated sections, each one
-/// as a whole: `node[0]`.
+/// Maps each dotted key to its source location. Each element of a repeated section gets a single
+/// entry, such as `node[0]`.
 pub(crate) fn places(
     chain: &ExtendsChain,
     document: &DeTable<'_>,

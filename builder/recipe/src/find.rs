@@ -1,5 +1,5 @@
-//! Where a recipe's text comes from: a file, `recipes/` below the working directory, or the
-//! program itself.
+//! Recipe lookup: by path, in `recipes/` under the working directory, or among the built-in
+//! recipes.
 
 pub mod builtin;
 pub mod foreign;
@@ -21,13 +21,13 @@ use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-/// There is no such recipe, or it cannot be read.
+/// The recipe does not exist or cannot be read.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum FindRecipeError {
     #[error("there is no recipe {name:?}")]
     Unknown {
         name: String,
-        /// What there is, and the nearest of it.
+        /// Lists the available recipes and the closest match.
         #[help]
         help: String,
     },
@@ -59,7 +59,7 @@ impl Classified for FindRecipeError {
 }
 
 impl RecipeSource {
-    /// What errors and messages call the file.
+    /// Returns the file name shown in errors and messages.
     #[must_use]
     pub fn file_name(&self) -> String {
         match &self.origin {
@@ -68,7 +68,7 @@ impl RecipeSource {
         }
     }
 
-    /// Where the lock of a recipe file is or will be: next to it.
+    /// Returns the path of the lock file next to the recipe file, whether or not it exists.
     #[must_use]
     pub fn lock_path(&self) -> Option<PathBuf> {
         match &self.origin {
@@ -77,19 +77,20 @@ impl RecipeSource {
         }
     }
 
-    /// Reads and checks it, and what it extends. What it leaves out is as in its lock.
+    /// Loads and validates the recipe and the files that it extends. Omitted keys use the defaults
+    /// in its lock.
     ///
     /// # Errors
-    /// [`RecipeErrors`] with every mistake.
+    /// Returns [`RecipeErrors`] with every error found.
     pub fn settle(&self) -> Result<LoadedRecipe, RecipeErrors> {
         self.settle_with(self.locked_inputs().as_ref())
     }
 
-    /// The same with today's defaults, for a new lock.
+    /// Like `settle`, but uses the current defaults, for creating a new lock.
     ///
     /// # Errors
-    /// [`RecipeErrors`] with every mistake.
-    pub fn settle_anew(&self) -> Result<LoadedRecipe, RecipeErrors> {
+    /// Returns [`RecipeErrors`] with every error found.
+    pub fn settle_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
         self.settle_with(None)
     }
 
@@ -97,7 +98,7 @@ impl RecipeSource {
         resolve(self.written(&self.file_name()), lock)
     }
 
-    /// As it is read; `name` is what errors call it.
+    /// Returns the parser input, with `name` as the file name in errors.
     pub(crate) fn written<'w>(&'w self, name: &'w str) -> SourceText<'w> {
         SourceText {
             text: &self.text,
@@ -109,7 +110,7 @@ impl RecipeSource {
         }
     }
 
-    /// What its lock was made for, if there is one that can be read.
+    /// Returns the inputs recorded in the recipe's lock, if it exists and is readable.
     fn locked_inputs(&self) -> Option<LockInputs> {
         match &self.origin {
             RecipeOrigin::File(path) => {
@@ -119,7 +120,7 @@ impl RecipeSource {
         }
     }
 
-    /// The first line of its leading comment: what it is, in a few words.
+    /// Returns the first line of the leading comment, which briefly describes the recipe.
     #[must_use]
     pub fn summary(&self) -> &str {
         self.text
@@ -131,20 +132,21 @@ impl RecipeSource {
     }
 }
 
-/// Finds the recipe called `name`, seen from the directory `dir`: a path when it has a slash
-/// or ends in `.toml`, for which `recipes/` is looked through as well; else `recipes/NAME.toml`; else
-/// `NAME.toml`; else a built-in; else the file of that very name. [`doubt`] says where another one may have
-/// been meant.
+/// Finds the recipe `name` relative to `dir`. A name that has a slash or ends in `.toml` is treated
+/// as a path, with `recipes/` as a fallback. Otherwise the order is `recipes/NAME.toml`,
+/// `NAME.toml`, a built-in recipe, then a file with exactly that name. [`doubt`] warns about
+/// ambiguous names.
 ///
 /// # Errors
-/// [`FindRecipeError`] when there is none, listing what there is, or the file cannot be read.
+/// Returns [`FindRecipeError`] if the file cannot be read, or if there is no such recipe, in which
+/// case it lists the available ones.
 pub fn find(name: &str, dir: &Path) -> Result<RecipeSource, FindRecipeError> {
     let is_path = is_path(name);
     if is_path && dir.join(name).exists() {
         return read_recipe(dir, Path::new(name));
     }
     let stem = name.strip_suffix(".toml").unwrap_or(name);
-    let own = own_files(stem).into_iter();
+    let own = candidate_files(stem).into_iter();
     if let Some(own) = own
         .filter(|_| !name.contains('/'))
         .find(|own| dir.join(own).is_file())
@@ -175,13 +177,13 @@ fn is_path(name: &str) -> bool {
     name.contains('/') || name.ends_with(".toml")
 }
 
-/// The files that a name may stand for, the first one before the others.
-fn own_files(name: &str) -> [PathBuf; 2] {
+/// Returns the files that `name` may refer to, in order of precedence.
+fn candidate_files(name: &str) -> [PathBuf; 2] {
     let file = PathBuf::from(format!("{name}.toml"));
     [Path::new("recipes").join(&file), file]
 }
 
-/// Reads the recipe at `path` below `dir`.
+/// Reads the recipe at `path`, relative to `dir`.
 fn read_recipe(dir: &Path, path: &Path) -> Result<RecipeSource, FindRecipeError> {
     let source = read(&dir.join(path), path)?;
     let known: Vec<&str> = keys::RECIPE.keys().map(|key| key.spec.name).collect();
@@ -194,15 +196,15 @@ fn read_recipe(dir: &Path, path: &Path) -> Result<RecipeSource, FindRecipeError>
     }
 }
 
-/// A warning where [`find`] had a choice for `name`, seen from `dir`. That a recipe in `recipes/` hides a
-/// built-in one is what that directory is for; one next to other files may be there by chance, until it has
-/// a lock.
+/// Returns a warning if [`find`] had several candidates for `name` in `dir`. Shadowing a built-in
+/// recipe is the purpose of `recipes/`, but a file directly in `dir` may do so by accident, so it
+/// gets a warning until it has a lock.
 #[must_use]
 pub fn doubt(name: &str, dir: &Path, found: &RecipeSource) -> Option<Warning> {
     let RecipeOrigin::File(used) = &found.origin else {
         return None;
     };
-    let [first, second] = own_files(name);
+    let [first, second] = candidate_files(name);
     if is_path(name) {
         return None;
     }
@@ -220,18 +222,19 @@ pub fn doubt(name: &str, dir: &Path, found: &RecipeSource) -> Option<Warning> {
     })
 }
 
-/// Every recipe that [`find`] finds by name, sorted: those of `recipes/` hide those in `dir` itself, and both
-/// built-in ones. Files there that only others extend are not clusters, and left out.
+/// Lists, in sorted order, every recipe that [`find`] can find by name. Those in `recipes/` shadow
+/// those in `dir`, and both shadow built-in recipes. Files that only serve as a base for others are
+/// not clusters and are skipped.
 ///
 /// # Errors
-/// When a file there cannot be read.
+/// Fails if a file in `recipes/` cannot be read.
 pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
     let mut all: BTreeMap<String, RecipeSource> = builtin::ALL
         .iter()
         .map(|one| (one.name.to_owned(), one.source()))
         .collect();
     for path in toml_files(dir) {
-        // Other programs have such files too.
+        // Other programs use `.toml` files too.
         if cluster_name(&dir.join(&path)).is_some()
             && let Ok(source) = read(&dir.join(&path), &path)
         {
@@ -261,8 +264,8 @@ pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
     Ok(all.into_values().collect())
 }
 
-/// Warnings of the recipes next to this one whose cluster has the same name: they would share its
-/// keys. Files that cannot be read or are not recipes are passed over.
+/// Warns about sibling recipes with the same cluster name, which would share this cluster's keys.
+/// Skips files that are unreadable or are not recipes.
 #[must_use]
 pub fn same_cluster(source: &RecipeSource, name: &ClusterName) -> Vec<Warning> {
     let RecipeOrigin::File(own) = &source.origin else {
@@ -284,7 +287,7 @@ pub fn same_cluster(source: &RecipeSource, name: &ClusterName) -> Vec<Warning> {
         .collect()
 }
 
-/// The names of the files in a directory that end in `.toml`, sorted.
+/// Returns the sorted names of the `.toml` files in `dir`.
 fn toml_files(dir: &Path) -> Vec<PathBuf> {
     let dir = match dir {
         dir if dir == Path::new("") => Path::new("."),
@@ -299,14 +302,14 @@ fn toml_files(dir: &Path) -> Vec<PathBuf> {
     names
 }
 
-/// More than any recipe has, with files in it; a device has no end.
-const LARGEST: ByteSize = ByteSize::mib(64);
+/// Size limit, well above any recipe with inline files. Guards against reading a device forever.
+const MAX_RECIPE_SIZE: ByteSize = ByteSize::mib(64);
 
-/// Reads the file at `path`, which is called `shown`.
+/// Reads the file at `path`, using `shown` as its display name.
 fn read(path: &Path, shown: &Path) -> Result<RecipeSource, FindRecipeError> {
     let mut text = Vec::new();
     let file = fs_err::File::open(path)?;
-    Bounded::new(file, LARGEST, shown.display().to_string()).read_to_end(&mut text)?;
+    Bounded::new(file, MAX_RECIPE_SIZE, shown.display().to_string()).read_to_end(&mut text)?;
     let text = String::from_utf8(text).map_err(|_| FindRecipeError::NoText(shown.to_owned()))?;
     let stem = shown.file_stem().unwrap_or_default();
     Ok(RecipeSource {

@@ -1,6 +1,6 @@
-//! The recipe's keys: each is declared here once, with its form, its default, its meaning and
-//! what a node may do about it, and is read by that declaration. A file for each section, and
-//! here the whole.
+//! The recipe's keys. Each is declared once, with its form, default, description and node override
+//! rules, and is parsed according to that declaration. Each section has a submodule; this module
+//! declares the top level.
 
 pub(crate) mod access;
 pub(crate) mod cluster;
@@ -28,9 +28,9 @@ use crate::language::DefaultSpec::{self, Depends, Mistake};
 use crate::language::Section;
 use crate::values::SourcePath;
 
-pub(crate) use forms::is_of_this_machine;
+pub(crate) use forms::is_host_path;
 
-/// The whole file.
+/// The root section.
 pub static RECIPE: Section = Section {
     name: "",
     doc: "A recipe describes one cluster: its images, its certificates, its nodes.",
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn every_default_is_toml() {
+    fn every_default_is_valid_toml() {
         check(&RECIPE);
     }
 }

@@ -1,70 +1,69 @@
-//! What a recipe's language is made of: sections, the keys in them, and what a key's value
-//! looks like, as data. [`RECIPE`](crate::RECIPE) is the language itself.
+//! Data types that describe the recipe language: sections, keys and value shapes.
+//! [`RECIPE`](crate::RECIPE) is the language definition itself.
 //!
-//! A key is declared once. The reader takes its form and default from the declaration, the
-//! JSON Schema and the reference are written from it, and a key that is not declared is a
-//! mistake.
+//! Each key is declared once. The parser takes its form and default from the declaration, the JSON
+//! Schema and the reference are generated from it, and an undeclared key is an error.
 
 pub(crate) mod old_names;
 pub(crate) mod schema;
 
 use std::fmt;
 
-/// A section: a table of the file.
+/// The definition of a TOML table in a recipe.
 #[derive(Debug)]
 pub struct Section {
-    /// As written in its header, without brackets; empty for the whole file.
+    /// The name in its header, without brackets. Empty for the root section.
     pub name: &'static str,
-    /// What it is about, as a sentence.
+    /// One-sentence description.
     pub doc: &'static str,
-    /// For a section of a node: the cluster's section, whose keys a node may override.
+    /// For a node section, the cluster section that it overrides.
     pub overrides: Option<&'static Section>,
-    /// The keys that it declares itself. One of these hides an overridden one of its name.
+    /// Keys declared by this section. They shadow inherited keys of the same name.
     pub own: &'static [&'static KeySpec],
 }
 
-/// What is declared of a key.
+/// The declaration of a key.
 #[derive(Debug)]
 pub struct KeySpec {
     pub name: &'static str,
     pub doc: &'static str,
-    /// What holds when it is left out.
+    /// Behavior when the key is omitted.
     pub absent: DefaultSpec,
-    /// Its name in older recipes, which keep working.
+    /// The key's former name, which is still accepted.
     pub formerly: Option<&'static str>,
-    /// Other words people write for it, for suggestions.
+    /// Other names that users may try, used for suggestions.
     pub aka: &'static [&'static str],
-    /// What a node may do about a key of the cluster's.
+    /// Whether and how a node can change the cluster's value.
     pub nodes: Nodes,
-    /// For a section that cannot be switched off there: how it is, where people write `false`.
+    /// Hint shown when a section that is disabled elsewhere is set to `false`.
     pub off: Option<&'static str>,
     pub form: &'static dyn HasShape,
 }
 
-/// What a node may do about a key of the cluster's.
+/// The ways in which a node can change a cluster key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nodes {
-    /// Set it again in the section of the same name; left out, it is as in the cluster's.
+    /// The node can override it in its section of the same name, and otherwise inherits it.
     Override,
-    /// The same; what holds when a node leaves it out, in words.
+    /// Like `Override`, with a description of the default for nodes that omit it.
     OverrideOr(&'static str),
-    /// Add to it with this key of the node's.
+    /// The node can add to it with the named key.
     Add(&'static str),
     Never(&'static str),
 }
 
-/// What holds when a key is left out.
+/// The behavior when a key is omitted.
 #[derive(Clone, Copy)]
 pub enum DefaultSpec {
-    /// It may not be.
+    /// Omitting the key is an error.
     Mistake,
-    /// This value, as TOML.
+    /// A fixed default, as TOML.
     Default(&'static str),
     /// A value that depends on one other key.
     By(&'static dyn Cases),
-    /// Something that is derived from other values, in words.
+    /// A value derived from other settings, described in prose.
     Depends(&'static str),
-    /// What holds in this section of the cluster's.
+    /// The value from the named cluster section.
     Inherited(&'static str),
 }
 
@@ -75,7 +74,7 @@ impl fmt::Debug for DefaultSpec {
 }
 
 impl DefaultSpec {
-    /// The same in words, with Markdown's backquotes.
+    /// Describes the default in Markdown.
     #[must_use]
     pub fn words(&self) -> String {
         match self {
@@ -88,18 +87,17 @@ impl DefaultSpec {
     }
 }
 
-/// Defaults that depend on one other key, which is one of some words.
+/// Defaults that depend on the keyword chosen for another key.
 pub trait Cases: Sync {
-    /// Each word of that key and the value that holds with it, as TOML; `None` where there
-    /// is none.
+    /// Returns each keyword of that key with its default as TOML, or `None` if it has no default.
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)>;
 }
 
-/// The default for each word.
+/// Maps each keyword to a default.
 #[derive(Clone, Copy)]
 pub struct DefaultPerWord<W: 'static>(pub fn(W) -> &'static str);
 
-/// The default for each word that has one.
+/// Maps each keyword to its default, if it has one.
 #[derive(Clone, Copy)]
 pub struct OptionalDefaultPerWord<W: 'static>(pub fn(W) -> Option<&'static str>);
 
@@ -118,7 +116,7 @@ impl<W: RecipeWord> Cases for OptionalDefaultPerWord<W> {
     }
 }
 
-/// `x` for `a` and `b`, `y` for `c`: each value once.
+/// Describes the cases, grouped by value: "`x` for `a` and `b`, `y` for `c`".
 fn case_words(cases: &[(&'static str, Option<&'static str>)]) -> String {
     let mut groups: Vec<(Option<&str>, Vec<String>)> = Vec::new();
     for (word, value) in cases {
@@ -138,27 +136,26 @@ fn case_words(cases: &[(&'static str, Option<&'static str>)]) -> String {
     groups.collect::<Vec<_>>().join(", ")
 }
 
-/// Words with which people switch something off.
+/// Values commonly used to mean "off".
 pub(crate) const OFF: [&str; 4] = ["none", "off", "no", "false"];
 
-/// A type whose values are words of the language.
+/// A type whose values are recipe keywords.
 pub trait RecipeWord: Copy + Sync + 'static {
-    /// Every value, in the order of the reference.
+    /// All values, in the order used in the reference.
     const ALL: &'static [Self];
 
     fn word(self) -> &'static str;
 
     fn about(self) -> &'static str;
 
-    /// What to say of another word that people write.
+    /// Returns a hint for a common but unsupported keyword.
     fn instead_of(_text: &str) -> Option<String> {
         None
     }
 }
 
-/// Something that has a shape.
+/// A value form that can be described by a [`Shape`].
 pub trait HasShape: Sync {
-    /// What its values look like.
     fn shape(&'static self) -> Shape;
 }
 
@@ -168,10 +165,10 @@ impl fmt::Debug for dyn HasShape {
     }
 }
 
-/// What a value looks like.
+/// The type and constraints of a value.
 #[derive(Clone, Debug)]
 pub enum Shape {
-    /// A string of a certain form.
+    /// A string of the given form.
     Text(&'static TextForm),
     Integer {
         min: u64,
@@ -181,73 +178,72 @@ pub enum Shape {
     Choice(Vec<ChoiceWord>),
     List(Box<Shape>),
     Table(&'static Section),
-    /// Sections of one kind (`[[name]]`): at least one, or any number where they may be left
-    /// out.
+    /// A repeated section (`[[name]]`). At least one is needed unless the key is optional.
     Tables(&'static Section),
-    /// A section whose keys are names that the user chooses.
+    /// A section with user-defined keys.
     Map(&'static MapSection),
-    /// A section whose keys are etcd's own options ([`crate::etcd_options`]).
+    /// A section of native etcd options ([`crate::etcd_options`]).
     EtcdOptions(&'static EtcdOptions),
-    /// A section whose keys the user chooses; a dotted key may stand without quotes.
+    /// A section with user-defined keys, where dotted keys need no quotes.
     Pairs(&'static Pairs),
 }
 
-/// A section whose keys are names that the user chooses.
+/// A section with user-defined keys.
 #[derive(Debug)]
 pub struct MapSection {
-    /// What it is about, as a sentence.
+    /// One-sentence description.
     pub doc: &'static str,
     pub names: &'static TextForm,
     /// The form of every value.
     pub values: &'static TextForm,
 }
 
-/// A section whose keys are etcd's own options.
+/// A section of native etcd options.
 #[derive(Debug)]
 pub struct EtcdOptions {
-    /// What it is about, as a sentence.
+    /// One-sentence description.
     pub doc: &'static str,
 }
 
-/// A section whose keys the user chooses: names and what they are set to.
+/// A section of user-defined name-value pairs.
 #[derive(Debug)]
 pub struct Pairs {
-    /// What a name is, in the reference and in errors.
+    /// The term for a name, used in the reference and in errors.
     pub what: &'static str,
-    /// A regular expression (ECMA 262) for names, and for the first parts of dotted ones.
+    /// A regular expression (ECMA 262) that matches names and the leading components of dotted
+    /// names.
     pub pattern: &'static str,
     pub example: &'static str,
 }
 
-/// A form of string.
+/// A string format.
 #[derive(Debug)]
 pub struct TextForm {
-    /// Its name in the reference and in errors.
+    /// The format's name, used in the reference and in errors.
     pub what: &'static str,
-    /// A regular expression (ECMA 262) for editors. It may allow more than the reader does.
+    /// A regular expression (ECMA 262) for editors. It may be more permissive than the parser.
     pub pattern: &'static str,
     pub example: &'static str,
-    /// What a wrong one was probably meant to be.
+    /// Suggests a correction for an invalid value.
     pub mend: fn(&str) -> Option<String>,
 }
 
-/// A word of a choice.
+/// One keyword of a choice.
 #[derive(Clone, Copy, Debug)]
 pub struct ChoiceWord {
     pub name: &'static str,
     pub doc: &'static str,
 }
 
-/// A key as it is in one section: declared there, or one of the cluster's that a node may set.
+/// A key within a section: either declared there, or a cluster key that a node can override.
 #[derive(Clone, Copy, Debug)]
 pub struct SectionKey {
     pub spec: &'static KeySpec,
-    /// What holds when it is left out of this section.
+    /// Behavior when the key is omitted from this section.
     pub absent: DefaultSpec,
 }
 
 impl SectionKey {
-    /// What its value looks like.
     #[must_use]
     pub fn shape(&self) -> Shape {
         self.spec.form.shape()
@@ -255,7 +251,7 @@ impl SectionKey {
 }
 
 impl Section {
-    /// What may stand in it: the keys that it overrides, then its own.
+    /// Returns the allowed keys: inherited ones first, then those declared here.
     pub fn keys(&'static self) -> impl Iterator<Item = SectionKey> {
         let hidden = |spec: &KeySpec| self.own.iter().any(|own| own.name == spec.name);
         let overridden = self.overrides.into_iter().flat_map(|shared| {
@@ -280,7 +276,7 @@ impl Section {
         self.keys().find(|key| key.spec.name == name)
     }
 
-    /// The sections right below this one.
+    /// Returns the direct subsections.
     pub fn sections(&'static self) -> impl Iterator<Item = &'static Section> {
         self.keys().filter_map(|key| match key.shape() {
             Shape::Table(section) | Shape::Tables(section) => Some(section),
@@ -294,7 +290,7 @@ mod tests {
     use super::case_words;
 
     #[test]
-    fn each_default_is_named_once() {
+    fn groups_cases_by_default_value() {
         let cases = [
             ("a", Some("1")),
             ("b", Some("1")),

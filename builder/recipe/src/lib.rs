@@ -1,19 +1,19 @@
-//! The recipe: as written by people, and as resolved for the builder.
+//! Parses and validates recipes, and resolves them for the builder.
 //!
-//! A recipe is a TOML file. [`RECIPE`] declares which keys it may have, what they look like, mean
-//! and default to (see [`language`]); everything else follows from there:
-//! - [`load()`] reads a text and returns a [`Recipe`] in which everything is settled and
-//!   checked ([`resolved`], made of the types in [`values`]), or [`RecipeErrors`] with *every*
-//!   mistake, each underlined and with a hint (render it with miette);
-//! - [`schema()`] is its JSON Schema, [`reference()`] its documentation.
+//! A recipe is a TOML file. [`RECIPE`] declares its keys with their types, meanings and defaults
+//! (see [`language`]). Everything else is derived from that declaration:
+//! - [`load()`] parses a text and returns either a fully resolved and validated [`Recipe`] (see
+//!   [`resolved`], built from the types in [`values`]), or [`RecipeErrors`] with *every* error,
+//!   each with a span and a hint (render it with miette);
+//! - [`schema()`] generates the JSON Schema and [`reference()`] the documentation.
 //!
-//! [`content`] tells what the programs that read a node's files would reject in them.
-//! [`etcd_options`] are the options of etcd itself that `[etcd.options]` may set.
+//! [`content`] detects content in a node's files that the programs reading them would reject.
+//! [`etcd_options`] lists the native etcd options that `[etcd.options]` may set.
 //!
-//! [`find()`] and [`list()`] look for recipes by name: files, `recipes/`, [`builtin`]s.
-//! [`draft`] writes new ones, [`complete()`] what holds in one with every default.
-//! [`LockInputs`] is the part of a recipe that its lock depends on, [`LockedDefaults`] what the lock
-//! decides where the recipe is silent.
+//! [`find()`] and [`list()`] look up recipes by name among files, `recipes/` and the [`builtin`]s.
+//! [`draft`] writes new recipes, and [`complete()`] prints a recipe with all defaults filled in.
+//! [`LockInputs`] is the part of a recipe that its lock depends on, and [`LockedDefaults`] holds
+//! the values that the lock pins for omitted keys.
 //!
 //! ```
 //! let recipe = imgbuild_recipe::load(

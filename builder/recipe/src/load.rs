@@ -1,7 +1,7 @@
-//! From text to a [`Recipe`]: one reader per section, in the order of the file's reference.
+//! Turns text into a [`Recipe`], with one reader per section, in the order of the recipe reference.
 //!
-//! Each reader first reads all its keys and only then gives up if one is missing, so that one
-//! run names every mistake. What needs several sections is checked where they meet.
+//! Each reader reads all of its keys before failing on any of them, so that one run reports every
+//! error. Checks that involve several sections run where those sections are combined.
 
 mod access;
 mod accounts;
@@ -44,23 +44,23 @@ use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
 
-/// A recipe that was read, together with all that it extends.
+/// A loaded recipe, including everything that it extends.
 #[derive(Clone, Debug)]
 pub struct LoadedRecipe {
     pub recipe: Recipe,
-    /// The same as one text that extends nothing: what is written, where that is all.
+    /// The recipe as self-contained text. This is the original text if it extends nothing.
     pub text: String,
-    /// Where everything is written; nothing, where the recipe extends no other file.
+    /// The source location of each key. Empty if the recipe extends no other file.
     pub places: KeyLocations,
-    /// What its lock decides where it is silent.
+    /// Values that the lock pins for omitted keys.
     pub defaults: LockedDefaults,
 }
 
-/// Reads and checks a recipe that is not a file, and so can extend none. `file_name` is what errors
-/// call it.
+/// Parses and validates a recipe from a string, which cannot use `extends`. `file_name` is shown in
+/// errors.
 ///
 /// # Errors
-/// [`RecipeErrors`] with every mistake in it, each underlined.
+/// Returns [`RecipeErrors`] with every error and its span.
 pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
     let written = SourceText {
         text,
@@ -70,7 +70,8 @@ pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
     check(written, None, |_, recipe, _| recipe)
 }
 
-/// Reads and checks a recipe and what it extends. Where it is silent, the lock decides, if it has one.
+/// Parses and validates a recipe and the files that it extends. Omitted keys use the defaults from
+/// `lock`, if given.
 pub(crate) fn resolve(
     written: SourceText<'_>,
     lock: Option<&LockInputs>,
@@ -86,7 +87,7 @@ pub(crate) fn resolve(
             };
         }
         let places = extend::places(chain, document.get_ref());
-        // What was just checked can be read.
+        // The document was just validated, so this cannot fail.
         let document = toml::Table::deserialize(Deserializer::from(document)).unwrap_or_default();
         let about = written
             .text
@@ -107,7 +108,7 @@ fn defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults
     locked.unwrap_or_default()
 }
 
-/// Reads and checks a recipe; `make` gets it with its document if there are no mistakes.
+/// Parses and validates a recipe. If there are no errors, passes it and its document to `make`.
 fn check<T>(
     written: SourceText<'_>,
     lock: Option<&LockInputs>,
@@ -139,7 +140,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let image_table = image_table.as_ref().map_err(|&reported| reported);
     let image = image_table.and_then(image::read);
     let etcd_table = root.section(&keys::ETCD);
-    // Without an architecture the rest is checked as for one that allows everything.
+    // If the architecture is unknown, skip the architecture-specific restrictions below.
     let machine = image.as_ref().map_or((None, None), |cluster| {
         (Some(cluster.image.board), Some(cluster.image.arch))
     });
@@ -196,7 +197,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         let shared = nodes::Inherited {
             context,
             image: image.as_ref().map_err(|&reported| reported),
-            // Where the cluster's is wrong, nodes cannot take it over.
+            // Nodes cannot inherit invalid cluster settings.
             etcd: etcd
                 .as_ref()
                 .map_err(|&reported| reported)
@@ -239,7 +240,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         nodes,
         warnings: Vec::new(),
     };
-    image::make_room(&root, &root.sections(&keys::NODE)?, &mut recipe);
+    image::enlarge_default_disks(&root, &root.sections(&keys::NODE)?, &mut recipe);
     recipe.warnings = warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;
     recipe.warnings.extend(together);
@@ -252,7 +253,8 @@ fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
     let name = name?.value;
     let token = match token? {
         Some(token) => token.value,
-        // A host name label is always a token: the same letters, no longer than 63.
+        // A host name label is always a valid token: it uses allowed characters and has at most 63
+        // of them.
         None => name
             .as_str()
             .parse()

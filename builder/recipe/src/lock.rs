@@ -1,4 +1,4 @@
-//! What a recipe's lock depends on, and what it decides where the recipe is silent.
+//! The inputs that a recipe's lock depends on, and the defaults that it pins.
 
 pub(crate) mod defaults;
 mod former_defaults;

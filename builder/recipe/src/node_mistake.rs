@@ -1,5 +1,5 @@
-//! Mistakes that are known only once a node is put together, underlined where the recipe says what
-//! they are about.
+//! Errors that are found only when a node is assembled, mapped back to their location in the
+//! recipe.
 
 use crate::checker::{Checker, KeyDeclaration, Reported, Table, TablesKey, mistake};
 use crate::error::RecipeErrors;
@@ -10,7 +10,7 @@ use crate::keys::{self, file, node, unit};
 use imgbuild_base::{NodeName, TreePath};
 use std::ops::Range;
 
-/// What is wrong with a file that a `[[file]]` or a `[[unit]]` brings to a node.
+/// A problem with a file that a `[[file]]` or `[[unit]]` adds to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeMistake {
     pub path: TreePath,
@@ -19,8 +19,8 @@ pub struct NodeMistake {
 }
 
 impl RecipeSource {
-    /// The mistakes underlined in the recipe, as far as a section of it brings the file; nothing, where
-    /// none does.
+    /// Maps errors to the recipe sections that define their files. Returns `None` if no section
+    /// defines any of them.
     #[must_use]
     pub fn underline(&self, name: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
         let (checker, chain) = (Checker::default(), ExtendsChain::default());
@@ -29,7 +29,7 @@ impl RecipeSource {
         let root = Table::root(&checker, &keys::RECIPE, &document);
         let nodes = root.sections(&keys::NODE).ok()?;
         let is_it = |table: &&Table<'_>| table.get(&node::NAME).is_ok_and(|own| own.value == *name);
-        // What the node says for itself replaces the cluster's.
+        // The node's own sections take precedence over the cluster's.
         let own = nodes.iter().find(is_it);
         let sections = |of_node: &'static TablesKey, shared: &'static TablesKey| {
             let own = own.map_or(Ok(Vec::new()), |own| own.sections(of_node))?;
@@ -59,7 +59,7 @@ impl RecipeSource {
 
 type LabelledSpan = (Range<usize>, String);
 
-/// Where the first of these keys is written, and its name.
+/// Returns the span and dotted name of the first of `keys` that is set.
 fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<LabelledSpan> {
     let mut keys = keys.iter();
     keys.find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
@@ -92,7 +92,7 @@ mod tests {
     use crate::find::source::RecipeOrigin;
 
     #[test]
-    fn the_section_of_the_node_is_underlined_before_the_clusters() {
+    fn node_section_takes_precedence_when_underlining() {
         let text = "[cluster]\nname = \"a\"\n[image]\nboard = \"vm\"\n[network]\nsubnet = \"10.0.0.0/24\"\n\
                     [[file]]\npath = \"/etc/own\"\ncontent = \"shared\"\n\
                     [[unit]]\nname = \"a.service\"\ndrop_in = \"x\"\ncontent = \"[Service]\\nUser=a\"\n\

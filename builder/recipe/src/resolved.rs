@@ -1,8 +1,7 @@
-//! The recipe as resolved: complete, checked, every default filled in.
+//! The resolved recipe: complete, validated, and with all defaults filled in.
 //!
-//! What was optional in the file is settled here, what differs per node stands in the
-//! [`Node`], and no combination that cannot be built can be read from a file: `load`
-//! is the one way in.
+//! Optional keys have been resolved, and per-node values are in [`Node`]. `load` is the only entry
+//! point, so a file cannot produce a combination that is impossible to build.
 
 mod access;
 mod base;
@@ -63,34 +62,34 @@ use imgbuild_base::ClusterName;
 use ipnet::IpNet;
 use serde::Serialize;
 
-/// A recipe that can be built.
+/// A validated recipe, ready to build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Recipe {
     pub cluster: Cluster,
-    /// What the images are made of, as far as that is the same for every node.
+    /// Image settings common to all nodes.
     pub image: ImageSpec,
-    /// The CA, and the certificates that belong to no single node.
+    /// The CA and the certificates that are not specific to one node.
     pub pki: Pki,
-    /// Permissions on the data; without them, every client certificate may do everything.
+    /// etcd's users and roles. If `None`, every client certificate has full access.
     pub rights: Option<EtcdAccess>,
-    /// Copies of the data that each node makes by itself, if any.
+    /// Automatic snapshot settings, if enabled.
     pub snapshots: Option<Snapshots>,
-    /// Releases that nodes fetch by themselves, if any.
+    /// Automatic update settings, if enabled.
     pub updates: Option<UpdateSettings>,
-    /// Apt repositories of others than Debian.
+    /// Third-party apt repositories.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repositories: Vec<Repository>,
-    /// The network that all nodes' addresses are in.
+    /// The subnet that contains all node addresses.
     pub subnet: IpNet,
-    /// The nodes, in the order of the file; at least one, names, host names and addresses
-    /// distinct.
+    /// The nodes in source order. There is at least one, and their names, host names and addresses
+    /// are unique.
     pub nodes: Vec<Node>,
-    /// What the user should know though it is not a mistake.
+    /// Non-fatal problems to show to the user.
     pub warnings: Vec<Warning>,
 }
 
 impl Recipe {
-    /// The nodes that are members of the cluster.
+    /// Returns the nodes that are cluster members.
     pub fn members(&self) -> impl DoubleEndedIterator<Item = MemberNode<'_>> + Clone {
         self.nodes.iter().filter_map(Node::member)
     }
@@ -114,41 +113,41 @@ impl Recipe {
         self.nodes.iter().any(|node| node.firewall.is_some())
     }
 
-    /// Whether some node has an ssh server.
+    /// Whether any node has an ssh server.
     #[must_use]
     pub fn any_ssh(&self) -> bool {
         self.nodes.iter().any(|node| node.access.ssh.is_some())
     }
 
-    /// Whether some node asks for a password on its console.
+    /// Whether any node has a password login on its console.
     #[must_use]
     pub fn any_login(&self) -> bool {
         let asks = |node: &Node| matches!(node.access.console, ConsoleAccess::Login { .. });
         self.nodes.iter().any(asks)
     }
 
-    /// Whether some node runs etcd in a container.
+    /// Whether any node runs etcd in a container.
     #[must_use]
     pub fn any_static_pod(&self) -> bool {
         self.members()
             .any(|node| node.etcd.run == RunMode::StaticPod)
     }
 
-    /// Whether a PC's BIOS starts some node.
+    /// Whether any node supports booting from a PC BIOS.
     #[must_use]
     pub fn any_bios(&self) -> bool {
         let hybrid = |node: &Node| node.image.firmware == Firmware::Hybrid;
         self.nodes.iter().any(hybrid)
     }
 
-    /// The encryption of the node that needs most packages for it.
+    /// Returns the encryption mode in use that needs the most packages.
     #[must_use]
-    pub fn most_encryption(&self) -> Encryption {
+    pub fn max_encryption(&self) -> Encryption {
         let all = self.nodes.iter().map(|node| node.image.encrypt);
         all.max().unwrap_or_default()
     }
 
-    /// Whether the images hold all kernel modules that a server can need.
+    /// Whether the images include all kernel modules that a server might need.
     #[must_use]
     pub fn has_all_modules(&self) -> bool {
         let brings = |node: &Node| {
@@ -164,7 +163,7 @@ impl Recipe {
         }
     }
 
-    /// The distinct etcds that nodes run, in the order of the nodes.
+    /// Returns the distinct etcd sources, in node order.
     #[must_use]
     pub fn etcd_sources(&self) -> Vec<EtcdSource> {
         let mut sources = Vec::new();
@@ -176,9 +175,9 @@ impl Recipe {
         sources
     }
 
-    /// What a client certificate with this common name is good for.
+    /// Returns the access granted to a client certificate with this common name.
     #[must_use]
-    pub fn power_of(&self, common_name: &str) -> ClientAccess<'_> {
+    pub fn access_of(&self, common_name: &str) -> ClientAccess<'_> {
         let Some(rights) = &self.rights else {
             return ClientAccess::All;
         };
@@ -191,14 +190,14 @@ impl Recipe {
         }
     }
 
-    /// The warnings in sentences; what holds for several nodes is one.
+    /// Formats the warnings, merging those that apply to several nodes.
     #[must_use]
     pub fn warned(&self) -> Vec<String> {
         let names: Vec<_> = self.nodes.iter().map(|node| &node.name).collect();
         warning::messages(&self.warnings, &names)
     }
 
-    /// The distinct base layers that nodes have, in the order of the nodes.
+    /// Returns the distinct base layers, in node order.
     #[must_use]
     pub fn bases(&self) -> Vec<&BaseSpec> {
         let mut bases: Vec<&BaseSpec> = Vec::new();
@@ -213,7 +212,7 @@ impl Recipe {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Cluster {
-    /// Every derived name and key starts from it; also names the secret's file.
+    /// Input to all derived names and keys. Also names the secret's file.
     pub name: ClusterName,
     /// etcd's `initial-cluster-token`.
     pub token: ClusterToken,

@@ -1,4 +1,4 @@
-//! Values that only exist when they are right: one checking constructor each.
+//! Validated value types, each with a single checking constructor.
 
 mod access;
 mod certificate;
@@ -46,12 +46,12 @@ pub use update::{CheckCommand, DirectoryUrl, Region, ReleaseKey, UpdateWindow};
 pub use variable::{VariableName, VariableValue};
 pub use wifi::{Country, EnvName, HostPath, Ssid};
 
-/// A text is not the value it should be.
+/// A string that is not a valid value of the expected type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not {expected}")]
 pub struct ValueError {
     pub text: String,
-    /// What was expected, with its article: "an etcd version such as 3.6.16".
+    /// The expected value, with an article: "an etcd version such as 3.6.16".
     pub expected: &'static str,
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn wrong(text: &str, expected: &'static str) -> ValueError {
     }
 }
 
-/// Serialises as what `Display` writes.
+/// Implements `Serialize` using the `Display` output.
 macro_rules! serialize_as_text {
     ($($name:ty),*) => {$(
         impl serde::Serialize for $name {

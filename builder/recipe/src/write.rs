@@ -1,4 +1,4 @@
-//! Recipes as text: new ones, changed ones, and all defaults written out.
+//! Writes recipe text: new drafts, edits, and recipes with all defaults filled in.
 
 pub(crate) mod complete;
 pub mod draft;

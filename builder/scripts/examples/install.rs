@@ -1,7 +1,8 @@
-//! How long the scripts of packages take: installs every `.deb` named on the command line, for amd64, and
-//! prints how many there were, what could not be interpreted, and the seconds without unpacking.
+//! Benchmarks maintainer scripts. Installs every `.deb` named on the command line for amd64, then
+//! prints the number of packages, the number of problems and the elapsed seconds, excluding
+//! unpacking.
 //!
-//! `benches/run` calls it with the packages of `tests/recipes/packages.lock`.
+//! `benches/run` runs this on the packages in `tests/recipes/packages.lock`.
 
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_debian::deb::unpack;

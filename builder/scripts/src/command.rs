@@ -1,4 +1,4 @@
-//! Commands as functions, and the names they are called by.
+//! Built-in commands and the registry that looks them up by name.
 
 use crate::{
     FileError, InterpretError, Process, RefusalReason, ScriptLine, Uninterpretable, World, encode,
@@ -6,37 +6,37 @@ use crate::{
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// How a command ended: 0 for success.
+/// A command's exit status. Zero means success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommandStatus(pub u8);
 
 impl CommandStatus {
-    /// 0.
+    /// Exit status 0.
     pub const SUCCESS: Self = Self(0);
-    /// 1.
+    /// Exit status 1.
     pub const FAILURE: Self = Self(1);
-    /// 2: wrong usage, by most commands.
+    /// Exit status 2, which most commands use for usage errors.
     pub const USAGE: Self = Self(2);
-    /// 127: there is no such command (POSIX, 2.8.2).
+    /// Exit status 127: command not found (POSIX, 2.8.2).
     pub const NOT_FOUND: Self = Self(127);
 
-    /// Whether it is 0.
+    /// Whether the status is zero.
     #[must_use]
     pub const fn success(self) -> bool {
         self.0 == 0
     }
 
-    /// 0 when `good`, otherwise 1.
+    /// Returns 0 if `good` is true, and 1 otherwise.
     #[must_use]
     pub const fn of(good: bool) -> Self {
         if good { Self::SUCCESS } else { Self::FAILURE }
     }
 }
 
-/// Calls commands on behalf of commands such as `find -exec`, `xargs` and `env`.
+/// Runs subcommands on behalf of commands such as `find -exec`, `xargs` and `env`.
 pub trait Launcher {
-    /// Calls the command `words[0]` with the arguments that follow, as `execvp` would: shell
-    /// functions and the shell's builtins are not considered.
+    /// Runs `words[0]` with the remaining words as arguments. Like `execvp`, this ignores shell
+    /// functions and builtins.
     fn launch(
         &self,
         world: &mut World,
@@ -44,40 +44,40 @@ pub trait Launcher {
         words: &[String],
     ) -> Result<CommandStatus, InterpretError>;
 
-    /// The path of the program that [`Launcher::launch`] would call.
+    /// Returns the path of the program that [`Launcher::launch`] would run.
     fn locate(&self, world: &mut World, process: &Process, name: &str) -> Option<String>;
 }
 
-/// One call of a command.
+/// A single invocation of a command.
 pub struct Invocation<'a> {
-    /// The name it was called by, without directories.
+    /// The command name, without its directory.
     pub name: &'a str,
-    /// Its arguments, without the name.
+    /// The arguments, excluding the command name.
     pub arguments: &'a [String],
-    /// What it may read and change.
+    /// The state that the command can read and modify.
     pub world: &'a mut World,
     pub process: &'a mut Process,
     pub launcher: &'a dyn Launcher,
 }
 
 impl Invocation<'_> {
-    /// Writes text to its output.
+    /// Writes text to stdout.
     pub fn print(&mut self, text: &str) -> Result<(), InterpretError> {
         self.write(&encode(text))
     }
 
-    /// Writes bytes to its output. An output that is closed takes nothing, silently.
+    /// Writes bytes to stdout. They are silently discarded if stdout is closed.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), InterpretError> {
         self.write_to(1, bytes).map(drop)
     }
 
-    /// Writes `NAME: message` and a newline to its errors.
+    /// Writes `NAME: message` and a newline to stderr.
     pub fn complain(&mut self, message: impl std::fmt::Display) -> Result<(), InterpretError> {
         let line = format!("{}: {message}\n", self.name);
         self.write_to(2, &encode(&line)).map(drop)
     }
 
-    /// Writes text to its output, and tells whether it is open for writing.
+    /// Writes text to stdout. The inner result is an error if stdout is not writable.
     pub fn try_print(&mut self, text: &str) -> Result<Result<(), FileError>, InterpretError> {
         self.write_to(1, &encode(text))
     }
@@ -94,10 +94,10 @@ impl Invocation<'_> {
             .write(descriptor, bytes, files, budget, &process.at)
     }
 
-    /// Everything its input still has; nothing when there is none.
+    /// Reads the rest of stdin. Returns no bytes if stdin is closed.
     ///
     /// # Errors
-    /// [`InterpretError`] when the input never ends.
+    /// Returns [`InterpretError`] if stdin is an endless device.
     pub fn input(&mut self) -> Result<Bytes, InterpretError> {
         let Some(stream) = self.process.streams.get(0).cloned() else {
             return Ok(Bytes::new());
@@ -108,10 +108,11 @@ impl Invocation<'_> {
         Ok(stream.read_all(&mut self.world.files).unwrap_or_default())
     }
 
-    /// The content of the file at `path` (relative to its directory; `-` is its input).
+    /// Reads the file at `path`, relative to the working directory. `-` means stdin.
     ///
     /// # Errors
-    /// [`InterpretError`] when the file never ends; `Ok(Err(_))` when it cannot be read.
+    /// Returns [`InterpretError`] if the file is an endless device, and `Ok(Err(_))` if it cannot
+    /// be read.
     pub fn read(&mut self, path: &str) -> Result<Result<Bytes, FileError>, InterpretError> {
         if path == "-" || path == "/dev/stdin" {
             return self.input().map(Ok);
@@ -139,28 +140,28 @@ impl Invocation<'_> {
         ))
     }
 
-    /// Calls another command with this command's directory, variables and streams.
+    /// Runs a subcommand that inherits this command's working directory, variables and streams.
     pub fn launch(&mut self, words: &[String]) -> Result<CommandStatus, InterpretError> {
         self.launcher.launch(self.world, self.process, words)
     }
 
-    /// The line that calls it.
+    /// Returns the script line that invoked the command.
     #[must_use]
     pub const fn at(&self) -> &ScriptLine {
         &self.process.at
     }
 
-    /// Uses up `count` steps of what the script may do.
+    /// Charges `count` steps to the script's budget.
     pub fn step(&mut self, count: usize) -> Result<(), InterpretError> {
         self.world.budget.step(count, &self.process.at)
     }
 
-    /// Uses up `count` bytes of what the script may hold in memory and write.
+    /// Charges `count` bytes to the script's budget for memory and output.
     pub fn charge(&mut self, count: usize) -> Result<(), InterpretError> {
         self.world.budget.bytes(count, &self.process.at)
     }
 
-    /// This call cannot be interpreted, for `reason`.
+    /// Returns an error that marks this invocation as uninterpretable for `reason`.
     #[must_use]
     pub fn uninterpretable(&self, reason: RefusalReason) -> InterpretError {
         let mut command = self.name.to_owned();
@@ -176,7 +177,7 @@ impl Invocation<'_> {
         }))
     }
 
-    /// This call has an option or argument that the built-in command does not know.
+    /// Returns an error for an option or argument that the built-in command does not support.
     #[must_use]
     pub fn unknown_argument(&self, argument: &str) -> InterpretError {
         self.uninterpretable(RefusalReason::Argument {
@@ -185,29 +186,28 @@ impl Invocation<'_> {
         })
     }
 
-    /// This call asks for what cannot be while an image is built.
+    /// Returns an error for an operation that is impossible at image build time.
     #[must_use]
     pub fn impossible(&self, why: impl Into<String>) -> InterpretError {
         self.uninterpretable(RefusalReason::Impossible(why.into()))
     }
 }
 
-/// The function behind a command.
+/// The implementation of a command.
 pub type CommandFn = fn(&mut Invocation<'_>) -> Result<CommandStatus, InterpretError>;
 
-/// When a command can be called.
+/// The condition under which a command is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// Always: it comes with an Essential package, or is part of the interpreter.
+    /// Always available, because it ships in an Essential package or is part of the interpreter.
     Always,
-    /// When the tree has a program of this name in a directory of `PATH` (or at this path).
+    /// Available only if the tree contains the program, either on `PATH` or at the registered path.
     InTree,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
     pub run: CommandFn,
-    /// When it can be called.
     pub presence: Presence,
 }
 
@@ -218,24 +218,24 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Adds a command: a name that is searched in `PATH`, or the absolute path of a program
-    /// outside of it.
+    /// Registers a command. `name` is either looked up on `PATH` or is the absolute path of a
+    /// program outside `PATH`.
     pub fn add(&mut self, name: &'static str, presence: Presence, run: CommandFn) {
         self.commands.insert(name, Command { run, presence });
     }
 
-    /// Has `. PATH` call `run` instead of reading that file (debconf's `confmodule`).
+    /// Makes `. PATH` call `run` instead of reading the file. Used for debconf's `confmodule`.
     pub fn replace_sourced(&mut self, path: &'static str, run: CommandFn) {
         self.sourced.insert(path, run);
     }
 
-    /// The command of that name or absolute path.
+    /// Looks up a command by name or absolute path.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<Command> {
         self.commands.get(name).copied()
     }
 
-    /// What stands in for sourcing the file at `path`.
+    /// Returns the function that runs instead of sourcing `path`, if any.
     #[must_use]
     pub fn sourced(&self, path: &str) -> Option<CommandFn> {
         self.sourced.get(path).copied()

@@ -1,11 +1,11 @@
-//! Why interpretation of a script cannot go on.
+//! Errors that abort the interpretation of a script.
 
 use std::fmt;
 
-/// A script and, for a maintainer script, the package it comes from.
+/// A script's name and, for a maintainer script, its package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    /// The package on whose behalf it runs.
+    /// The package that the script runs on behalf of.
     pub package: Option<String>,
     /// `postinst`, or the absolute path of a script in the tree.
     pub name: String,
@@ -20,11 +20,11 @@ impl fmt::Display for Script {
     }
 }
 
-/// A line of a script.
+/// A location in a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptLine {
     pub script: Script,
-    /// The line, counted from 1.
+    /// The 1-based line number.
     pub line: u32,
 }
 
@@ -34,19 +34,19 @@ impl fmt::Display for ScriptLine {
     }
 }
 
-/// Why a command cannot be interpreted.
+/// The reason a command cannot be interpreted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefusalReason {
     #[error("{path} is a compiled program, which imgbuild neither runs nor emulates")]
     Compiled {
-        /// Where it lies in the tree.
+        /// The script's path in the tree.
         path: String,
     },
     #[error("{path} is a script for {interpreter}, which imgbuild does not interpret")]
     OtherLanguage {
-        /// Where it lies in the tree.
+        /// The script's path in the tree.
         path: String,
-        /// What its first line names.
+        /// The interpreter from the shebang line.
         interpreter: String,
     },
     #[error("imgbuild does not implement this command")]
@@ -59,8 +59,8 @@ pub enum RefusalReason {
     },
     #[error("{0}")]
     Syntax(String),
-    /// The command asks for something an image does not have while it is built: a running
-    /// system, another host, random numbers.
+    /// The command needs something that is unavailable during an image build, such as a running
+    /// system, a remote host or randomness.
     #[error("{0}")]
     Impossible(String),
 }
@@ -75,7 +75,7 @@ pub struct Uninterpretable {
     pub reason: RefusalReason,
 }
 
-/// A script used more than it may.
+/// A script exceeded a resource limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{at}: the script was stopped after {amount} {what}: it seems to run forever")]
 pub struct LimitReached {

@@ -1,20 +1,22 @@
 //! Debian's maintainer scripts as pure functions over a tree.
 //!
-//! No process starts. A script is parsed and interpreted here, in the way of dash (POSIX.1-2017,
-//! Shell Command Language), and the commands it calls are functions of this crate:
+//! No processes are spawned. Scripts are parsed and interpreted with the semantics of dash
+//! (POSIX.1-2017, Shell Command Language), and the commands that they call are functions in this
+//! crate:
 //!
-//! - [`World`]: what scripts read and change: the tree of [`FileSystem`], the [`DpkgState`] that Debian's
-//!   tools keep, the one instant, the target's architecture, and the [`Budget`] of [`ScriptLimits`].
-//! - [`Process`]: what a running command inherits: directory, umask, variables, [`Streams`].
-//! - [`Command`] and [`Registry`]: which names can be called, and the function behind each.
-//!   [`utilities::register`] adds the general ones, [`debian::register`] Debian's own.
-//! - [`Interpreter`]: interprets a script ([`Call`]) over a world and says what came of it
-//!   ([`ScriptOutcome`]).
-//! - [`install::install`]: whole packages, in dpkg's order, become a tree.
-//! - [`InterpretError`]: why interpretation cannot go on. A script that fails is no [`InterpretError`]: it ends with
-//!   a [`CommandStatus`].
+//! - [`World`]: the state that scripts read and modify. It holds the [`FileSystem`], the
+//!   [`DpkgState`] used by Debian's tools, a fixed current time, the target architecture, and a
+//!   [`Budget`] that enforces [`ScriptLimits`].
+//! - [`Process`]: the working directory, umask, variables and [`Streams`] that a command inherits.
+//! - [`Command`] and [`Registry`]: the available commands and their implementations.
+//!   [`utilities::register`] adds the general-purpose ones and [`debian::register`] adds the
+//!   Debian-specific ones.
+//! - [`Interpreter`]: runs a script ([`Call`]) against a world and returns a [`ScriptOutcome`].
+//! - [`install::install`]: installs whole packages into a tree, in dpkg's order.
+//! - [`InterpretError`]: an error that aborts interpretation. A script that merely fails exits with
+//!   a [`CommandStatus`] rather than an [`InterpretError`].
 //!
-//! Nothing of the host can be read: no clock, no environment, no random numbers, no files.
+//! Scripts have no access to the host's clock, environment, randomness or files.
 
 mod accounts;
 mod alternatives;

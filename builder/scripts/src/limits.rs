@@ -2,19 +2,19 @@
 
 use crate::error::{InterpretError, LimitReached, ScriptLine};
 
-/// What one script may use at most.
+/// Resource limits for a single script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScriptLimits {
-    /// Commands executed, words expanded, lines read by a utility.
+    /// The total number of commands executed, words expanded and lines read by utilities.
     pub steps: u64,
-    /// Bytes of variables, captured output and files written, in total.
+    /// The total size of variables, captured output and written files, in bytes.
     pub bytes: u64,
-    /// Functions, subshells, substitutions and scripts inside each other.
+    /// The nesting depth of functions, subshells, substitutions and scripts.
     pub depth: u32,
 }
 
 impl Default for ScriptLimits {
-    /// A hundred times what the largest of Debian's maintainer scripts use.
+    /// Allows 100 times the usage of Debian's largest maintainer scripts.
     fn default() -> Self {
         Self {
             steps: 5_000_000,
@@ -24,7 +24,7 @@ impl Default for ScriptLimits {
     }
 }
 
-/// What is left of the [`ScriptLimits`] of the running script.
+/// Tracks the running script's usage against its [`ScriptLimits`].
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     limits: ScriptLimits,
@@ -44,10 +44,10 @@ impl Budget {
         }
     }
 
-    /// Uses `count` steps.
+    /// Consumes `count` steps.
     ///
     /// # Errors
-    /// [`InterpretError::Limit`] when there are not so many left.
+    /// Returns [`InterpretError::Limit`] if the step limit is exceeded.
     pub fn step(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.steps = self.steps.saturating_add(count as u64);
         if self.steps > self.limits.steps {
@@ -56,10 +56,10 @@ impl Budget {
         Ok(())
     }
 
-    /// Uses `count` bytes of memory or output.
+    /// Consumes `count` bytes of memory or output.
     ///
     /// # Errors
-    /// [`InterpretError::Limit`] when there are not so many left.
+    /// Returns [`InterpretError::Limit`] if the byte limit is exceeded.
     pub fn bytes(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.bytes = self.bytes.saturating_add(count as u64);
         if self.bytes > self.limits.bytes {
@@ -68,10 +68,10 @@ impl Budget {
         Ok(())
     }
 
-    /// Goes one level deeper; [`Budget::leave`] comes back.
+    /// Enters a nesting level. Pair with [`Budget::leave`].
     ///
     /// # Errors
-    /// [`InterpretError::Limit`] when the script is too deep already.
+    /// Returns [`InterpretError::Limit`] if the depth limit is exceeded.
     pub fn enter(&mut self, at: &ScriptLine) -> Result<(), InterpretError> {
         self.depth += 1;
         if self.depth > self.limits.depth {
@@ -81,7 +81,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Comes back from [`Budget::enter`].
+    /// Leaves the level entered by [`Budget::enter`].
     pub const fn leave(&mut self) {
         self.depth = self.depth.saturating_sub(1);
     }

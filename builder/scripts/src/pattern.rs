@@ -1,7 +1,7 @@
-//! Patterns of the shell: `*`, `?`, `[...]` (POSIX 2.13), for `case`, parameters, file names and
-//! find(1).
+//! Shell pattern matching with `*`, `?` and `[...]` (POSIX 2.13). Used by `case`, parameter
+//! expansion, globbing and find(1).
 
-/// A pattern, ready to be matched. A backslash takes the meaning of the character after it.
+/// A compiled pattern. A backslash escapes the next character.
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {
     atoms: Vec<Atom>,
@@ -94,7 +94,7 @@ impl Atom {
 }
 
 impl Pattern {
-    /// Reads a pattern; every text is one.
+    /// Compiles a pattern. Any string is a valid pattern.
     pub(crate) fn new(text: &str) -> Self {
         let chars: Vec<char> = text.chars().collect();
         let mut atoms = Vec::with_capacity(chars.len());
@@ -129,7 +129,7 @@ impl Pattern {
         Self { atoms }
     }
 
-    /// Whether the whole of `text` fits.
+    /// Whether the pattern matches all of `text`.
     pub(crate) fn matches(&self, text: &str) -> bool {
         let text: Vec<char> = text.chars().collect();
         self.matches_chars(&text)
@@ -137,7 +137,7 @@ impl Pattern {
 
     fn matches_chars(&self, text: &[char]) -> bool {
         let (mut atom, mut at) = (0, 0);
-        // The last star, and what it has swallowed so far.
+        // Backtracking state: the last `*` and the position up to which it has matched.
         let mut star: Option<(usize, usize)> = None;
         loop {
             match self.atoms.get(atom) {
@@ -165,7 +165,7 @@ impl Pattern {
         }
     }
 
-    /// The length in bytes of the shortest or longest beginning of `text` that fits.
+    /// Returns the byte length of the shortest or longest matching prefix of `text`.
     pub(crate) fn prefix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
         let mut ends: Box<dyn Iterator<Item = usize>> = match longest {
@@ -176,7 +176,7 @@ impl Pattern {
         Some(chars[..end].iter().map(|char| char.len_utf8()).sum())
     }
 
-    /// The length in bytes of the shortest or longest end of `text` that fits.
+    /// Returns the byte length of the shortest or longest matching suffix of `text`.
     pub(crate) fn suffix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
         let mut starts: Box<dyn Iterator<Item = usize>> = match longest {
@@ -187,7 +187,7 @@ impl Pattern {
         Some(chars[start..].iter().map(|char| char.len_utf8()).sum())
     }
 
-    /// The first and longest place in `text`, in bytes, that fits.
+    /// Returns the byte range of the leftmost-longest match in `text`.
     pub(crate) fn find(&self, text: &str) -> Option<(usize, usize)> {
         let mut starts = text.char_indices().map(|(at, _)| at).chain([text.len()]);
         starts.find_map(|start| {
@@ -197,7 +197,8 @@ impl Pattern {
     }
 }
 
-/// A bracket expression, without its opening bracket, and how many characters it takes.
+/// Parses a bracket expression, starting after the `[`. Also returns the number of characters
+/// consumed.
 fn set(chars: &[char]) -> Option<(Atom, usize)> {
     let mut at = 0;
     let negated = matches!(chars.first(), Some('!' | '^'));
@@ -242,7 +243,7 @@ fn member(chars: &[char], at: usize) -> Option<(char, usize)> {
     }
 }
 
-/// `text` as a pattern that only it fits.
+/// Appends `text` to `pattern`, escaped so that it matches literally.
 pub(crate) fn escape(text: &str, pattern: &mut String) {
     for char in text.chars() {
         if "*?[]\\-!^".contains(char) {
@@ -252,7 +253,7 @@ pub(crate) fn escape(text: &str, pattern: &mut String) {
     }
 }
 
-/// Whether an unquoted `text` can be a pattern of file names.
+/// Whether unquoted `text` contains glob metacharacters.
 pub(crate) fn is_glob(text: &str) -> bool {
     text.contains(['*', '?', '['])
 }
@@ -263,7 +264,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn patterns_match_as_posix_says() {
+    fn matching_follows_posix() {
         for (pattern, text, fits) in [
             ("*", "", true),
             ("a*b*c", "aXbYbZc", true),
@@ -288,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn ends_are_found_short_and_long() {
+    fn finds_shortest_and_longest_prefix_and_suffix() {
         let pattern = Pattern::new("*/");
         assert_eq!(pattern.prefix("a/b/c", false), Some(2));
         assert_eq!(pattern.prefix("a/b/c", true), Some(4));
@@ -300,7 +301,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn escaped_text_fits_itself_only(text in "[ab*?\\[\\]!^\\\\-]{0,8}", other in "[ab*?\\[\\]-]{0,8}") {
+        fn escaped_text_matches_only_itself(text in "[ab*?\\[\\]!^\\\\-]{0,8}", other in "[ab*?\\[\\]-]{0,8}") {
             let mut pattern = String::new();
             escape(&text, &mut pattern);
             let pattern = Pattern::new(&pattern);

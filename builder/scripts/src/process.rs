@@ -1,15 +1,14 @@
-//! What a running command has of its own: directory, umask, variables, streams, place.
+//! Per-process state: working directory, umask, variables, streams and script location.
 
 use crate::{ScriptLine, Streams};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Variable {
-    /// Its value; `None` when it is only marked as exported or read-only.
+    /// `None` if the variable is marked as exported or read-only but has no value.
     pub value: Option<String>,
-    /// Whether commands inherit it.
+    /// Whether child commands inherit the variable.
     pub exported: bool,
-    /// Whether it can be changed.
     pub readonly: bool,
 }
 
@@ -19,20 +18,20 @@ pub struct Variables {
 }
 
 impl Variables {
-    /// The value of a variable that is set.
+    /// Returns a variable's value, if it is set.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.by_name.get(name)?.value.as_deref()
     }
 
-    /// The variable with its marks.
+    /// Returns a variable along with its attributes.
     #[must_use]
     pub fn variable(&self, name: &str) -> Option<&Variable> {
         self.by_name.get(name)
     }
 
-    /// Sets a variable; its marks stay. What is read-only keeps its value, and the answer is
-    /// `false`.
+    /// Sets a variable, keeping its attributes. Returns `false` without changing it if it is
+    /// read-only.
     pub fn set(&mut self, name: &str, value: impl Into<String>) -> bool {
         match self.by_name.get_mut(name) {
             Some(variable) if variable.readonly => return false,
@@ -49,7 +48,7 @@ impl Variables {
         true
     }
 
-    /// Forgets a variable; `false` when it is read-only.
+    /// Unsets a variable. Returns `false` if it is read-only.
     pub fn unset(&mut self, name: &str) -> bool {
         if self.by_name.get(name).is_some_and(|old| old.readonly) {
             return false;
@@ -58,17 +57,17 @@ impl Variables {
         true
     }
 
-    /// Marks a variable as inherited by commands.
+    /// Marks a variable as exported.
     pub fn export(&mut self, name: &str) {
         self.by_name.entry(name.to_owned()).or_default().exported = true;
     }
 
-    /// Marks a variable as unchangeable.
+    /// Marks a variable as read-only.
     pub fn protect(&mut self, name: &str) {
         self.by_name.entry(name.to_owned()).or_default().readonly = true;
     }
 
-    /// Puts back what [`Variables::variable`] gave.
+    /// Restores a variable that was saved with [`Variables::variable`].
     pub fn restore(&mut self, name: &str, variable: Option<Variable>) {
         match variable {
             Some(variable) => self.by_name.insert(name.to_owned(), variable),
@@ -76,12 +75,12 @@ impl Variables {
         };
     }
 
-    /// All variables in the order of their names.
+    /// Iterates over all variables, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Variable)> {
         self.by_name.iter().map(|(name, it)| (name.as_str(), it))
     }
 
-    /// What a command inherits.
+    /// Returns the variables that a child command inherits.
     #[must_use]
     pub fn exported(&self) -> Self {
         let by_name = self
@@ -104,24 +103,24 @@ impl Variables {
     }
 }
 
-/// A running command's own state.
+/// The state of a running command.
 #[derive(Clone, Debug)]
 pub struct Process {
-    /// Variables; a command sees those of the shell that called it and may set them, as the
-    /// functions of debconf's `confmodule` do.
+    /// The calling shell's variables. A command may modify them, as debconf's `confmodule`
+    /// functions do.
     pub variables: Variables,
-    /// The working directory, absolute.
+    /// The absolute path of the working directory.
     pub directory: String,
-    /// Bits that new files do not get.
+    /// Permission bits to clear on new files.
     pub umask: u16,
-    /// Open files by descriptor.
+    /// Open files, keyed by descriptor.
     pub streams: Streams,
     pub at: ScriptLine,
 }
 
 impl Process {
-    /// In `/`, umask 022, with the environment dpkg gives scripts (PATH, deb-postinst(5)'s
-    /// variables are the caller's to add).
+    /// Creates a process in `/` with umask 022 and the base environment that dpkg gives scripts,
+    /// including PATH. The caller must add the deb-postinst(5) variables.
     #[must_use]
     pub fn new(at: ScriptLine, streams: Streams) -> Self {
         let mut variables = Variables::default();
@@ -145,7 +144,7 @@ impl Process {
         }
     }
 
-    /// What a command that is itself a script starts with: exported variables only.
+    /// Returns the initial state of a child script, which inherits only exported variables.
     #[must_use]
     pub fn child(&self) -> Self {
         Self {
@@ -154,7 +153,7 @@ impl Process {
         }
     }
 
-    /// `path` from the root, whatever the directory.
+    /// Makes `path` absolute by resolving it against the working directory.
     #[must_use]
     pub fn absolute(&self, path: &str) -> String {
         if path.starts_with('/') {

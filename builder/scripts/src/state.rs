@@ -4,8 +4,8 @@ use crate::debconf::Debconf;
 use crate::dpkg::packages::Packages;
 use crate::dpkg::triggers::Triggers;
 
-/// dpkg's packages and triggers and debconf's database, as the commands of this crate keep them
-/// while scripts run. Everything else that Debian's tools keep is in the tree.
+/// In-memory state that exists while scripts run: dpkg's packages and triggers, and the debconf
+/// database. All other Debian tool state is stored in the tree.
 #[derive(Clone, Debug, Default)]
 pub struct DpkgState {
     pub(crate) packages: Packages,

@@ -1,4 +1,4 @@
-//! Open files and the table of their descriptors.
+//! Open files and the file descriptor table.
 
 use crate::{Budget, ScriptLine};
 use crate::{FileError, FileSystem, InterpretError};
@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// The number of an open file: 0 input, 1 output, 2 errors.
+/// A file descriptor number: 0 is stdin, 1 is stdout and 2 is stderr.
 pub type FileDescriptor = u32;
 
 #[derive(Debug)]
@@ -28,7 +28,7 @@ enum OpenStream {
     Endless(&'static str),
 }
 
-/// An open file. Copies share one position, as duplicated descriptors do.
+/// An open file. Clones share their position, like duplicated descriptors.
 #[derive(Clone, Debug)]
 pub struct Stream(Rc<RefCell<OpenStream>>);
 
@@ -37,26 +37,26 @@ impl Stream {
         Self(Rc::new(RefCell::new(open)))
     }
 
-    /// Ends at once when read, forgets what is written.
+    /// Creates a stream that reads as empty and discards writes.
     #[must_use]
     pub fn null() -> Self {
         Self::of(OpenStream::Null)
     }
 
-    /// Gives `data` when read.
+    /// Creates a stream that reads from `data`.
     #[must_use]
     pub fn reader(data: impl Into<Bytes>) -> Self {
         let data = data.into();
         Self::of(OpenStream::Reader { data, position: 0 })
     }
 
-    /// Collects what is written, for [`Stream::take`].
+    /// Creates a stream that buffers writes for [`Stream::take`].
     #[must_use]
     pub fn sink() -> Self {
         Self::of(OpenStream::Sink(Vec::new()))
     }
 
-    /// A file of the tree opened for writing.
+    /// Creates a stream that writes to a file in the tree.
     #[must_use]
     pub fn file(path: TreePath, append: bool, readable: bool) -> Self {
         Self::of(OpenStream::File {
@@ -67,13 +67,14 @@ impl Stream {
         })
     }
 
-    /// A device that never ends, such as `/dev/zero`: reading it ends the script.
+    /// Creates a stream for an endless device such as `/dev/zero`. Reading from it aborts the
+    /// script.
     #[must_use]
     pub fn endless(device: &'static str) -> Self {
         Self::of(OpenStream::Endless(device))
     }
 
-    /// What was written to a sink so far; the sink is empty afterwards.
+    /// Drains and returns the contents of a sink.
     #[must_use]
     pub fn take(&self) -> Vec<u8> {
         match &mut *self.0.borrow_mut() {
@@ -82,13 +83,13 @@ impl Stream {
         }
     }
 
-    /// Whether writing to it has no effect.
+    /// Whether this is the null stream.
     #[must_use]
     pub fn is_null(&self) -> bool {
         matches!(&*self.0.borrow(), OpenStream::Null)
     }
 
-    /// The endless device behind it.
+    /// Returns the device path if this stream is an endless device.
     #[must_use]
     pub fn endless_device(&self) -> Option<&'static str> {
         match &*self.0.borrow() {
@@ -97,10 +98,7 @@ impl Stream {
         }
     }
 
-    /// Everything from the position to the end.
-    ///
-    /// # Errors
-    /// [`FileError`] when it cannot be read.
+    /// Reads from the current position to the end.
     pub fn read_all(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         match &mut *self.0.borrow_mut() {
             OpenStream::Null => Ok(Bytes::new()),
@@ -126,10 +124,7 @@ impl Stream {
         }
     }
 
-    /// The next line with its newline; empty at the end.
-    ///
-    /// # Errors
-    /// [`FileError`] when it cannot be read.
+    /// Reads the next line, including its newline. Returns no bytes at EOF.
     pub fn read_line(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         let (data, position) = match &mut *self.0.borrow_mut() {
             OpenStream::Null => return Ok(Bytes::new()),
@@ -155,11 +150,11 @@ impl Stream {
         Ok(line)
     }
 
-    /// Writes at the position, or at the end of a file opened for appending. Returns how many
-    /// bytes it copied beside those ([`FileSystem::write_at`]).
+    /// Writes at the current position, or at the end in append mode. Returns the number of existing
+    /// bytes that had to be copied ([`FileSystem::write_at`]).
     ///
     /// # Errors
-    /// [`FileError`] when it is not open for writing.
+    /// Returns [`FileError`] if the stream is not open for writing.
     pub fn write(&self, bytes: &[u8], files: &mut FileSystem) -> Result<usize, FileError> {
         match &mut *self.0.borrow_mut() {
             OpenStream::Null => Ok(0),
@@ -184,7 +179,7 @@ impl Stream {
     }
 }
 
-/// Open files by descriptor.
+/// The file descriptor table.
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
     table: BTreeMap<FileDescriptor, Stream>,
@@ -198,18 +193,18 @@ impl Streams {
         }
     }
 
-    /// The open file behind a descriptor.
+    /// Returns the stream for a descriptor.
     #[must_use]
     pub fn get(&self, descriptor: FileDescriptor) -> Option<&Stream> {
         self.table.get(&descriptor)
     }
 
-    /// Opens or replaces a descriptor; returns what was there.
+    /// Assigns a stream to a descriptor and returns the previous one.
     pub fn set(&mut self, descriptor: FileDescriptor, stream: Stream) -> Option<Stream> {
         self.table.insert(descriptor, stream)
     }
 
-    /// Closes a descriptor; returns what was there.
+    /// Closes a descriptor and returns its stream.
     pub fn close(&mut self, descriptor: FileDescriptor) -> Option<Stream> {
         self.table.remove(&descriptor)
     }
@@ -217,8 +212,8 @@ impl Streams {
     /// Writes to a descriptor.
     ///
     /// # Errors
-    /// [`InterpretError`] when the script has written too much; `Ok(Err(_))` when it is not open for
-    /// writing.
+    /// Returns [`InterpretError`] if the script exceeds its byte limit, and `Ok(Err(_))` if the
+    /// descriptor is not open for writing.
     pub fn write(
         &self,
         descriptor: FileDescriptor,

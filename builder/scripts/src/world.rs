@@ -1,23 +1,23 @@
-//! Everything a script can read or change.
+//! The state that a script can read or modify.
 
 use crate::{Budget, DpkgState, FileSystem, ScriptLimits};
 use imgbuild_base::{Arch, Epoch, Tree};
 
-/// The world of a script.
+/// The environment that a script runs against.
 #[derive(Clone, Debug)]
 pub struct World {
-    /// The tree of files, as the root directory.
+    /// The root file system.
     pub files: FileSystem,
     pub state: DpkgState,
-    /// The instant that is "now" for the whole run.
+    /// The current time, which is fixed for the whole run.
     pub now: Epoch,
     pub arch: Arch,
-    /// What the running script may still use.
+    /// The running script's remaining resource budget.
     pub budget: Budget,
 }
 
 impl World {
-    /// A world around `tree`, in which it is `now`.
+    /// Creates a world from `tree`, with the clock fixed at `now`.
     #[must_use]
     pub fn new(tree: Tree, now: Epoch, arch: Arch) -> Self {
         Self {

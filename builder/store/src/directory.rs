@@ -1,4 +1,5 @@
-//! The open directory of a store: finding, reading and placing objects, temporary names.
+//! Low-level operations on an open store directory: looking up, reading and adding objects, and
+//! allocating temporary files.
 
 use crate::error::StoreError;
 use crate::files::{create_dir_all, remove, rename};
@@ -13,15 +14,14 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// An open store's directory, and what keeps others from removing it under our feet.
+/// An open store directory, with the lock that protects it from garbage collection.
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) layout: StoreLayout,
     pub(crate) events: Events,
-    /// Held shared, so that gc leaves the store alone; nothing to hold in a store that was
-    /// made read-only before anybody collected in it.
+    /// A shared lock that blocks gc. `None` for a read-only store that has no gc lock file.
     pub(crate) lease: Option<File>,
-    /// Where this process writes; nothing in a store that can only be read.
+    /// This process's scratch directory, or `None` if the store is read-only.
     pub(crate) work: Option<ScratchDirectory>,
 }
 
@@ -34,9 +34,9 @@ pub(crate) struct ScratchDirectory {
 }
 
 impl ScratchDirectory {
-    /// Makes it. `tmp.lock` must be held.
+    /// Creates the directory. `tmp.lock` must be held.
     pub(crate) fn begin(layout: &StoreLayout) -> Result<Self, StoreError> {
-        // The same process id can be alive elsewhere: in another container, on another host.
+        // The same PID may be in use in another container or on another host.
         let mut number = 0_u32;
         let directory = loop {
             let path = layout
@@ -60,13 +60,13 @@ impl ScratchDirectory {
 
 impl Drop for ScratchDirectory {
     fn drop(&mut self) {
-        // What stays behind is removed by the next to open the store.
+        // Any leftovers are removed by the next process that opens the store.
         let _ = fs_err::remove_dir_all(&self.directory);
     }
 }
 
 impl Directory {
-    /// Refuses `doing` when nothing may be changed.
+    /// Returns the scratch directory, or an error about `doing` if the store is read-only.
     pub(crate) fn writable(&self, doing: &'static str) -> Result<&ScratchDirectory, StoreError> {
         self.work.as_ref().ok_or_else(|| StoreError::ReadOnly {
             doing,
@@ -74,14 +74,14 @@ impl Directory {
         })
     }
 
-    /// An unused name in this process's directory.
+    /// Returns an unused path in this process's scratch directory.
     pub(crate) fn temporary(&self, doing: &'static str) -> Result<PathBuf, StoreError> {
         let work = self.writable(doing)?;
         let number = work.next.fetch_add(1, Ordering::Relaxed);
         Ok(work.directory.join(number.to_string()))
     }
 
-    /// Puts a small file, written by `write`, in place at once or not at all.
+    /// Atomically replaces a small file, using `write` to create it.
     pub(crate) fn replace(
         &self,
         doing: &'static str,
@@ -97,7 +97,7 @@ impl Directory {
         rename(&new, path)
     }
 
-    /// Marks a file as used now: best effort, no output depends on it.
+    /// Updates a file's last-use time. This is best effort, since no output depends on it.
     pub(crate) fn touch(&self, path: &Path) {
         if self.work.is_none() {
             return;
@@ -110,8 +110,8 @@ impl Directory {
         let _ = rustix::fs::utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW);
     }
 
-    /// Whether a file of the object's name and length is there; its content is not looked at.
-    /// What is visibly damaged is discarded.
+    /// Whether a file with the object's name and length exists, without checking its content.
+    /// Discards the file if its metadata shows that it is corrupt.
     pub(crate) fn holds(&self, expected: &ExpectedObject<'_>) -> Result<bool, StoreError> {
         let path = self.layout.object(expected.digest);
         let found = match fs_err::symlink_metadata(&path) {
@@ -127,8 +127,7 @@ impl Directory {
         Ok(true)
     }
 
-    /// The object's content, hashed as it is read. One that is damaged is discarded and counts
-    /// as absent.
+    /// Reads and verifies an object. A corrupt one is discarded and treated as missing.
     pub(crate) fn read(
         &self,
         expected: &ExpectedObject<'_>,
@@ -139,7 +138,7 @@ impl Directory {
         let path = self.layout.object(expected.digest);
         match object::verify(expected.digest, &path) {
             Ok(object) => Ok(Some(object)),
-            // Another process collected or discarded it meanwhile.
+            // Another process collected or discarded it in the meantime.
             Err(Damage::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(damage) => {
                 self.discard(expected, &damage)?;
@@ -148,7 +147,7 @@ impl Directory {
         }
     }
 
-    /// Says that an object is damaged and removes it, so that it can be made again.
+    /// Warns about a corrupt object and removes it so that it can be rebuilt.
     fn discard(&self, expected: &ExpectedObject<'_>, damage: &Damage) -> Result<(), StoreError> {
         let path = self.layout.object(expected.digest);
         self.events.warn(format!(
@@ -168,8 +167,8 @@ impl Directory {
         }
     }
 
-    /// Gives a finished file, whose `len` bytes were hashed to `digest`, its place among the
-    /// objects. An undamaged object that already exists stays, since others may have it mapped.
+    /// Moves a finished file with the given `digest` and `len` into the store. An intact existing
+    /// object is kept, since other processes may have it mapped.
     pub(crate) fn place(
         &self,
         file: &File,

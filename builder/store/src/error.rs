@@ -2,7 +2,7 @@ use imgbuild_base::{Classified, Digest, ErrorClass, Failure};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why the store could not do what it was asked.
+/// An error from a store operation.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     #[error(
@@ -11,7 +11,7 @@ pub enum StoreError {
         path.display()
     )]
     Full {
-        /// What was being done, as a gerund.
+        /// The failed operation, as a gerund.
         doing: &'static str,
         path: PathBuf,
         source: io::Error,
@@ -22,25 +22,25 @@ pub enum StoreError {
         path.display()
     )]
     Denied {
-        /// What was being done, as a gerund.
+        /// The failed operation, as a gerund.
         doing: &'static str,
         path: PathBuf,
         source: io::Error,
     },
-    /// Something had to be written to a store that can only be read.
+    /// A write was attempted on a read-only store.
     #[error(
         "the store {} is read-only (because of its file system or its owner), but {doing} needs \
          write access: use another with --store",
         path.display()
     )]
     ReadOnly {
-        /// What was being done, as a gerund.
+        /// The failed operation, as a gerund.
         doing: &'static str,
         path: PathBuf,
     },
     #[error("{doing} {}", path.display())]
     Io {
-        /// What was being done, as a gerund.
+        /// The failed operation, as a gerund.
         doing: &'static str,
         path: PathBuf,
         source: io::Error,
@@ -53,7 +53,7 @@ pub enum StoreError {
     Version {
         /// The `VERSION` file.
         path: PathBuf,
-        /// What it says (at most its first 64 characters).
+        /// The file's content, truncated to 64 characters.
         found: String,
         expected: &'static str,
     },
@@ -65,7 +65,7 @@ pub enum StoreError {
     #[error("the store has no results for {name:?}: {}", listed(roots))]
     NoRoot {
         name: String,
-        /// The recipes for which something is kept.
+        /// The recipes that do have roots.
         roots: Vec<String>,
     },
     #[error(
@@ -74,11 +74,11 @@ pub enum StoreError {
     )]
     Mismatch {
         expected: Digest,
-        /// The length that was promised, if any was.
+        /// The expected length, if one was given.
         expected_len: Option<u64>,
-        /// The digest of what was written.
+        /// Digest of the written data.
         found: Digest,
-        /// The length of what was written.
+        /// Length of the written data.
         found_len: u64,
     },
     #[error("the result of {step} refers to {digest} ({len} bytes), which is not in the store")]
@@ -103,7 +103,8 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// The error of `doing` something to `path`, with what the user can do about it.
+    /// Classifies an I/O error from `doing` something to `path`, so that the message can suggest a
+    /// fix.
     pub(crate) fn io(doing: &'static str, path: &Path, source: io::Error) -> Self {
         let path = path.to_owned();
         match source.kind() {
@@ -126,7 +127,7 @@ impl StoreError {
         }
     }
 
-    /// For use in `map_err`.
+    /// Like [`Self::io`], for use with `map_err`.
     pub(crate) fn at(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::io(doing, path, source)
     }
@@ -142,7 +143,7 @@ impl Classified for StoreError {
 }
 
 impl From<StoreError> for io::Error {
-    /// Keeps the kind, for writers that must answer with an [`io::Error`].
+    /// Preserves the error kind, for writers that must return an [`io::Error`].
     fn from(error: StoreError) -> Self {
         let kind = match &error {
             StoreError::Full { source, .. }
@@ -170,7 +171,7 @@ mod tests {
     use std::io::Write as _;
 
     #[test]
-    fn a_full_disk_is_told_apart_and_names_the_file() {
+    fn full_disk_has_its_own_error_with_the_path() {
         let path = Path::new("/dev/full");
         let mut full = fs_err::OpenOptions::new().write(true).open(path).unwrap();
         let refused = full.write_all(b"x").unwrap_err();

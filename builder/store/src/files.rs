@@ -1,12 +1,12 @@
-//! File operations whose errors say what was being done.
+//! File operations that add context to their errors.
 
 use crate::error::StoreError;
 use fs_err::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// The names and paths in a directory, sorted; none if it is not there. Names that are not
-/// UTF-8 were not written by a store and are left out.
+/// Lists a directory's names and paths in sorted order, treating a missing directory as empty.
+/// Non-UTF-8 names are skipped, since the store never creates them.
 pub(crate) fn entries(directory: &Path) -> Result<Vec<(String, PathBuf)>, StoreError> {
     let failed = |error| StoreError::io("listing", directory, error);
     let listing = match fs_err::read_dir(directory) {
@@ -25,7 +25,7 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<(String, PathBuf)>, StoreE
     Ok(all)
 }
 
-/// Removes a file; one that is not there is no error.
+/// Removes a file if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), StoreError> {
     match fs_err::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -1,4 +1,4 @@
-//! What the store takes up, and how it gets smaller.
+//! Disk usage and garbage collection.
 
 use crate::error::StoreError;
 use crate::files::{entries, remove};
@@ -12,56 +12,56 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-/// What [`Store::gc`] may remove. What a root reaches always stays; results that name missing
-/// objects always go.
+/// Rules for what [`Store::gc`] may remove. Anything reachable from a root is always kept, and
+/// results that reference missing objects are always removed.
 #[derive(Clone, Debug)]
 pub struct GcPolicy {
-    /// The time that ages are counted from: the caller's clock.
+    /// The current time, from which ages are measured.
     pub now: SystemTime,
-    /// Removes what was last used longer ago than this; `Some(ZERO)` everything without a root.
+    /// Removes entries that have been unused for this long. `Some(ZERO)` removes everything not
+    /// reachable from a root.
     pub older_than: Option<Duration>,
-    /// Removes what was used longest ago until no more bytes than this remain.
+    /// Removes the least recently used entries until at most this many bytes remain.
     pub max_size: Option<u64>,
-    /// Owners whose roots are removed too, by name or identity, so that what only they reach may
-    /// go. They must be there, and a name must mean one owner only.
+    /// Owners, by name or identity, whose roots are also removed, releasing whatever only they
+    /// reference. Each must exist, and a name must be unambiguous.
     pub forget: BTreeSet<String>,
-    /// Only says what would be removed.
+    /// Report what would be removed without removing it.
     pub dry_run: bool,
 }
 
-/// What [`Store::gc`] removed, or would have.
+/// The entries that [`Store::gc`] removed, or would remove in a dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GcReport {
-    /// Results of steps, in the order of their keys.
+    /// Step results, sorted by key.
     pub results: Vec<StepKey>,
-    /// Objects, in the order of their digests.
+    /// Sorted by digest.
     pub objects: Vec<Digest>,
     pub partials: u64,
-    /// The bytes of those objects and downloads.
+    /// Total size of the removed objects and partial downloads, in bytes.
     pub freed: u64,
     pub kept_objects: u64,
-    /// Their bytes.
+    /// Total size of the remaining objects, in bytes.
     pub kept: u64,
 }
 
-/// What the store holds.
+/// Disk usage of the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoreContents {
-    /// By kind of step. An object that several results name counts for each of them.
+    /// Usage by step kind. An object referenced by several results is counted for each of them.
     pub kinds: BTreeMap<StepKind, KindUsage>,
-    /// All objects, each once.
+    /// All objects, each counted once.
     pub objects: KindUsage,
-    /// Objects that no result names.
+    /// Objects that no result references.
     pub unreferenced: KindUsage,
-    /// Downloads that were cut off.
+    /// Interrupted downloads.
     pub partials: KindUsage,
 }
 
-/// A number of things and their bytes.
+/// An entry count and total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KindUsage {
     pub count: u64,
-    /// Their bytes together.
     pub bytes: u64,
 }
 
@@ -78,7 +78,7 @@ struct FoundFile {
     used: SystemTime,
 }
 
-/// All there is, as it lies on the disk.
+/// A listing of everything in the store directory.
 struct Inventory {
     results: BTreeMap<StepKey, (FoundFile, Option<StepResult>)>,
     objects: BTreeMap<Digest, FoundFile>,
@@ -114,7 +114,7 @@ impl Inventory {
     }
 }
 
-/// `None` when the file went away meanwhile.
+/// Reads a file's metadata, or returns `None` if it has been removed in the meantime.
 fn found(path: PathBuf) -> Result<Option<FoundFile>, StoreError> {
     match fs_err::symlink_metadata(&path) {
         Ok(metadata) => {
@@ -133,11 +133,11 @@ fn found(path: PathBuf) -> Result<Option<FoundFile>, StoreError> {
 }
 
 impl Store {
-    /// Removes what the policy lets go. No other process may have the store open, and this must be
-    /// its only handle in the process, with no writer under way.
+    /// Removes everything that `policy` allows. Requires exclusive access: no other process or
+    /// handle may have the store open, and no writer may be active.
     ///
     /// # Errors
-    /// [`StoreError::InUse`] when one has; otherwise when the file system refuses.
+    /// Returns [`StoreError::InUse`] if the store is in use, or else any file system error.
     pub fn gc(&self, policy: &GcPolicy) -> Result<GcReport, StoreError> {
         if policy.dry_run {
             return self.collect(policy);
@@ -150,7 +150,7 @@ impl Store {
             return Err(in_use());
         }
         let lease = self.directory.lease.as_ref().ok_or_else(in_use)?;
-        // What a handle that already holds a lock gets is unspecified, so it is given up first.
+        // Locking an already locked handle has unspecified behaviour, so release it first.
         lock::release(lease)?;
         let alone = lock::attempt(lease, LockMode::Exclusive)?;
         let collected = if alone {
@@ -173,7 +173,8 @@ impl Store {
                 remove(root)?;
             }
         }
-        // Results first: killed in between, no result is left that names a missing object.
+        // Remove results first, so that an interruption never leaves one that references a missing
+        // object.
         for key in doomed.results {
             if let Some((found, _)) = all.results.remove(&key) {
                 if !policy.dry_run {
@@ -199,7 +200,7 @@ impl Store {
             report.partials += 1;
         }
         if !policy.dry_run {
-            // No other process has the store open, so none holds or waits for one of these.
+            // No other process has the store open, so none can hold or wait for these locks.
             for (_, path) in entries(&self.directory.layout.locks())? {
                 remove(&path)?;
             }
@@ -209,10 +210,10 @@ impl Store {
         Ok(report)
     }
 
-    /// What the store holds, by kind of step.
+    /// Returns the store's disk usage, by step kind.
     ///
     /// # Errors
-    /// When the file system refuses to say.
+    /// Fails if the store directory cannot be read.
     pub fn du(&self) -> Result<StoreContents, StoreError> {
         let all = Inventory::take(self)?;
         let mut usage = StoreContents::default();
@@ -240,7 +241,7 @@ impl Store {
 
 impl GcPolicy {
     fn is_old(&self, found: &FoundFile) -> bool {
-        // A file from the future was used just now, by a machine with a different clock.
+        // A future timestamp means that a machine with a different clock just used the file.
         let age = self.now.duration_since(found.used).unwrap_or_default();
         self.older_than.is_some_and(|limit| age >= limit)
     }
@@ -251,13 +252,13 @@ struct Unreferenced {
     objects: BTreeSet<Digest>,
 }
 
-/// Decides what goes: pure, and the same for the same inventory.
+/// Selects the entries to remove. Pure and deterministic.
 fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenced {
     let mut doomed = Unreferenced {
         results: BTreeSet::new(),
         objects: BTreeSet::new(),
     };
-    // How many of the results that stay name each object; roots count as one that stays.
+    // Reference counts of objects, from surviving results and from roots.
     let mut named: BTreeMap<Digest, u64> = BTreeMap::new();
     for digest in &roots.objects {
         *named.entry(*digest).or_default() += 1;
@@ -291,7 +292,7 @@ fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenc
         return doomed;
     };
 
-    // Oldest first; ties by name, so that two runs agree.
+    // Oldest first, with ties broken by name for determinism.
     enum Candidate<'a> {
         Result(&'a StepKey, &'a StepResult),
         Object(Digest),

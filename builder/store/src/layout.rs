@@ -1,11 +1,11 @@
-//! Where everything lies inside a store's directory (drawn in the crate's documentation).
+//! Paths within a store directory. See the crate documentation for an overview.
 
 use crate::result::StepKey;
 use imgbuild_base::Digest;
 use std::path::{Path, PathBuf};
 
-/// What `VERSION` says. A change of the layout, of the results' format or of
-/// `imgbuild_base::Hasher::field` is a new number.
+/// Content of the `VERSION` file. Bump it when the layout, the result format or
+/// `imgbuild_base::Hasher::field` changes.
 pub(crate) const VERSION: &str = "imgbuild store 1";
 
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ impl StoreLayout {
         self.locks().join(name)
     }
 
-    /// The lock for changing the root in the file of that name.
+    /// Returns the lock file that guards the root file `name`.
     pub(crate) fn root_lock(&self, name: Digest) -> PathBuf {
         self.locks().join(format!("root-{name}"))
     }
@@ -84,7 +84,7 @@ impl StoreLayout {
         self.root.join("tmp.lock")
     }
 
-    /// The directories a store consists of.
+    /// Returns the store's top-level directories.
     pub(crate) fn directories(&self) -> [PathBuf; 6] {
         [
             self.objects(),

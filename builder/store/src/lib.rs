@@ -1,29 +1,27 @@
-//! The content-addressed store: what was fetched or built once is kept under its SHA-256.
+//! A content-addressed store that keeps downloads and build results under their SHA-256.
 //!
-//! A tour:
+//! Overview:
 //!
-//! - [`Store`] is a directory opened for use; several processes may have it open at once.
-//! - [`Store::writer`] gives an [`ObjectWriter`] (a stream, hashed as it passes),
-//!   [`Store::seek_writer`] a [`SeekWriter`] (for formats whose header is patched at the end)
-//!   and [`Store::partial_writer`] one that a later run can continue. Committing yields a
-//!   [`VerifiedObject`], whose [`VerifiedObject::bytes`] are mapped into memory, never copied.
-//! - [`Store::read`] and [`Store::output`] give the content of an object of an earlier run, as a
-//!   [`VerifiedObject`] too: it is hashed when it is read. [`Store::holds`] only looks whether
-//!   there is one ([`ExpectedObject`]).
-//! - A [`StepKey`] names a step of a plan; [`Store::record`] remembers its [`StepResult`],
-//!   [`Store::result`] finds it again, [`Store::lock`] keeps two imgbuilds from doing the
-//!   same work twice, and [`Store::realise`] is the three of them together.
-//! - [`Store::keep`], [`Store::gc`], [`Store::du`] and [`Store::verify`] look after it.
+//! - [`Store`] is an open store directory. Several processes may have it open at once.
+//! - [`Store::writer`] returns an [`ObjectWriter`], which hashes data as it is written.
+//!   [`Store::seek_writer`] returns a [`SeekWriter`] for formats whose header is patched at the
+//!   end, and [`Store::partial_writer`] a writer that a later run can resume. Committing yields a
+//!   [`VerifiedObject`], whose [`VerifiedObject::bytes`] are memory-mapped rather than copied.
+//! - [`Store::read`] and [`Store::output`] hash an existing object and also return a
+//!   [`VerifiedObject`]. [`Store::holds`] only checks that an [`ExpectedObject`] exists.
+//! - A [`StepKey`] identifies a step of a plan. [`Store::record`] saves its [`StepResult`],
+//!   [`Store::result`] looks it up, and [`Store::lock`] stops two imgbuild processes from doing the
+//!   same work. [`Store::realise`] combines all three.
+//! - [`Store::keep`], [`Store::gc`], [`Store::du`] and [`Store::verify`] are for maintenance.
 //!
-//! The crate knows neither Debian nor etcd. What it knows of a step is a kind, a digest and a
-//! line for people.
+//! This crate is independent of Debian and etcd. It sees a step only as a kind, a digest and a
+//! description.
 //!
-//! **Secrets never enter the store.** Its files are readable by everybody who can reach the
-//! directory, live as long as their roots, and are shared between clusters. Whatever is made
-//! from a cluster's secret (node layers, disk images with a node layer in them, certificates'
-//! keys) is computed in memory and written to the output directory only. That is why a result
-//! carries digests and short texts, and why nothing here writes under a name of the caller's
-//! choosing.
+//! **Secrets never enter the store.** Its files are readable by anyone with access to the
+//! directory, live as long as their roots, and are shared between clusters. Anything derived from a
+//! cluster secret (node layers, disk images that contain one, private keys) is computed in memory
+//! and written only to the output directory. This is why results hold only digests and short
+//! strings, and why callers cannot choose file names in the store.
 //!
 //! # The directory
 //!
@@ -42,32 +40,30 @@
 //!
 //! # What keeps it sound
 //!
-//! An object is written under `tmp/`, hashed, synchronised to the disk and only then renamed
-//! to its name: there is no moment at which a wrong or short file bears a digest's name,
-//! whether the process is killed, the disk fills up or the power fails. A result is written
-//! and renamed after its objects, and is believed only while every object it names is there
-//! with the right length: a rename that a power cut undid costs a rebuild and nothing else.
-//! Results are not synchronised (a build makes a hundred of them, and each would wait for the
-//! disk): what a power cut can leave of one, nothing, its beginning, or zeros in places, is
-//! not JSON, counts as no result and costs a rebuild as well. Roots are synchronised, since
-//! the loss of one would make `gc` remove what the user wanted kept.
-//! Objects are never written to again; they are only removed, and a process that has one
-//! mapped keeps it.
+//! An object is written under `tmp/`, hashed, synced and only then renamed, so a wrong or truncated
+//! file never appears under a digest's name, even after a kill, a full disk or a power loss. A
+//! result is written and renamed after its objects, and is valid only while all of them exist with
+//! the right length, so a rename lost in a power cut only costs a rebuild. Results are not synced,
+//! because a build creates about a hundred and each would wait for the disk. A power cut can leave
+//! one empty, truncated or partly zeroed, but that is invalid JSON and also just triggers a
+//! rebuild. Roots are synced, since losing one would make `gc` remove data that the user wanted to
+//! keep. Objects are immutable. They can only be removed, and existing mappings stay valid.
 //!
-//! Disks fail, and people delete and copy files: an object may be missing, cut short, changed, or
-//! something else than a file by the time it is needed. Therefore every object is hashed when it
-//! is read, and only [`VerifiedObject`]s give bytes. What is damaged is removed with a warning
-//! that names the disk, and counts as absent: a build that needs it runs the step again.
+//! Disks fail and users delete or copy files, so an object may be missing, truncated, modified or
+//! not a regular file by the time it is needed. Every object is therefore hashed when it is read,
+//! and bytes are only available through a [`VerifiedObject`]. A corrupt object is removed with a
+//! warning about the disk and treated as missing, so a build that needs it reruns the step.
 //!
-//! File locks are released by the kernel when their holder dies, so that nothing has to be
-//! broken by hand or by age. Files left under `tmp/` by the dead are removed by the next to open
-//! the store.
+//! The kernel releases file locks when their holder dies, so stale locks never need to be broken
+//! manually or by timeout. Files that dead processes left under `tmp/` are removed by the next
+//! process that opens the store.
 //!
 //! # Garbage collection
 //!
-//! Looking a result or an object up sets its file's modification time: the time of last use.
-//! [`Store::gc`] needs the store for itself (it does not wait, it refuses) and then removes what
-//! no root reaches and what was not used for long, or, oldest first, what exceeds a size.
+//! Looking up a result or object updates its modification time, which serves as the time of last
+//! use. [`Store::gc`] needs exclusive access and fails rather than waiting for it. It removes
+//! entries that no root references if they have been unused for too long, or, oldest first, until
+//! the store fits a size limit.
 
 mod directory;
 mod error;

@@ -1,4 +1,4 @@
-//! File locks in the three forms the store needs: per step, per process, per store.
+//! File locks at the three scopes that the store needs: step, process and store.
 
 use crate::error::StoreError;
 use fs_err::{File, OpenOptions};
@@ -7,21 +7,20 @@ use std::fs::TryLockError;
 use std::io::{self, Read, Seek as _, Write as _};
 use std::path::Path;
 
-/// The right to build a step. It ends when this is dropped, or when the process dies.
+/// An exclusive lock for building a step. Released on drop or when the process dies.
 #[derive(Debug)]
 #[must_use = "the lock is released when the guard is dropped"]
 pub struct StepLock {
     _file: File,
 }
 
-/// How a lock is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LockMode {
     Shared,
     Exclusive,
 }
 
-/// Opens a lock's file, creating it where that is allowed.
+/// Opens a lock file, creating it if permitted.
 pub(crate) fn open(path: &Path) -> Result<File, StoreError> {
     OpenOptions::new()
         .read(true)
@@ -49,7 +48,7 @@ pub(crate) fn attempt(file: &File, mode: LockMode) -> Result<bool, StoreError> {
     }
 }
 
-/// Takes the lock, waiting as long as it takes.
+/// Takes the lock, blocking until it is available.
 pub(crate) fn wait(file: &File, mode: LockMode) -> Result<(), StoreError> {
     let lock = file.file();
     loop {
@@ -64,7 +63,7 @@ pub(crate) fn wait(file: &File, mode: LockMode) -> Result<(), StoreError> {
     }
 }
 
-/// Gives the lock up before its file is closed.
+/// Releases the lock without closing its file.
 pub(crate) fn release(file: &File) -> Result<(), StoreError> {
     let released = file.file().unlock();
     released.map_err(StoreError::at("unlocking", file.path()))
@@ -74,13 +73,14 @@ fn is_interruption(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::Interrupted
 }
 
-/// The exclusive lock at `path` for building `what`; a wait is reported with whatever the
-/// holder wrote about itself.
+/// Takes the exclusive lock at `path` for building `what`. If it has to wait, reports the holder
+/// recorded in the lock file.
 pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<StepLock, StoreError> {
     let mut file = open(path)?;
     if !attempt(&file, LockMode::Exclusive)? {
         let mut holder = String::new();
-        // Only for the message: the holder may be about to write it, or may not be able to.
+        // This is only for the message. The holder may not have written its label yet, or may be
+        // unable to.
         let _ = Read::by_ref(&mut file)
             .take(200)
             .read_to_string(&mut holder);
@@ -93,7 +93,7 @@ pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<Step
         ));
         wait(&file, LockMode::Exclusive)?;
     }
-    // Best effort: on a full disk the lock works without its label.
+    // Best effort: on a full disk, the lock still works without its label.
     let _ = file
         .set_len(0)
         .and_then(|()| file.rewind())

@@ -1,4 +1,4 @@
-//! Objects: what is asked for, what was verified, and what can be wrong with one.
+//! Object types: lookup requests, verified content and kinds of corruption.
 
 use crate::map;
 use bytes::Bytes;
@@ -7,20 +7,19 @@ use imgbuild_base::{Digest, Hasher};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-/// An object that is looked for. Nothing is said about whether it is there, or undamaged.
+/// An object to look up. It may be missing or corrupt.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedObject<'a> {
-    /// The SHA-256 of its content, which is its name.
+    /// SHA-256 of the content, which is also the object's name.
     pub digest: Digest,
-    /// Its length in bytes, where that is known.
+    /// Length in bytes, if known.
     pub len: Option<u64>,
-    /// What it is, for messages: the step that made it, for example.
+    /// Description for messages, such as the step that produced the object.
     pub what: &'a str,
 }
 
-/// Content of the store that was hashed in this run, while it was written or when it was read,
-/// and has the digest it is named by. Its bytes stay valid when the object is removed from the
-/// store meanwhile.
+/// An object whose digest was verified in this run, when it was written or read. Its bytes stay
+/// valid even if it is removed from the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerifiedObject {
     digest: Digest,
@@ -29,7 +28,7 @@ pub struct VerifiedObject {
 }
 
 impl VerifiedObject {
-    /// Maps the open file of an object whose `len` bytes were hashed to `digest` just now.
+    /// Maps the open file of an object whose `len` bytes have just been hashed to `digest`.
     pub(crate) fn map(digest: Digest, path: PathBuf, file: &File, len: u64) -> io::Result<Self> {
         let bytes = map::map(file, len)?;
         Ok(Self {
@@ -39,39 +38,37 @@ impl VerifiedObject {
         })
     }
 
-    /// Its SHA-256, which is its name.
     #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
     }
 
-    /// Its file, for programs that need a path; what they read there is not verified again.
-    /// Never write to it.
+    /// Returns the object's path, for external programs. Reads through it are not verified. Never
+    /// write to it.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Its length in bytes.
+    /// Returns the length in bytes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.bytes.len() as u64
     }
 
-    /// Whether it has no bytes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// Its content, mapped into memory.
+    /// Returns the memory-mapped content.
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 }
 
-/// What is wrong with an object.
+/// The ways in which an object can be corrupt.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Damage {
     #[error("it is {0} instead of a regular file")]
@@ -85,7 +82,7 @@ pub(crate) enum Damage {
 }
 
 impl Damage {
-    /// What can be told without reading the object.
+    /// Detects corruption from the file's metadata alone.
     pub(crate) fn from_metadata(found: &std::fs::Metadata, len: Option<u64>) -> Option<Self> {
         if found.is_symlink() {
             return Some(Self::NotAFile("a symbolic link"));
@@ -104,8 +101,8 @@ impl Damage {
 
 /// Reads and hashes the object at `path`.
 ///
-/// It is read with read(2) before it is mapped: a disk that fails to give a block is an error
-/// here, but would be a SIGBUS in a mapping. What was read is then in the page cache.
+/// The file is read with read(2) before it is mapped, so that a bad disk block causes an error
+/// rather than a SIGBUS. This also warms the page cache.
 pub(crate) fn verify(digest: Digest, path: &Path) -> Result<VerifiedObject, Damage> {
     let mut file = File::open(path).map_err(Damage::Unreadable)?;
     let (found, len) = hash(&mut file).map_err(Damage::Unreadable)?;
@@ -115,7 +112,7 @@ pub(crate) fn verify(digest: Digest, path: &Path) -> Result<VerifiedObject, Dama
     VerifiedObject::map(digest, path.to_owned(), &file, len).map_err(Damage::Unreadable)
 }
 
-/// The digest and the number of all bytes that `from` still gives.
+/// Hashes the rest of `from` and returns the digest and the number of bytes read.
 pub(crate) fn hash(from: &mut impl Read) -> io::Result<(Digest, u64)> {
     let mut hasher = Hasher::new();
     let mut buffer = vec![0; 256 << 10];

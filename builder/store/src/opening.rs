@@ -1,4 +1,4 @@
-//! How a directory becomes an open [`Store`].
+//! Opens and initialises a [`Store`].
 
 use crate::directory::{Directory, ScratchDirectory};
 use crate::error::StoreError;
@@ -13,12 +13,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 impl Store {
-    /// Opens the store in the directory `path`, creating it if there is none. A store that
-    /// this user cannot write to is opened for reading: what is in it can be used, and
-    /// everything else says [`StoreError::ReadOnly`]. Waits and clean-ups are told to `events`.
+    /// Opens the store at `path`, creating it if needed. If this user cannot write to it, it is
+    /// opened read-only: existing content is usable, and writes fail with [`StoreError::ReadOnly`].
+    /// Waits and cleanups are reported to `events`.
     ///
     /// # Errors
-    /// When the directory is something else, a store of another version, or inaccessible.
+    /// Fails if the directory is not a store, has a different store version or is inaccessible.
     pub fn open(path: &Path, events: &Events) -> Result<Self, StoreError> {
         match Self::open_writable(path, events) {
             Err(error @ (StoreError::Denied { .. } | StoreError::ReadOnly { .. })) => {
@@ -28,10 +28,10 @@ impl Store {
         }
     }
 
-    /// Opens an existing store for reading only, whatever the permissions are.
+    /// Opens an existing store read-only, regardless of its permissions.
     ///
     /// # Errors
-    /// When there is no store of this version.
+    /// Fails if there is no store of this version.
     pub fn open_read_only(path: &Path, events: &Events) -> Result<Self, StoreError> {
         let layout = StoreLayout::new(path);
         check_version(&layout)?;
@@ -102,11 +102,11 @@ fn check_version(layout: &StoreLayout) -> Result<(), StoreError> {
     })
 }
 
-/// A directory without `VERSION` may become a store only if it has no foreign files.
+/// Checks that a directory without `VERSION` has no unrelated files and can become a store.
 fn refuse_other_directories(layout: &StoreLayout) -> Result<(), StoreError> {
     let ours = ["VERSION", "VERSION.new", "tmp.lock"];
     let mut names = entries(layout.root())?.into_iter().map(|(name, _)| name);
-    // Another process may have turned it into a store since the caller looked.
+    // Another process may have initialised the store since the caller checked.
     if names.all(|name| ours.contains(&name.as_str())) || layout.version().exists() {
         Ok(())
     } else {
@@ -124,8 +124,8 @@ fn take_lease(lease: &File, events: &Events) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Removes what processes that have ended left under `tmp/`. `tmp.lock` must be held, so
-/// that a directory without a locked file in it belongs to no running process.
+/// Removes files that dead processes left under `tmp/`. `tmp.lock` must be held, which guarantees
+/// that a directory without a locked file has no live owner.
 fn remove_leftovers(layout: &StoreLayout, events: &Events) -> Result<(), StoreError> {
     for (name, path) in entries(&layout.tmp())? {
         let alive = match File::open(path.join("lock")) {

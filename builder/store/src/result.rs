@@ -6,26 +6,26 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// What kind of step a result belongs to: "fetch", "squashfs". It becomes a directory's name,
-/// so it is one to 32 lower-case letters, digits and hyphens, beginning with a letter.
+/// The kind of a step, such as "fetch" or "squashfs". It is used as a directory name, so it must be
+/// 1 to 32 lowercase letters, digits and hyphens, starting with a letter.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct StepKind(Cow<'static, str>);
 
-/// The text cannot name a kind of step, or is not a step's key.
+/// An invalid step kind or step key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KindError {
     #[error("{0:?} is not a kind of step: expected 1 to 32 of a-z, 0-9 and '-', first a letter")]
     Kind(String),
-    /// Not `kind:digest`.
+    /// The text is not of the form `kind:digest`.
     #[error("{0:?} is not a step's key: expected a kind, ':' and a SHA-256")]
     Key(String),
 }
 
 impl StepKind {
-    /// Checks the name.
+    /// Validates a kind name.
     ///
     /// # Errors
-    /// [`KindError::Kind`] when it is not such a name.
+    /// Returns [`KindError::Kind`] if the name is invalid.
     pub fn new(name: impl Into<String>) -> Result<Self, KindError> {
         let name = name.into();
         if is_kind(name.as_bytes()) {
@@ -35,10 +35,10 @@ impl StepKind {
         }
     }
 
-    /// A kind that the program knows. In a constant a wrong name does not compile.
+    /// Creates a kind from a static name. In a constant, an invalid name is a compile error.
     ///
     /// # Panics
-    /// When it is not such a name.
+    /// Panics if the name is invalid.
     #[must_use]
     pub const fn known(name: &'static str) -> Self {
         assert!(is_kind(name.as_bytes()), "not a kind of step");
@@ -66,8 +66,8 @@ const fn is_kind(name: &[u8]) -> bool {
     true
 }
 
-/// Names a step of a plan: its kind, and the SHA-256 of its canonical encoding (made with
-/// [`imgbuild_base::Hasher::field`]), which covers everything that can change its result.
+/// Identifies a step by its kind and the SHA-256 of its canonical encoding (built with
+/// [`imgbuild_base::Hasher::field`]), which covers everything that can affect its result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StepKey {
     kind: StepKind,
@@ -75,7 +75,7 @@ pub struct StepKey {
 }
 
 impl StepKey {
-    /// The key of a step of that kind whose canonical encoding has that digest.
+    /// Creates a key from a kind and the digest of a step's canonical encoding.
     #[must_use]
     pub const fn new(kind: StepKind, digest: Digest) -> Self {
         Self { kind, digest }
@@ -86,7 +86,7 @@ impl StepKey {
         &self.kind
     }
 
-    /// The digest of the step's encoding; not of what it yields.
+    /// Returns the digest of the step's description, not of its result.
     #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
@@ -94,7 +94,7 @@ impl StepKey {
 }
 
 impl fmt::Display for StepKey {
-    /// As `kind:digest`.
+    /// Formats the key as `kind:digest`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.kind, self.digest)
     }
@@ -111,13 +111,12 @@ impl FromStr for StepKey {
     }
 }
 
-/// An object a step gave: its name only. Whether it is still there and undamaged shows when it
-/// is read ([`crate::Store::output`]).
+/// A reference to a step's output object. Its presence and integrity are checked only when it is
+/// read ([`crate::Store::output`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepOutput {
-    /// The object's SHA-256.
     pub digest: Digest,
-    /// Its length in bytes.
+    /// In bytes.
     pub len: u64,
 }
 
@@ -130,54 +129,53 @@ impl From<&VerifiedObject> for StepOutput {
     }
 }
 
-/// What a step gave. No part of it may be secret.
+/// The result of a step. It must not contain secrets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StepResult {
-    /// What the step was, for people: "squashfs of base, arm64".
+    /// Human-readable description, such as "squashfs of base, arm64".
     pub what: String,
-    /// What went into it, for `imgbuild why`: a name and a digest or short value each.
+    /// The step's inputs for `imgbuild why`, as digests or short values by name.
     #[serde(default)]
     pub inputs: BTreeMap<String, String>,
-    /// The objects that came out, by name.
+    /// Output objects, by name.
     #[serde(default)]
     pub outputs: BTreeMap<String, StepOutput>,
-    /// Short texts that came out, by name: a version, a count.
+    /// Short output values by name, such as a version or a count.
     #[serde(default)]
     pub values: BTreeMap<String, String>,
-    /// The signer, if the result came from a cache: the number of
-    /// their key.
+    /// Key ID of the signer, if the result came from a cache.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<String>,
 }
 
-/// The name among a file's inputs under which the digest of all the rest stands. Objects are known by
-/// their digests; what else a result says would be believed after a bit was flipped. It stands there
-/// because versions of this program that do not know it pass over inputs.
-const SEAL: &str = "record";
+/// Name of the pseudo-input that holds a checksum of the rest of the file. Objects are verified by
+/// digest, but a bit flip in the other fields would otherwise go unnoticed. It is stored among the
+/// inputs because older versions ignore those.
+const CHECKSUM_INPUT: &str = "record";
 
 impl StepResult {
     pub(crate) fn to_file(&self) -> serde_json::Result<Vec<u8>> {
         let mut sealed = self.clone();
         let seal = Digest::of(&serde_json::to_vec(self)?);
-        sealed.inputs.insert(SEAL.to_owned(), seal.to_string());
+        sealed.inputs.insert(CHECKSUM_INPUT.to_owned(), seal.to_string());
         let mut text = serde_json::to_vec_pretty(&sealed)?;
         text.push(b'\n');
         Ok(text)
     }
 
-    /// Reads a file; nothing of a damaged one.
+    /// Parses a result file, or returns `None` if it is corrupt.
     pub(crate) fn of_file(text: &[u8]) -> Option<Self> {
         let mut result: Self = serde_json::from_slice(text).ok()?;
-        // Files of earlier versions have none.
-        let seal = result.inputs.remove(SEAL);
+        // Files from older versions have no checksum.
+        let seal = result.inputs.remove(CHECKSUM_INPUT);
         let digest = Digest::of(&serde_json::to_vec(&result).ok()?);
         let holds = seal.is_none_or(|seal| seal == digest.to_string());
         holds.then_some(result)
     }
 }
 
-/// What [`crate::Store::realise`] did.
+/// The outcome of [`crate::Store::realise`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Realised {
     Cached(StepResult),
@@ -185,7 +183,7 @@ pub enum Realised {
 }
 
 impl Realised {
-    /// The result, however it came about.
+    /// Returns the result, whether it was cached or built.
     #[must_use]
     pub fn into_result(self) -> StepResult {
         match self {
@@ -199,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_plain_names() {
+    fn validates_kind_names() {
         const KNOWN: StepKind = StepKind::known("node-layer");
         assert_eq!(StepKind::new("node-layer"), Ok(KNOWN));
         for bad in ["", "-a", "1a", "A", "a/b", "..", "a.b", &"a".repeat(33)] {
@@ -207,9 +205,9 @@ mod tests {
         }
     }
 
-    /// Whichever bit is flipped, a result is what it was, or none.
+    /// After any single bit flip, a result is either unchanged or rejected.
     #[test]
-    fn damaged_files_say_nothing() {
+    fn bit_flips_never_yield_a_wrong_result() {
         let output = StepOutput {
             digest: Digest::of(b"layer"),
             len: 5,
@@ -229,7 +227,7 @@ mod tests {
                 let mut damaged = file.clone();
                 damaged[at] ^= 1 << bit;
                 let read = StepResult::of_file(&damaged);
-                // The seal may have become an input of another name.
+                // The flip may have renamed the checksum, turning it into an ordinary input.
                 let same = read.is_none_or(|read| {
                     (&read.outputs, &read.values) == (&result.outputs, &result.values)
                 });
@@ -239,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_read_back() {
+    fn keys_round_trip() {
         let key = StepKey::new(StepKind::new("fetch").unwrap(), Digest::of(b""));
         assert_eq!(key.to_string().parse(), Ok(key));
         assert_eq!(

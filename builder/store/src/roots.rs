@@ -1,4 +1,4 @@
-//! What `gc` must keep: for each recipe what its last builds used.
+//! Garbage collection roots, which record what each recipe's latest builds used.
 
 use crate::error::StoreError;
 use crate::files::{entries, remove, write_synced};
@@ -12,19 +12,19 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Whose results are kept.
+/// The owner of a root.
 ///
-/// Two recipes of one name in two directories are two owners.
+/// Recipes with the same name in different directories are different owners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RootOwner {
-    /// What people call it: the recipe's name.
+    /// Display name, which is the recipe's name.
     pub name: String,
-    /// What tells it from all others: the recipe's absolute path, for example.
+    /// Unique identifier, such as the recipe's absolute path.
     pub identity: String,
 }
 
 impl RootOwner {
-    /// The name of its file: the SHA-256 of the fields `imgbuild root` and the identity.
+    /// Returns the root's file name: the SHA-256 of the fields `imgbuild root` and the identity.
     fn file_name(&self) -> Digest {
         let mut hasher = Hasher::new();
         hasher.field("imgbuild root").field(&self.identity);
@@ -32,42 +32,42 @@ impl RootOwner {
     }
 }
 
-/// How much of its owner a build made.
+/// The extent to which a build covered its recipe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coverage {
-    /// All there is: what is kept so far is replaced.
+    /// A full build, which replaces the existing root.
     Whole,
-    /// Some nodes or formats only: this is kept as well.
+    /// A build of only some nodes or formats, which adds to the existing root.
     Part,
 }
 
-/// Results of steps and objects that must stay.
+/// Step results and objects to protect from garbage collection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RootContent {
-    /// Steps whose results stay.
+    /// Steps whose results are kept.
     pub steps: BTreeSet<StepKey>,
-    /// Objects that stay by themselves.
+    /// Objects that are kept independently of any result.
     pub objects: BTreeSet<Digest>,
 }
 
-/// A root's file, as JSON.
+/// The JSON content of a root file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Root {
     owner: RootOwner,
-    /// What the last build of the whole owner used.
+    /// Entries used by the last full build.
     whole: Option<RootEntry>,
-    /// What builds of parts used since then with other inputs.
+    /// Entries used since then by partial builds with different inputs.
     part: Option<RootEntry>,
 }
 
-/// What was used with one state of the inputs.
+/// The results and objects used with one version of the inputs.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RootEntry {
-    /// A digest of the inputs: of the lock, for example.
+    /// Digest of the inputs, such as the lock.
     state: Digest,
-    /// Keys of steps as text.
+    /// Step keys, as strings.
     steps: BTreeSet<String>,
     objects: BTreeSet<Digest>,
 }
@@ -81,7 +81,7 @@ impl Root {
         }
     }
 
-    /// Takes in what a build used.
+    /// Adds the entries that a build used.
     fn add(&mut self, state: Digest, coverage: Coverage, content: &RootContent) {
         let is_same =
             |entry: &Option<RootEntry>| entry.as_ref().is_some_and(|it| it.state == state);
@@ -90,7 +90,7 @@ impl Root {
                 self.part = None;
                 self.whole.insert(RootEntry::empty(state))
             }
-            // The same inputs: the whole has grown by a part that it did not have.
+            // Same inputs as the last full build, so extend its entry.
             Coverage::Part if is_same(&self.whole) => {
                 self.whole.get_or_insert_with(|| RootEntry::empty(state))
             }
@@ -116,21 +116,20 @@ impl RootEntry {
     }
 }
 
-/// A file below `roots/`.
+/// A file under `roots/`.
 struct RootFile {
     path: PathBuf,
-    /// `None` if an earlier version wrote it, under a name of its own choosing.
+    /// `None` for a legacy root, which records no owner.
     owner: Option<RootOwner>,
     name: String,
     content: RootContent,
 }
 
 impl RootFile {
-    /// Reads a root of this version, or of an earlier one: then it is one step key or digest
-    /// per line.
+    /// Reads a root in the current format, or in the legacy one with a step key or digest per line.
     fn read(name: String, path: PathBuf) -> Result<Self, StoreError> {
         let text = fs_err::read_to_string(&path).map_err(StoreError::at("reading", &path))?;
-        // Nothing may be removed on the word of a root that cannot be read.
+        // An unreadable root is an error, or gc could remove what it protects.
         let wrong = |why: String| {
             let why = io::Error::new(io::ErrorKind::InvalidData, why);
             StoreError::io("reading", &path, why)
@@ -172,7 +171,7 @@ impl RootFile {
             .is_some_and(|owner| owner.identity == identity)
     }
 
-    /// How it is listed for people.
+    /// Returns the name shown to users.
     fn label(&self) -> String {
         match &self.owner {
             Some(owner) => format!("{} ({})", owner.name, owner.identity),
@@ -195,7 +194,7 @@ fn lines(text: &str) -> Result<RootContent, String> {
     Ok(content)
 }
 
-/// All roots of a store, but for those that are to be forgotten.
+/// The combined roots of a store, excluding those being forgotten.
 #[derive(Debug, Default)]
 pub(crate) struct Roots {
     pub(crate) kept: RootContent,
@@ -203,7 +202,7 @@ pub(crate) struct Roots {
 }
 
 impl Roots {
-    /// Reads them. `forget` has names, or identities.
+    /// Reads all roots. `forget` contains owner names or identities.
     pub(crate) fn read(
         layout: &StoreLayout,
         forget: &BTreeSet<String>,
@@ -258,15 +257,14 @@ fn named(all: &[RootFile], name: &str) -> Result<Vec<PathBuf>, StoreError> {
 }
 
 impl Store {
-    /// Keeps what a build of `owner` used from being collected. `state` is a digest of the
-    /// inputs it was made from: its lock.
+    /// Protects what a build of `owner` used from garbage collection. `state` is a digest of the
+    /// build's inputs, such as its lock.
     ///
-    /// A build of the whole replaces what was kept for the owner before. A build of a part only
-    /// adds to what is kept, as long as the inputs stay the same; what parts with other, older
-    /// inputs used is not kept any more.
+    /// A full build replaces the owner's previous root. A partial build adds to it while the inputs
+    /// stay the same. Entries from partial builds with older inputs are dropped.
     ///
     /// # Errors
-    /// When the store cannot be read or written to.
+    /// Fails if the store cannot be read or written to.
     pub fn keep(
         &self,
         owner: &RootOwner,
@@ -286,7 +284,7 @@ impl Store {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(StoreError::io("reading", &path, error)),
         };
-        // What cannot be read any more is replaced: only this owner loses by it.
+        // Replace an unreadable root, since that only affects this owner.
         let known = old
             .as_deref()
             .and_then(|text| serde_json::from_slice(text).ok());
@@ -304,14 +302,13 @@ impl Store {
             )?;
         }
         match coverage {
-            Coverage::Whole => self.replace_earlier_version(&owner.name),
+            Coverage::Whole => self.remove_legacy_root(&owner.name),
             Coverage::Part => Ok(()),
         }
     }
 
-    /// Removes the root that an earlier version, which knew recipes by their names only, has
-    /// kept for a recipe of this name.
-    fn replace_earlier_version(&self, name: &str) -> Result<(), StoreError> {
+    /// Removes a recipe's legacy root, written by versions that identified recipes only by name.
+    fn remove_legacy_root(&self, name: &str) -> Result<(), StoreError> {
         let is_plain = !name.is_empty() && Path::new(name).file_name() == Some(name.as_ref());
         if is_plain {
             remove(&self.directory.layout.roots().join(name))?;

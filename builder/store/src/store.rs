@@ -11,8 +11,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// An open store. Cheap to clone and shared between threads; the crate's documentation says
-/// how it lies on the disk and what keeps it sound.
+/// An open store. Cheap to clone and thread-safe. See the crate documentation for its layout and
+/// integrity guarantees.
 #[derive(Clone, Debug)]
 pub struct Store {
     pub(crate) directory: Arc<Directory>,
@@ -24,28 +24,27 @@ impl Store {
         self.directory.layout.root()
     }
 
-    /// Whether nothing can be added.
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         self.directory.work.is_none()
     }
 
-    /// Whether the object is there. Looking it up counts as using it. Its content is not read;
-    /// what is visibly damaged (another length, a link, a directory) is removed with a warning
-    /// and counts as absent.
+    /// Whether an object exists, without reading its content. The lookup counts as a use. An
+    /// obviously corrupt object (wrong length, a link or a directory) is removed with a warning and
+    /// treated as missing.
     ///
     /// # Errors
-    /// When the file system refuses to say.
+    /// Fails on file system errors.
     pub fn holds(&self, expected: &ExpectedObject<'_>) -> Result<bool, StoreError> {
         self.directory.holds(expected)
     }
 
-    /// The object's content, hashed as it is read; `None` if it is not there. A damaged object
-    /// is removed with a warning and counts as absent, so that its step is run again. Reading
-    /// counts as using it.
+    /// Reads and verifies an object, or returns `None` if it is missing. A corrupt object is
+    /// removed with a warning and treated as missing, so that its step is rerun. Reading counts as
+    /// a use.
     ///
     /// # Errors
-    /// When the file system refuses to say, or to remove what is damaged.
+    /// Fails if the object cannot be looked up, or is corrupt and cannot be removed.
     pub fn read(
         &self,
         expected: &ExpectedObject<'_>,
@@ -53,8 +52,8 @@ impl Store {
         self.directory.read(expected)
     }
 
-    /// The object of that name among a result's, as [`Self::read`]; `None` also if the result
-    /// names none.
+    /// Reads a result's output `name` like [`Self::read`]. Also returns `None` if the result has no
+    /// such output.
     pub fn output(
         &self,
         result: &StepResult,
@@ -70,10 +69,10 @@ impl Store {
         })
     }
 
-    /// Begins an object that is written from its first byte to its last.
+    /// Starts writing an object sequentially.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn writer(&self) -> Result<ObjectWriter, StoreError> {
         ObjectWriter::create(
             &self.directory,
@@ -81,10 +80,10 @@ impl Store {
         )
     }
 
-    /// Begins an object that is written in any order.
+    /// Starts writing an object with random access.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn seek_writer(&self) -> Result<SeekWriter, StoreError> {
         SeekWriter::create(
             &self.directory,
@@ -92,12 +91,12 @@ impl Store {
         )
     }
 
-    /// Begins the object `digest`, or goes on with what an earlier run left of it: then the
-    /// writer's length is not zero. Dropped without a commit, it stays for a later run. If
-    /// another process is writing the same one, this is an ordinary writer.
+    /// Starts a resumable write of the object `digest`. If an earlier run left a partial file, the
+    /// writer starts with a nonzero length. If it is dropped without a commit, the data is kept for
+    /// a later run. Falls back to an ordinary writer if another process is writing the same object.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn partial_writer(&self, digest: Digest) -> Result<ObjectWriter, StoreError> {
         self.directory.writable("adding an object")?;
         let path = self.directory.layout.partial(digest);
@@ -106,8 +105,8 @@ impl Store {
             if !lock::attempt(&file, LockMode::Exclusive)? {
                 return self.writer();
             }
-            // Between opening and locking, its writer may have finished: then the file we
-            // hold is an object by now, and must not be touched.
+            // The previous writer may have finished between our open and lock. Our file is then a
+            // committed object and must not be modified.
             let ours = file.metadata().map_err(StoreError::at("reading", &path))?;
             match fs_err::symlink_metadata(&path) {
                 Ok(there) if there.ino() == ours.ino() && there.dev() == ours.dev() => {
@@ -120,10 +119,10 @@ impl Store {
         }
     }
 
-    /// Makes `bytes` an object.
+    /// Stores `bytes` as an object.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn put(&self, bytes: &[u8]) -> Result<VerifiedObject, StoreError> {
         let path = self.directory.temporary("adding an object")?;
         let mut writer = ObjectWriter::create(&self.directory, path.clone())?;
@@ -133,11 +132,11 @@ impl Store {
         writer.commit()
     }
 
-    /// A directory of this process's own on the store's file system, for steps that run
-    /// programs; it is removed when dropped.
+    /// Creates a private directory on the store's file system, for steps that run external
+    /// programs. It is removed on drop.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn scratch(&self) -> Result<Scratch, StoreError> {
         let path = self.directory.temporary("running a step")?;
         fs_err::create_dir(&path).map_err(StoreError::at("creating", &path))?;
@@ -147,11 +146,11 @@ impl Store {
         })
     }
 
-    /// What the step gave when it was last run, if all of it is still there. An unreadable
-    /// result counts as none. Looking it up counts as using it and its objects.
+    /// Returns a step's recorded result if all of its objects still exist. A corrupt result is
+    /// treated as missing. The lookup counts as a use of the result and its objects.
     ///
     /// # Errors
-    /// When the file system refuses to say.
+    /// Fails on file system errors.
     pub fn result(&self, key: &StepKey) -> Result<Option<StepResult>, StoreError> {
         let path = self.directory.layout.result(key);
         let text = match fs_err::read(&path) {
@@ -160,7 +159,7 @@ impl Store {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 return Err(StoreError::io("reading", &path, error));
             }
-            // Whatever else is there in its place, it is not a result.
+            // Treat anything else at this path as a corrupt result.
             Err(_) => Vec::new(),
         };
         let Some(result) = StepResult::of_file(&text) else {
@@ -182,11 +181,11 @@ impl Store {
         Ok(Some(result))
     }
 
-    /// Remembers what a step gave, in place of what may have been remembered before.
+    /// Records a step's result, replacing any previous one.
     ///
     /// # Errors
-    /// [`StoreError::MissingObject`] when it names an object that is not there; otherwise when
-    /// the store cannot be written to.
+    /// Returns [`StoreError::MissingObject`] if the result references a missing object. Also fails
+    /// if the store cannot be written to.
     pub fn record(&self, key: &StepKey, result: &StepResult) -> Result<(), StoreError> {
         for output in result.outputs.values() {
             if !self.holds_output(result, output)? {
@@ -200,7 +199,7 @@ impl Store {
         let path = self.directory.layout.result(key);
         let text = result.to_file().map_err(io::Error::from);
         let text = text.map_err(StoreError::at("encoding", &path))?;
-        // Not synchronised: what a power cut leaves of it is found out by its end.
+        // No sync is needed, since a file truncated by a power cut is detected when it is read.
         let write = |path: &Path, text: &[u8]| fs_err::write(path, text);
         self.directory
             .replace("recording a result", &path, &text, write)
@@ -214,11 +213,11 @@ impl Store {
         })
     }
 
-    /// Every result remembered, in the order of their keys; for `imgbuild why`. Damaged ones
-    /// are left out, and objects are not looked for.
+    /// Returns all recorded results sorted by key, for `imgbuild why`. Skips corrupt ones and does
+    /// not check that their objects exist.
     ///
     /// # Errors
-    /// When the file system refuses to say.
+    /// Fails on file system errors.
     pub fn results(&self) -> Result<Vec<(StepKey, StepResult)>, StoreError> {
         let mut all = Vec::new();
         for (key, path) in self.result_files()? {
@@ -232,11 +231,11 @@ impl Store {
         Ok(all)
     }
 
-    /// Forgets every result that was taken over from others because `signer` said so, for a key that
-    /// is no longer to be trusted. How many there were. Objects stay: they are what their names say.
+    /// Removes all imported results signed by `signer`, for a key that is no longer trusted, and
+    /// returns their number. Objects are kept, since they are verified by digest.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn revoke(&self, signer: &str) -> Result<usize, StoreError> {
         self.directory.writable("forgetting results")?;
         let results = self.results()?.into_iter();
@@ -250,11 +249,11 @@ impl Store {
         Ok(forgotten)
     }
 
-    /// The right to run the step; `what` is for the message while another process has it.
-    /// Look the result up again once it is granted.
+    /// Takes the lock for running a step. `what` is used in the message shown while waiting for
+    /// another process. Callers should look up the result again after acquiring it.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub fn lock(&self, key: &StepKey, what: &str) -> Result<StepLock, StoreError> {
         self.directory.writable("running a step")?;
         lock::exclusive(
@@ -264,11 +263,11 @@ impl Store {
         )
     }
 
-    /// The step's result: from the store, or by running `build` while no other process does, and
-    /// recording what it gives.
+    /// Returns a step's stored result, or else runs `build` under the step's lock and records its
+    /// result.
     ///
     /// # Errors
-    /// `build`'s, and the store's.
+    /// Propagates errors from `build` and from the store.
     pub fn realise<E: From<StoreError>>(
         &self,
         key: &StepKey,
@@ -287,8 +286,7 @@ impl Store {
         Ok(Realised::Built(result))
     }
 
-    /// Every result's file, in the order of the keys. Files that bear no key's name are left
-    /// out.
+    /// Lists all result files, sorted by key. Skips files whose name is not a valid key.
     pub(crate) fn result_files(&self) -> Result<Vec<(StepKey, PathBuf)>, StoreError> {
         let mut all = Vec::new();
         for (name, directory) in entries(&self.directory.layout.results())? {

@@ -1,4 +1,4 @@
-//! Reads everything again.
+//! Verifies the integrity of the whole store.
 
 use crate::error::StoreError;
 use crate::files::{entries, remove};
@@ -15,30 +15,30 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// An object whose bytes are not what its name says.
+/// An object whose content does not match its digest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CorruptObject {
     pub digest: Digest,
-    /// What its bytes hash to; `None` when the disk would not give them.
+    /// The actual digest, or `None` if the file could not be read.
     pub found: Option<Digest>,
 }
 
-/// What [`Store::verify`] saw.
+/// The result of [`Store::verify`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyReport {
     pub objects: u64,
-    /// Their bytes.
+    /// Total size of the objects checked.
     pub bytes: u64,
-    /// The corrupt ones, in the order of their names.
+    /// Sorted by digest.
     pub corrupt: Vec<CorruptObject>,
-    /// Results that cannot be read, or that name a missing, short or corrupt object.
+    /// Results that are unreadable or reference a missing, truncated or corrupt object.
     pub broken: Vec<StepKey>,
-    /// Files among the objects that no writer of ours put there.
+    /// Unexpected files in the object directory.
     pub strays: Vec<PathBuf>,
 }
 
 impl VerifyReport {
-    /// Whether nothing was wrong.
+    /// Whether no problems were found.
     #[must_use]
     pub const fn is_sound(&self) -> bool {
         self.corrupt.is_empty() && self.broken.is_empty() && self.strays.is_empty()
@@ -46,12 +46,12 @@ impl VerifyReport {
 }
 
 impl Store {
-    /// Hashes every object again, on all processors. With `repair`, corrupt objects, the
-    /// results that name them and stray files are removed, so that the next build makes them
-    /// again. Other processes may use the store meanwhile.
+    /// Rehashes every object, using all CPUs. With `repair`, removes stray files, corrupt objects
+    /// and the results that reference them, so that the next build recreates them. Other processes
+    /// may use the store concurrently.
     ///
     /// # Errors
-    /// When the file system refuses; a file that cannot be read is corrupt, not an error.
+    /// Fails on file system errors. An unreadable object is reported as corrupt instead.
     pub fn verify(&self, repair: bool) -> Result<VerifyReport, StoreError> {
         if repair {
             self.directory.writable("repairing")?;
@@ -118,7 +118,7 @@ impl Store {
             while let Some((digest, path)) = objects.get(next.fetch_add(1, Ordering::Relaxed)) {
                 let read = File::open(path).and_then(|mut file| hash(&mut file));
                 if matches!(&read, Err(error) if error.kind() == ErrorKind::NotFound) {
-                    // Another process repaired or collected it meanwhile.
+                    // Another process repaired or collected it in the meantime.
                     continue;
                 }
                 let found = read.as_ref().ok().map(|(found, _)| *found);

@@ -1,4 +1,4 @@
-//! Ways for bytes to become an object. Whatever is not committed is removed.
+//! Writers that create objects. Uncommitted data is removed.
 
 use crate::directory::Directory;
 use crate::error::StoreError;
@@ -11,13 +11,13 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Enough that a writer of many small pieces does not call the system for each.
+/// Buffer size, large enough to avoid a system call for each small write.
 const BUFFER: usize = 128 << 10;
-/// How many bytes are handed to the disk at once.
+/// Number of bytes after which writeback is started.
 const WRITEBACK: u64 = 2 << 20;
 
-/// A file under a temporary name, removed when dropped unless it found its place (then the
-/// name may already be reused) or a later run may go on with it.
+/// A temporary file that is removed on drop, unless it was committed (its name may then be in use
+/// again) or a later run can resume it.
 #[derive(Debug)]
 pub(crate) struct TemporaryFile {
     directory: Arc<Directory>,
@@ -28,13 +28,13 @@ pub(crate) struct TemporaryFile {
 impl Drop for TemporaryFile {
     fn drop(&mut self) {
         if !self.keep {
-            // What cannot be removed now is removed when the store is next opened.
+            // Any leftovers are removed when the store is next opened.
             let _ = fs_err::remove_file(&self.path);
         }
     }
 }
 
-/// Streams bytes into the store, hashing them as they pass.
+/// Streams bytes into the store, hashing them as they are written.
 #[derive(Debug)]
 pub struct ObjectWriter {
     file: BufWriter<File>,
@@ -43,7 +43,7 @@ pub struct ObjectWriter {
     unfinished: TemporaryFile,
 }
 
-/// [`Hasher`] with the `Debug` that a public struct owes.
+/// Wraps [`Hasher`] to provide the `Debug` impl that a public struct needs.
 struct HasherState(Hasher);
 
 impl std::fmt::Debug for HasherState {
@@ -53,7 +53,7 @@ impl std::fmt::Debug for HasherState {
 }
 
 impl ObjectWriter {
-    /// Begins a new object.
+    /// Starts a new object.
     pub(crate) fn create(directory: &Arc<Directory>, path: PathBuf) -> Result<Self, StoreError> {
         let file = OpenOptions::new()
             .read(true)
@@ -73,7 +73,7 @@ impl ObjectWriter {
         })
     }
 
-    /// Goes on with the partial object in `file`, which lies at `path` and is locked.
+    /// Resumes the partial object in `file`, which must be locked and located at `path`.
     pub(crate) fn resume(
         directory: &Arc<Directory>,
         path: PathBuf,
@@ -94,28 +94,28 @@ impl ObjectWriter {
         })
     }
 
-    /// How many bytes were written so far, those of an earlier run included.
+    /// Returns the number of bytes written, including those from an earlier run.
     #[must_use]
     pub const fn len(&self) -> u64 {
         self.len
     }
 
-    /// Whether nothing was written yet.
+    /// Whether nothing has been written yet.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The digest of what was written so far.
+    /// Returns the digest of the bytes written so far.
     #[must_use]
     pub fn digest(&self) -> Digest {
         self.hasher.0.clone().finish()
     }
 
-    /// Forgets everything written so far.
+    /// Discards everything written so far.
     ///
     /// # Errors
-    /// When the file cannot be shortened.
+    /// Fails if the file cannot be truncated.
     pub fn restart(&mut self) -> Result<(), StoreError> {
         let path = &self.unfinished.path;
         self.file
@@ -127,10 +127,10 @@ impl ObjectWriter {
         Ok(())
     }
 
-    /// Makes what was written an object.
+    /// Adds the written data to the store as an object.
     ///
     /// # Errors
-    /// When the disk is full or refuses; nothing is kept then.
+    /// Fails on I/O errors such as a full disk, in which case the data is discarded.
     pub fn commit(mut self) -> Result<VerifiedObject, StoreError> {
         self.unfinished.keep = false;
         let path = &self.unfinished.path;
@@ -143,10 +143,11 @@ impl ObjectWriter {
         Ok(object)
     }
 
-    /// Makes what was written an object if it is the promised one.
+    /// Commits the object if it has the expected digest and length.
     ///
     /// # Errors
-    /// [`StoreError::Mismatch`] when it is not, otherwise as [`Self::commit`]; nothing is kept.
+    /// Returns [`StoreError::Mismatch`] if it does not, and otherwise fails like [`Self::commit`].
+    /// The data is discarded on failure.
     pub fn commit_expecting(
         mut self,
         expected: Digest,
@@ -183,8 +184,8 @@ impl Write for ObjectWriter {
     }
 }
 
-/// Writes an object in any order, for formats whose header is known last. It is hashed when
-/// committed. Reading gives back what was written.
+/// A seekable object writer, for formats whose header is written last. The content can be read
+/// back, and is hashed on commit.
 #[derive(Debug)]
 pub struct SeekWriter {
     file: BufWriter<File>,
@@ -212,8 +213,8 @@ impl SeekWriter {
         })
     }
 
-    /// Lets the disk work while the object is computed, so that `commit` waits less. On this advice, Linux starts
-    /// writing dirty pages, and keeps them cached.
+    /// Starts writeback early so that `commit` has less to wait for. On this advice, Linux starts
+    /// writing dirty pages but keeps them cached.
     fn start_writeback(&mut self) {
         let dirty = std::mem::take(&mut self.dirty);
         if let Ok(end) = self.file.stream_position() {
@@ -227,10 +228,10 @@ impl SeekWriter {
         }
     }
 
-    /// Makes the file an object.
+    /// Adds the file to the store as an object.
     ///
     /// # Errors
-    /// When the disk is full or refuses; nothing is kept then.
+    /// Fails on I/O errors such as a full disk, in which case the data is discarded.
     pub fn commit(mut self) -> Result<VerifiedObject, StoreError> {
         let path = &self.unfinished.path;
         self.file

@@ -1,5 +1,5 @@
-//! Several processes on one store: racing, killed, without rights. Each starts this very
-//! program again with the part it is to play, which is why it has no test harness.
+//! Multi-process tests: races, killed processes and missing permissions. Each test re-executes this
+//! binary with a role to play, so it does not use the test harness.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
@@ -43,7 +43,7 @@ fn open(path: &Path) -> Store {
     Store::open(path, &Events::none()).unwrap()
 }
 
-/// What the other process does. It says "ready" when its moment has come.
+/// Runs a child process's role. Prints "ready" when the parent can proceed.
 fn play(part: &str, path: &Path) {
     let ready = || {
         println!("ready");
@@ -171,7 +171,7 @@ fn killed() {
     let ours = open(&path);
     let (mut child, _output) = start("writer", &path);
     assert_eq!(names(&path.join("tmp")).len(), 2);
-    // The living are left alone by somebody who opens the store.
+    // Opening the store leaves the files of running processes alone.
     drop(open(&path));
     assert_eq!(names(&path.join("tmp")).len(), 2);
     child.kill().unwrap();
@@ -196,7 +196,7 @@ fn killed() {
 fn racing() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store");
-    // None of them finds a store: they race for making it, too.
+    // The store does not exist yet, so they also race to create it.
     let racers: Vec<_> = (0..6)
         .map(|_| {
             let program = std::env::current_exe().unwrap();
@@ -246,8 +246,8 @@ fn no_rights() {
     let mode = |path: &Path, mode| {
         fs_err::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
     };
-    // Root may do anything, so then the other process is nobody (65534), and must be able to
-    // execute this program wherever it was built.
+    // Root bypasses permissions, so in that case the child runs as user 65534, which must be able
+    // to execute this binary wherever it was built.
     let program = directory.path().join("program");
     fs_err::copy(std::env::current_exe().unwrap(), &program).unwrap();
     mode(&program, 0o755);
@@ -264,7 +264,7 @@ fn no_rights() {
     let mut rest = String::new();
     output.read_to_string(&mut rest).unwrap();
     assert!(child.wait().unwrap().success());
-    // Or the temporary directory could not be removed.
+    // Restore the permissions so that the temporary directory can be removed.
     mode(directory.path(), 0o755);
     mode(&path, 0o755);
     for directory in names(&path).into_iter().filter(|path| path.is_dir()) {
@@ -279,7 +279,7 @@ fn unreadable() {
     for (path, mode) in [(program.as_path(), 0o755), (directory.path(), 0o777)] {
         fs_err::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
     }
-    // Root may read anything, so then it is nobody who tries.
+    // Root can read anything, so in that case the child runs as user 65534.
     let root = rustix::process::geteuid().is_root();
     let store = directory.path().join("store");
     let (mut child, _output) = start_as(&program, "sufferer", &store, root.then_some(65534));

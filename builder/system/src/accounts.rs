@@ -1,22 +1,23 @@
-//! Accounts that a recipe's own files make: no node makes them at its start, because /etc is complete
-//! when it is built.
+//! Creates the accounts declared in a recipe's files. Nodes do not create them at boot, because
+//! /etc is finalised at build time.
 
 use imgbuild_base::{Digest, Epoch, Tree, TreePath};
 use imgbuild_scripts::install::add_accounts;
 use std::fmt::Write as _;
 
-/// The files that say which accounts there are.
+/// The account database files.
 const FILES: [&str; 3] = ["etc/passwd", "etc/group", "etc/shadow"];
 
-/// Ids for accounts without their own number. Debian's packages take theirs from both ends of the
-/// system's range, so what an account has on the state partition keeps its owner when packages change.
+/// Start of the ID range for accounts without an explicit ID. Debian packages allocate from both
+/// ends of the system range, so IDs in the middle stay stable when packages change, and files on
+/// the state partition keep their owner.
 const FIRST: u32 = 300;
 const COUNT: u32 = 400;
 
-/// The account files of a tree with what lines of sysusers.d(5) add to them.
+/// Returns the account files of `tree` with the sysusers.d(5) `lines` applied.
 ///
 /// # Errors
-/// What is wrong with the lines.
+/// Returns a message if a line is invalid.
 pub fn with_accounts(tree: &Tree, lines: &str) -> Result<Tree, String> {
     let now = tree
         .at("etc/passwd")
@@ -64,7 +65,7 @@ mod tests {
     use imgbuild_base::Meta;
 
     #[test]
-    fn accounts_keep_their_ids_whatever_else_there_is() {
+    fn account_ids_are_independent_of_other_accounts() {
         let mut tree = Tree::new();
         let mut put = |file: &str, text: &'static str| {
             let meta = Meta::root(0o644, Epoch::ZERO);

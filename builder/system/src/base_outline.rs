@@ -3,21 +3,20 @@
 use imgbuild_base::{Body, Entry, Kind, Tree, TreePath};
 use imgbuild_systemd::UNIT_DIRS;
 
-/// Files whose content says which users there are.
+/// Files that define users and groups.
 const ACCOUNTS: [&str; 3] = ["etc/passwd", "etc/group", "etc/shadow"];
 
-/// Directories of files that name units and users.
+/// Directories whose files refer to units and users.
 const NAMING: [&str; 2] = ["etc/tmpfiles.d", "usr/lib/tmpfiles.d"];
 
-/// Every path of a base layer, and the content of the files that say which users and units
-/// there are; the others are empty. A node's layer is made and checked against it without the
-/// base layer itself, which is large.
+/// Returns a copy of a base layer in which all files are empty except those that define users and
+/// units. A node layer is built and checked against this outline instead of the large base layer.
 #[must_use]
 pub fn outline(tree: &Tree) -> Tree {
     let mut outline = Tree::new();
     for (path, entry) in tree.iter() {
         let kind = match &entry.kind {
-            Kind::File(_) if !tells(path) => Kind::File(Body::new("")),
+            Kind::File(_) if !keeps_content(path) => Kind::File(Body::new("")),
             kind => kind.clone(),
         };
         let meta = entry.meta;
@@ -26,7 +25,7 @@ pub fn outline(tree: &Tree) -> Tree {
     outline
 }
 
-fn tells(path: &TreePath) -> bool {
+fn keeps_content(path: &TreePath) -> bool {
     let within = |dir: &&str| path.is_within(dir);
     ACCOUNTS.contains(&path.as_str()) || UNIT_DIRS.iter().any(within) || NAMING.iter().any(within)
 }
@@ -37,7 +36,7 @@ mod tests {
     use crate::testing;
 
     #[test]
-    fn has_every_path_but_only_what_tells() {
+    fn keeps_all_paths_but_only_account_and_unit_content() {
         let base = testing::base().tree;
         let outline = outline(&base);
         let paths = |tree: &Tree| {

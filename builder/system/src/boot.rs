@@ -1,5 +1,5 @@
-//! The files of the boot partition, apart from the layers: the kernel and its initramfs, and what starts
-//! them on the board, which is a boot loader or the firmware of a Raspberry Pi.
+//! Builds the boot partition's files other than the layers: the kernel, the initramfs, and the boot
+//! loader or Raspberry Pi firmware that starts them.
 
 mod bios;
 mod error;
@@ -24,19 +24,19 @@ use imgbuild_formats::grub::GrubLoader;
 use options::command_line;
 use partition::BootPartition;
 
-/// The name of the boot partition's file system; the initramfs looks for it.
+/// File system label by which the initramfs finds the boot partition.
 pub const LABEL: &str = "BOOT";
 
-/// What starts a board.
+/// The files and boot code that a board needs to boot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Boot {
     /// The files of the boot partition.
     pub files: Tree,
-    /// What a PC's BIOS starts, where it shall.
+    /// The BIOS boot loader, if BIOS boot is enabled.
     pub loader: Option<GrubLoader>,
 }
 
-/// What starts the board.
+/// Builds the boot files for a board.
 pub fn make(base: &BaseSystem, options: &BootOptions<'_>) -> Result<Boot, BootError> {
     let initramfs = initramfs::pack(base, options.arch, options.overlays, options.epoch)?;
     match options.board {
@@ -53,8 +53,8 @@ fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Resul
         Arch::Arm64 => "ttyAMA0",
         _ => "ttyS0",
     };
-    // `no_timer_check` is among its words because a busy host delivers a translated guest's
-    // timer late, which the kernel takes for a broken board and logs as an error.
+    // The command line includes `no_timer_check` because a busy host delivers an emulated guest's
+    // timer interrupts late, which the kernel logs as a hardware error.
     let command_line = command_line(options, "vm/cmdline.txt")?.replace("{console}", console);
     let mut files = BootPartition {
         tree: Tree::new(),
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pi_gets_firmware_kernel_and_configuration() {
+    fn pi_gets_firmware_kernel_and_configuration() {
         let overlays = Overlays::builtin();
         let words = ["imgbuild.wait=9".to_owned()];
         let base = testing::base();
@@ -132,7 +132,7 @@ mod tests {
             config.contains("\nkernel=vmlinuz\n") && config.contains("\narm_64bit=1\n"),
             "{config}"
         );
-        // `imgbuild deploy` replaces the beginning.
+        // `imgbuild deploy` replaces the start of the file.
         let start = text(FIRST_START);
         assert!(config.starts_with(&start) && start.ends_with("#\n"));
         let name = |ending| format!("store/{}.{ending}", "0".repeat(20));
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recipe_adds_lines_to_config_txt() {
+    fn recipe_adds_lines_to_config_txt() {
         let overlays = Overlays::builtin();
         let lines = ["gpu_mem=16", "dtoverlay=mine,speed=1", "dtoverlay=debians"];
         let lines = lines.map(|line| line.parse().unwrap());
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vm_starts_by_what_its_packages_have() {
+    fn vm_boots_through_shim_if_available() {
         let overlays = Overlays::builtin();
         let mut base = testing::base();
         let made = |base: &BaseSystem, arch| {
@@ -222,7 +222,7 @@ mod tests {
             made(&base, Arch::Arm64),
             ["EFI/BOOT/BOOTAA64.EFI shim", "EFI/BOOT/grubaa64.efi signed"]
         );
-        // As locks of earlier versions pin it.
+        // Locks from earlier versions do not include shim.
         base.efi = Some(EfiPrograms {
             shim: None,
             loader: "plain".into(),
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_board_lacks_is_named() {
+    fn reports_missing_boot_packages() {
         let overlays = Overlays::builtin();
         let mut base = testing::base();
         base.efi = None;

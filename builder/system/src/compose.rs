@@ -24,43 +24,44 @@ use kernel::take_folder;
 use layout::known;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A package whose scripts bring firmware, kernel and command line to an installed machine's boot
-/// partition. That is [`crate::boot`]'s work here.
+/// The package whose scripts copy the firmware, kernel and command line to the boot partition on a
+/// regular install. [`crate::boot`] does that here.
 const FIRMWARE: &str = "raspi-firmware";
 
-/// The packages whose scripts are not interpreted: those that a recipe names, and [`FIRMWARE`].
-fn done_here(skipped: &BTreeSet<String>) -> BTreeSet<String> {
+/// Returns the packages whose scripts are not interpreted: those that the recipe skips, plus
+/// [`FIRMWARE`].
+fn packages_to_skip(skipped: &BTreeSet<String>) -> BTreeSet<String> {
     let own = std::iter::once(FIRMWARE.to_owned());
     skipped.iter().cloned().chain(own).collect()
 }
 
-/// A composed root file system and what starts it.
+/// A composed root file system and the components needed to boot it.
 #[derive(Clone, Debug)]
 pub struct BaseSystem {
     /// The content of the base layer and of the modules layer.
     pub tree: Tree,
-    /// What the packages' scripts could not do.
+    /// Problems encountered while interpreting package scripts.
     pub problems: Vec<Problem>,
-    /// The recipe's answers to questions that no package asks, with the questions that the same package
-    /// does have.
+    /// Questions that the recipe answers but no package asks, each with the questions that the same
+    /// package does have.
     pub unasked: BTreeMap<String, Vec<String>>,
-    /// Files that packages have and the image goes without, with their package.
+    /// Files pruned from the image, each with the package that ships it.
     pub cut: BTreeMap<TreePath, String>,
-    /// Units that start because packages which the recipe names enable them.
+    /// Units enabled by the packages that the recipe requests.
     pub services: BTreeSet<String>,
     pub features: BTreeSet<Feature>,
     pub kernel: InstalledKernel,
     /// The statically linked busybox of the initramfs.
     pub busybox: Bytes,
-    /// What UEFI firmware starts, where the packages have it.
+    /// UEFI boot programs, if the packages provide them.
     pub efi: Option<EfiPrograms>,
-    /// GRUB's files for a PC's BIOS by file name, where the recipe wants one.
+    /// GRUB's BIOS files by name. Empty unless the recipe enables BIOS boot.
     pub grub: Tree,
-    /// The Raspberry Pi's firmware by file name, where the packages have it.
+    /// Raspberry Pi firmware files by name, if the packages provide them.
     pub firmware: Tree,
 }
 
-/// Composes packages and our own files into a base layer and what boots it.
+/// Composes packages and our own files into a base layer and its boot components.
 pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     let BaseRequest {
         epoch,
@@ -78,7 +79,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         arch: request.arch,
         now: epoch,
         answers: &choices.answers,
-        skip: &done_here(&choices.skip),
+        skip: &packages_to_skip(&choices.skip),
         accounts: users::FIRST,
     })?;
     let named = RequestedPackages::of(packages, &choices.named);
@@ -91,11 +92,11 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     };
     let firmware = take_folder(&mut tree, "usr/lib/raspi-firmware");
     kernel::put_modules(&mut tree, &kernel, epoch)?;
-    services::leave_those_of(&named, &mut tree);
+    services::disable_unrequested_units(&named, &mut tree);
     let mut services = services::enabled(&tree, &named);
     let cut = prune(&mut tree, &named, request)?;
-    // base-files makes it from a template. A greeting is the first file that recipes bring, and they
-    // need not say that it replaces Debian's legal notice.
+    // base-files generates this from a template. It is the first file that most recipes add, so
+    // remove Debian's legal notice rather than make them declare an override.
     tree.remove(&known("etc/motd"));
     layout::make_directories(&mut tree, epoch);
     put_own(&mut tree, overlays.base(epoch), &named);
@@ -129,7 +130,8 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     })
 }
 
-/// Leaves out what the base has no use for in its own packages. Returns what packages ship of that.
+/// Removes unneeded files of the base packages. Returns the removed paths that packages ship, each
+/// with its package.
 fn prune(
     tree: &mut Tree,
     named: &RequestedPackages<'_>,
@@ -144,7 +146,7 @@ fn prune(
     let keep = Keep::of_base(request.overlays, options)?;
     let keep = keep.judge()?;
     let shipped: BTreeSet<&TreePath> = packages.iter().flat_map(UnpackedDeb::paths).collect();
-    // Where all of Debian's base is there, so is what its scripts make.
+    // If base-files is requested in full, also keep the files that scripts generate.
     let is_made = |path: &TreePath| named.has("base-files") && !shipped.contains(path);
     let has_init_scripts = !services::of_init_scripts(tree, named).is_empty();
     let is_needed =
@@ -170,13 +172,14 @@ fn prune(
     Ok(cut)
 }
 
-/// Lays our own files over those of the base's packages; what the recipe names keeps its own.
+/// Overlays our own files on the base packages, except on files owned by requested packages.
 fn put_own(tree: &mut Tree, mut own: Tree, named: &RequestedPackages<'_>) {
     own.retain(|path, entry| matches!(entry.kind, Kind::Directory) || !named.owns(tree, path));
     put_all(tree, own);
 }
 
-/// Puts every file of `from`, replacing what is there; directories only where there is nothing.
+/// Copies all entries of `from` into `tree`. Files replace existing entries, but directories do
+/// not.
 fn put_all(tree: &mut Tree, from: Tree) {
     for (path, entry) in from {
         if !matches!(entry.kind, Kind::Directory) || tree.get(&path).is_none() {
@@ -192,7 +195,7 @@ mod tests {
     use imgbuild_base::{Arch, Epoch};
 
     #[test]
-    fn packages_become_a_root() {
+    fn composes_packages_into_a_root_file_system() {
         let base = testing::base();
         let tree = &base.tree;
         assert_eq!(base.kernel.version, "6.12-test");
@@ -230,7 +233,7 @@ mod tests {
         );
     }
 
-    /// A package with an init script alone, of Debian's older kind.
+    /// Covers legacy packages that ship only an init script.
     #[test]
     fn init_scripts_of_named_packages_become_services() {
         let text = |text: &'static str| Bytes::from_static(text.as_bytes());
@@ -264,7 +267,8 @@ mod tests {
         );
         assert!(with.tree.at(services::INIT_SCRIPT_GENERATOR).is_some());
         assert!(with.tree.at("etc/rc2.d/S01older").is_some());
-        // What the base draws in for its own sake starts nothing, and is known to be left out.
+        // A package pulled in only by the base enables no services, and its files are recorded as
+        // pruned.
         let without = base(&[]);
         assert!(without.services.is_empty(), "{:?}", without.services);
         let cut = |path: &str| without.cut.get(&TreePath::new(path).unwrap());
@@ -273,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn only_wanted_modules_stay_and_are_indexed() {
+    fn keeps_and_indexes_only_wanted_modules() {
         let base = testing::base();
         let dir = "usr/lib/modules/6.12-test";
         let has = |name: &str| base.tree.at(&format!("{dir}/{name}")).is_some();
@@ -295,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recipe_names_modules_that_the_kernel_must_have() {
+    fn recipe_modules_must_exist_in_the_kernel() {
         let base = testing::base_with(&["minix", "ext4"]).unwrap();
         let file = "usr/lib/modules/6.12-test/kernel/fs/minix/minix.ko";
         assert!(base.tree.at(file).is_some());
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn scanners_find_the_packages() {
+    fn writes_dpkg_database_for_scanners() {
         let base = testing::base();
         let status = base.tree.file("var/lib/dpkg/status").unwrap();
         let status = String::from_utf8(status.to_vec()).unwrap();
@@ -330,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kernel_is_needed() {
+    fn fails_without_a_kernel() {
         let overlays = Overlays::builtin();
         let request = BaseRequest {
             board: Board::Vm,

@@ -1,12 +1,12 @@
-//! dpkg's database, so that a tool that examines an image (a vulnerability scanner, an inventory)
-//! can list its packages: `var/lib/dpkg/status` and a list of files per package.
+//! Generates dpkg's database (`var/lib/dpkg/status` and a file list per package), so that
+//! vulnerability scanners and inventory tools can list an image's packages.
 
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// The database for these packages. `tree` is the composed root: files that are not in it are
+/// Builds the database for `packages`. Files that are absent from `tree`, the composed root, are
 /// not listed.
 pub(crate) fn database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> Tree {
     let mut stanzas = BTreeMap::new();
@@ -40,7 +40,7 @@ pub(crate) fn database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> T
     database
 }
 
-/// The package's stanza of `status`: its control file with its state after the name.
+/// Returns a package's `status` stanza: its control file with the status inserted after the name.
 fn stanza(package: &UnpackedDeb, tree: &Tree) -> String {
     let text = package.control().as_str().trim_end();
     let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
@@ -53,7 +53,7 @@ fn stanza(package: &UnpackedDeb, tree: &Tree) -> String {
     if !conffiles.is_empty() {
         stanza.push_str("Conffiles:\n");
         for path in conffiles {
-            // dpkg notes an MD5 here; nothing that reads images looks at it.
+            // dpkg stores an MD5 here, but tools that scan images ignore it.
             let _ = writeln!(stanza, " {} {}", path.absolute(), "0".repeat(32));
         }
     }

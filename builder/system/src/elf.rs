@@ -1,4 +1,4 @@
-//! What an ELF program asks the dynamic linker for.
+//! Reads the dynamic linking requirements of ELF files.
 
 use imgbuild_base::Arch;
 use object::Endianness;
@@ -8,22 +8,22 @@ use object::elf::{
 };
 use object::read::elf::{Dyn, FileHeader, ProgramHeader};
 
-/// The dynamic section in short.
+/// A summary of an ELF file's dynamic section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Dynamic {
-    /// The machine that it is for: one of ELF's `EM_` numbers.
+    /// Target machine, as an ELF `EM_` constant.
     pub(crate) machine: u16,
-    /// The name by which a library is asked for.
+    /// The library's soname.
     pub(crate) name: Option<String>,
-    /// The program interpreter, `/lib64/ld-linux-x86-64.so.2`.
+    /// The program interpreter, such as `/lib64/ld-linux-x86-64.so.2`.
     pub(crate) interpreter: Option<String>,
-    /// Libraries asked for by name.
+    /// Names of the required libraries.
     pub(crate) needed: Vec<String>,
-    /// Directories to look in first, `$ORIGIN` not yet replaced.
+    /// Directories to search first, with `$ORIGIN` unexpanded.
     pub(crate) search: Vec<String>,
 }
 
-/// The machine of programs for an architecture.
+/// Returns the ELF machine type for an architecture.
 pub(crate) const fn machine(arch: Arch) -> u16 {
     match arch {
         Arch::Amd64 => EM_X86_64,
@@ -32,9 +32,9 @@ pub(crate) const fn machine(arch: Arch) -> u16 {
     }
 }
 
-/// Reads a file; `None` when it is no ELF file or has no use for a dynamic linker, or when what
-/// it names is longer together than the file (a linker stores every name once; entries that
-/// share one long name would cost memory without bound).
+/// Parses a file's dynamic section. Returns `None` if the file is not a dynamically linked ELF
+/// file, or if its names add up to more than the file size. A linker stores each name once, whereas
+/// many entries that share one long name could use unbounded memory.
 pub(crate) fn dynamic(bytes: &[u8]) -> Option<Dynamic> {
     match bytes.get(..5)? {
         [0x7F, b'E', b'L', b'F', 1] => read::<FileHeader32<Endianness>>(bytes),

@@ -1,4 +1,4 @@
-//! The initramfs: busybox, `overlays/initramfs/init` and the modules that reach the disk.
+//! The initramfs: busybox, `overlays/initramfs/init` and the modules needed to access the disk.
 
 use crate::packages::Feature;
 use crate::resolve::resolve;
@@ -8,7 +8,7 @@ use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::cpio::{self, CpioError};
 use std::collections::BTreeMap;
 
-/// The commands of busybox that the script uses.
+/// The busybox commands that the script uses.
 const COMMANDS: [&str; 30] = [
     "basename",
     "cat",
@@ -54,7 +54,7 @@ const COMMON_PARTS: [&str; 8] = [
     "state-device",
 ];
 
-/// The parts of the script that only some images have, and the further commands that these use.
+/// Optional script parts by feature, with the additional commands that they use.
 const PARTS: [(Feature, &str, &[&str]); 3] = [
     (
         Feature::Verified,
@@ -69,7 +69,8 @@ const PARTS: [(Feature, &str, &[&str]); 3] = [
     (Feature::Encrypted, "unlock", &["stty"]),
 ];
 
-/// A single thread compresses it, and higher levels save less than 1 % of an image.
+/// zstd compression level. Compression is single-threaded, and higher levels save less than 1% of
+/// an image.
 const LEVEL: u8 = 3;
 
 #[derive(Debug, thiserror::Error)]
@@ -82,9 +83,9 @@ pub enum InitramfsError {
     Missing(String),
 }
 
-/// The tree: `/init`, `/bin` and `/modules/*.ko` (decompressed, for busybox). `/modules/order` has the
-/// names of those that every machine loads, in their order. The others are for hardware that a machine
-/// may have; `/modules` is also where modprobe looks for them.
+/// Builds the initramfs tree: `/init`, `/bin` and `/modules/*.ko` (decompressed, for busybox).
+/// `/modules/order` lists the modules that every machine loads, in load order. The rest are for
+/// optional hardware, and modprobe also finds them in `/modules`.
 pub fn build(
     base: &BaseSystem,
     arch: Arch,
@@ -123,7 +124,7 @@ pub fn build(
         put("unsupported-boards", plain, boards.clone());
     }
     if base.features.contains(&Feature::Verified) {
-        // No program of a layer may run before that layer is verified.
+        // Bundle dmsetup, since no program from a layer may run before that layer is verified.
         for (path, bytes) in with_libraries(&base.tree, arch, "sbin/dmsetup")? {
             put(&path, program, bytes);
         }
@@ -151,7 +152,7 @@ pub fn build(
             tree.put_link(path, "busybox", epoch);
         }
     }
-    // What the kernel opens before anything is mounted.
+    // The kernel opens the console before anything is mounted.
     if let Ok(path) = TreePath::new("dev/console") {
         tree.put(
             path,
@@ -164,7 +165,7 @@ pub fn build(
     Ok(tree)
 }
 
-/// A program of the system and all that it is started with, by the paths at which they are looked for.
+/// Returns a program with its interpreter and shared libraries, keyed by their lookup paths.
 fn with_libraries(
     system: &Tree,
     arch: Arch,
@@ -184,7 +185,7 @@ fn with_libraries(
                 .interpreter
                 .map(|path| path.trim_start_matches('/').to_owned()),
         );
-        // The C library names the interpreter once more.
+        // libc also lists the interpreter as a dependency, so skip it.
         let libraries = dynamic
             .needed
             .iter()
@@ -194,7 +195,7 @@ fn with_libraries(
     Ok(files)
 }
 
-/// Builds it and packs it as the kernel reads it: a cpio archive compressed with zstd.
+/// Builds the initramfs and packs it as a zstd-compressed cpio archive.
 pub fn pack(
     base: &BaseSystem,
     arch: Arch,
@@ -213,7 +214,7 @@ mod tests {
     use crate::testing;
 
     #[test]
-    fn modules_stand_in_load_order() {
+    fn modules_are_listed_in_load_order() {
         let tree = build(
             &testing::base(),
             Arch::Amd64,
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn contains_the_sourced_files_and_no_unused_command() {
+    fn contains_sourced_files_and_no_unused_commands() {
         let overlays = Overlays::builtin();
         let tree = build(&testing::base(), Arch::Amd64, &overlays, Epoch::ZERO).unwrap();
         let init = overlays.text("initramfs/init").unwrap();

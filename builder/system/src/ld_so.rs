@@ -1,5 +1,5 @@
-//! What the dynamic linker knows besides its standard directories: those of `/etc/ld.so.conf`, and the
-//! cache of the libraries in them, which ldconfig(8) writes on a Debian system.
+//! The dynamic linker's configuration: the extra directories in `/etc/ld.so.conf`, and the library
+//! cache that ldconfig(8) would write on a Debian system.
 
 use crate::elf;
 use crate::resolve::resolve;
@@ -10,23 +10,23 @@ use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::str::Bytes;
 
-/// The configuration, which includes others.
+/// The main configuration file, which may include other files.
 const CONFIGURATION: &str = "etc/ld.so.conf";
 pub(crate) const CACHE: &str = "etc/ld.so.cache";
-/// Files that include each other are read this deep.
-const DEEPEST: usize = 8;
-/// Name and version of the cache's format, since glibc 2.2.
+/// Maximum include depth.
+const MAX_INCLUDE_DEPTH: usize = 8;
+/// Magic and version of the cache format used since glibc 2.2.
 const MAGIC: &[u8] = b"glibc-ld.so.cache1.1";
-/// Size of the cache's head and of an entry, in bytes.
+/// Sizes of the cache header and of one entry, in bytes.
 const HEAD: usize = 48;
 const ENTRY: usize = 24;
-/// Numbers are in little-endian order.
+/// Header flag for little-endian byte order.
 const LITTLE_ENDIAN: u8 = 2;
 
-/// The directories that are configured, in the order in which they are searched.
+/// Returns the configured directories in search order.
 pub(crate) fn directories(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
-    read(tree, CONFIGURATION, DEEPEST, &mut found);
+    read(tree, CONFIGURATION, MAX_INCLUDE_DEPTH, &mut found);
     found
 }
 
@@ -63,10 +63,10 @@ fn matching<'a>(tree: &'a Tree, pattern: &str) -> Vec<&'a TreePath> {
     paths.filter(|path| glob.is_match(path.as_str())).collect()
 }
 
-/// The cache for the libraries of a root.
+/// Builds `ld.so.cache` for the libraries in a root file system.
 pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
     let mut libraries = libraries(tree, arch);
-    // What is found first stays first.
+    // The sort is stable, so libraries with the same name stay in search order.
     libraries.sort_by(|(one, _), (other, _)| compare(other, one));
     let strings_at = HEAD + libraries.len() * ENTRY;
     let mut entries = Vec::new();
@@ -82,7 +82,7 @@ pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
         entries.extend(kind(arch).to_le_bytes());
         entries.extend(name);
         entries.extend(path);
-        // What was the kernel's version, and what the processor has to have.
+        // The obsolete kernel version field and the hardware capability mask.
         entries.extend([0; 12]);
     }
     let mut cache = MAGIC.to_vec();
@@ -95,8 +95,7 @@ pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
     cache
 }
 
-/// The libraries that programs ask for by name, with their paths, in the order in which directories are
-/// searched.
+/// Returns the name and path of each library that can be loaded by name, in search order.
 fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
     let standard = [
         format!("/usr/lib/{}", arch.triplet()),
@@ -130,12 +129,12 @@ fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
     found
 }
 
-/// An offset or a count. A cache is far from four gigabytes.
+/// Encodes an offset or a count. A cache is always far smaller than four gigabytes.
 fn number(value: usize) -> [u8; 4] {
     u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-/// For whom a library is: glibc's C library, and the calling convention of the architecture.
+/// Returns the entry flags, which identify glibc and the architecture's ABI.
 const fn kind(arch: Arch) -> u32 {
     match arch {
         Arch::Amd64 => 0x0303,
@@ -144,8 +143,8 @@ const fn kind(arch: Arch) -> u32 {
     }
 }
 
-/// The order in which the dynamic linker expects names: numbers in them count as numbers, and come
-/// after everything else.
+/// Compares names in the order that the dynamic linker expects: runs of digits compare numerically
+/// and sort after all other characters.
 fn compare(one: &str, other: &str) -> Ordering {
     let (mut one, mut other) = (one.bytes().peekable(), other.bytes().peekable());
     loop {
@@ -191,8 +190,8 @@ mod tests {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// A root with libraries of the machine's own compiler in a standard directory, in one that is
-    /// configured, and in one that is not.
+    /// Creates a root with libraries, built by the host compiler, in a standard directory, a
+    /// configured one and an unconfigured one.
     fn make_root(root: &Path) {
         let libraries = [
             ("usr/lib/x86_64-linux-gnu", "libone.so.1.2", "libone.so.1"),
@@ -242,7 +241,7 @@ mod tests {
         tree
     }
 
-    /// What ldconfig reads of a cache, without its first and last line, which count and name.
+    /// Returns the entries that ldconfig lists for a cache, without the header and footer lines.
     fn listed(cache: &Path) -> Vec<String> {
         let text = run(Command::new("/sbin/ldconfig")
             .arg("-p")
@@ -254,7 +253,7 @@ mod tests {
 
     #[test]
     #[cfg(target_arch = "x86_64")]
-    fn the_cache_is_the_one_that_ldconfig_writes() {
+    fn cache_matches_ldconfig_output() {
         let root = tempfile::tempdir().unwrap();
         make_root(root.path());
         let tree = tree_of(root.path());
@@ -267,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_count_as_numbers() {
+    fn version_numbers_sort_numerically() {
         let mut names = [
             "libc.so.6",
             "libc.so.10",
@@ -289,13 +288,13 @@ mod tests {
     }
 
     #[test]
-    fn files_that_include_each_other_end() {
+    fn recursive_includes_terminate() {
         let mut tree = Tree::new();
         let path = TreePath::new(CONFIGURATION).unwrap();
         let text = "include /etc/ld.so.conf\n/a:/b, c\n";
         tree.put_file(path, Meta::root(0o644, Epoch::ZERO), text);
         let found = directories(&tree);
-        assert_eq!(found.len(), 2 * (DEEPEST + 1));
+        assert_eq!(found.len(), 2 * (MAX_INCLUDE_DEPTH + 1));
         assert_eq!(found[..2], ["/a", "/b"]);
     }
 }

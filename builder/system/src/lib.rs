@@ -1,18 +1,18 @@
-//! Debian packages become a root file system, an initramfs and the files of a boot partition.
-//! Nothing is run, nothing is mounted, nothing is read from the host: trees go in, trees come out.
+//! Turns Debian packages into a root file system, an initramfs and the files of a boot partition.
+//! The crate only transforms trees: it does not run programs, mount anything or read from the host.
 //!
-//! The way through it:
-//! 1. [`packages::PackageSelection`] names the packages of a board, and those that are cut.
-//! 2. [`prune::Keep`] tells which files an image has no use for.
-//! 3. [`compose()`] installs the packages as dpkg would, their maintainer scripts interpreted
-//!    ([`imgbuild_scripts`]), and makes of that what a node is: the base's own packages are pruned
-//!    and their units switched off, kernel modules are selected and indexed ([`kmod`]), …
-//! 4. [`check`] finds what was cut too deep: libraries, units and users that are missing;
-//!    [`outline()`] is what node layers are held against.
-//! 5. [`boot::make`] packs the initramfs and the other files that start the node.
+//! The pipeline:
+//! 1. [`packages::PackageSelection`] lists the packages to install and to exclude for a board.
+//! 2. [`prune::Keep`] determines which files to leave out of an image.
+//! 3. [`compose()`] installs the packages as dpkg would, interpreting their maintainer scripts
+//!    ([`imgbuild_scripts`]), and adapts the result for a node. Among other things, it prunes the
+//!    base packages, disables their units, and selects and indexes kernel modules ([`kmod`]).
+//! 4. [`check`] finds libraries, units and users that are missing because too much was pruned. Node
+//!    layers are checked against the base's [`outline()`].
+//! 5. [`boot::make`] packs the initramfs and the other boot files.
 //!
-//! All files that are ours rather than Debian's come from [`Overlays`], the folder `overlays/`
-//! of the sources, compiled in and replaceable.
+//! All files that are not from Debian come from [`Overlays`], a compiled-in, overridable copy of
+//! the repository's `overlays/` directory.
 
 mod accounts;
 mod base_outline;

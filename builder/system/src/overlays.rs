@@ -2,10 +2,9 @@ use bytes::Bytes;
 use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
-/// The files of `overlays/` this crate uses, under their paths there.
+/// The files from `overlays/` that this crate uses, keyed by relative path.
 ///
-/// They are compiled in; a caller who has a folder of their own lays it over with
-/// [`Overlays::replace`].
+/// The files are compiled in and can be overridden with [`Overlays::replace`].
 #[derive(Clone, Debug)]
 pub struct Overlays {
     files: BTreeMap<String, Bytes>,
@@ -20,9 +19,9 @@ pub enum OverlayError {
     #[error("overlays/{file} line {line}: {problem}")]
     Line {
         file: String,
-        /// Counted from 1.
+        /// One-based line number.
         line: usize,
-        /// What is wrong, and what was expected.
+        /// Description of the error and of the expected input.
         problem: String,
     },
 }
@@ -33,7 +32,7 @@ macro_rules! compiled_in {
     };
 }
 
-/// Every file of the folders `base`, `initramfs`, `pi` and `vm`.
+/// All files in the `base`, `initramfs`, `pi` and `vm` directories.
 const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/documentation.txt",
     "base/etc/fstab",
@@ -101,7 +100,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
 ];
 
 impl Overlays {
-    /// The files compiled into the program.
+    /// Returns the compiled-in files.
     #[must_use]
     pub fn builtin() -> Self {
         let files = COMPILED_IN
@@ -111,7 +110,8 @@ impl Overlays {
         Self { files }
     }
 
-    /// Lays the regular files of `tree` over these; its root stands for `overlays/`.
+    /// Adds or replaces files with the regular files in `tree`, whose root corresponds to
+    /// `overlays/`.
     #[cfg(test)]
     pub(crate) fn replace(&mut self, tree: Tree) {
         for (path, entry) in tree {
@@ -122,8 +122,8 @@ impl Overlays {
         }
     }
 
-    /// Digest of all files, for the keys of steps that use them: path and content of each in
-    /// path order, in the encoding of [`Hasher::field`].
+    /// Returns a digest of all files, for use in step keys. It covers each path and its content in
+    /// path order, encoded with [`Hasher::field`].
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
@@ -133,23 +133,23 @@ impl Overlays {
         hasher.finish()
     }
 
-    /// The content of one file.
+    /// Returns the content of a file.
     pub fn bytes(&self, path: &str) -> Result<&Bytes, OverlayError> {
         self.files
             .get(path)
             .ok_or_else(|| OverlayError::Missing(path.to_owned()))
     }
 
-    /// The content of one file as text.
+    /// Returns the content of a file as text.
     ///
     /// # Errors
-    /// [`OverlayError::Missing`], [`OverlayError::NotUtf8`].
+    /// Returns [`OverlayError::Missing`] or [`OverlayError::NotUtf8`].
     pub fn text(&self, path: &str) -> Result<&str, OverlayError> {
         std::str::from_utf8(self.bytes(path)?).map_err(|_| OverlayError::NotUtf8(path.to_owned()))
     }
 
-    /// The lines of a list: without comments, empty lines and surrounding blanks, each with
-    /// its number.
+    /// Returns the trimmed lines of a list file with their line numbers, skipping comments and
+    /// empty lines.
     pub(crate) fn list(&self, path: &str) -> Result<Vec<(usize, &str)>, OverlayError> {
         let lines = self.text(path)?.lines().zip(1..);
         Ok(lines
@@ -158,8 +158,8 @@ impl Overlays {
             .collect())
     }
 
-    /// The files below `base/etc` and `base/usr`, as they are laid over the packages: owned by
-    /// root, 0755 when they begin with `#!`, else 0644.
+    /// Returns the files under `base/etc` and `base/usr`, to be overlaid on the packages. They are
+    /// owned by root, with mode 0755 if they start with `#!` and 0644 otherwise.
     #[must_use]
     pub fn base(&self, epoch: Epoch) -> Tree {
         self.system_files("base/", epoch)
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn every_file_of_the_folders_is_compiled_in() {
+    fn all_overlay_files_are_compiled_in() {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../overlays");
         let mut found = Vec::new();
         for folder in ["base", "initramfs", "pi", "vm"] {
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn an_own_file_wins() {
+    fn replacement_overrides_builtin_file() {
         let mut overlays = Overlays::builtin();
         let before = overlays.digest();
         let mut own = Tree::new();

@@ -1,4 +1,4 @@
-//! Which packages a node is made of: `overlays/base/packages.toml`.
+//! Selects a node's packages according to `overlays/base/packages.toml`.
 
 use crate::{Board, OverlayError, Overlays};
 use imgbuild_base::Arch;
@@ -8,27 +8,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const FILE: &str = "base/packages.toml";
 
-/// Something a recipe may wish for that takes additional packages.
+/// An optional recipe feature that requires additional packages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Feature {
     Ssh,
-    /// etcd in a container, from a pod's manifest.
+    /// etcd running in a container, defined by a pod manifest.
     StaticPod,
     Wifi,
     Firewall,
     /// A login prompt on the console.
     Login,
-    /// A start by a PC's BIOS.
+    /// Booting from a PC BIOS.
     Bios,
-    /// Releases that nodes fetch by themselves.
+    /// Automatic updates from releases.
     Updates,
-    /// Copies in object storage.
+    /// Uploads to object storage.
     Upload,
-    /// A start that the cluster's own key has signed, with verified layers.
+    /// Secure Boot with the cluster's own key, and verified layers.
     Verified,
     /// An encrypted state partition.
     Encrypted,
-    /// Its key in a TPM.
+    /// The state partition's key is stored in a TPM.
     Tpm,
 }
 
@@ -47,7 +47,7 @@ impl Feature {
         Self::Tpm,
     ];
 
-    /// The name in the overlays' files.
+    /// Returns the feature's name as used in overlay files.
     #[must_use]
     pub const fn key(self) -> &'static str {
         match self {
@@ -69,19 +69,20 @@ impl Feature {
 /// Packages to install and packages to leave out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PackageSelection {
-    /// What is asked for by name; what those depend on comes with them.
+    /// Explicitly requested packages. Their dependencies are installed too.
     pub roots: BTreeSet<String>,
-    /// What is left out though others of these depend on it. A name that is also a root stays.
+    /// Packages to leave out even if others depend on them. Roots are never excluded.
     pub exclude: BTreeSet<String>,
-    /// Roots that a recipe may have another package for, with those packages: one that the recipe
-    /// names takes the root's place.
+    /// Alternatives for each replaceable root. If the recipe requests an alternative, it replaces
+    /// the root.
     pub replaceable: BTreeMap<String, BTreeSet<String>>,
-    /// What comes along where a package that a recipe names, or one that it needs, recommends it.
+    /// Packages that are installed if a requested package or one of its dependencies recommends
+    /// them.
     pub recommended: BTreeSet<String>,
 }
 
 impl PackageSelection {
-    /// Whether the recipe has something else in a root's place.
+    /// Whether the recipe requests an alternative to `root`.
     pub fn is_replaced(&self, root: &str, named: impl Fn(&str) -> bool) -> bool {
         let others = self.replaceable.get(root).into_iter().flatten();
         others.into_iter().any(|other| named(other))
@@ -98,7 +99,7 @@ pub enum PackagesError {
     Board { board: &'static str, arch: Arch },
 }
 
-/// What decides which packages there are, beside those that a recipe names.
+/// The inputs to package selection, other than the packages that the recipe requests.
 #[derive(Clone, Debug)]
 pub struct PackageCriteria<'a> {
     pub board: Board,
@@ -134,7 +135,7 @@ struct PackageList {
     exclude: Vec<String>,
 }
 
-/// The packages for a machine.
+/// Selects the packages for a machine.
 pub fn select(
     overlays: &Overlays,
     machine: &PackageCriteria<'_>,
@@ -160,7 +161,7 @@ pub fn select(
         replaceable: file.replaceable,
         recommended: file.recommended.packages.into_iter().collect(),
     };
-    // Debian's signed loaders are of no use where the firmware trusts the cluster's key alone.
+    // Debian's signed loaders are not needed if the firmware trusts only the cluster's key.
     let own = (!machine.features.contains(&Feature::Verified)).then_some(own);
     for list in [&file.all].into_iter().chain(own).chain(wished) {
         selection.roots.extend(list.packages.iter().cloned());
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_adds_packages_and_lifts_their_cut() {
+    fn feature_adds_packages_and_overrides_exclusions() {
         let of = |features: &BTreeSet<Feature>| {
             chosen(Board::Vm, Arch::Amd64, &KernelPackage::Cloud, features)
         };
@@ -205,14 +206,14 @@ mod tests {
     }
 
     #[test]
-    fn a_bios_does_not_cut_what_encryption_needs() {
+    fn bios_does_not_exclude_encryption_dependencies() {
         let features = BTreeSet::from([Feature::Bios, Feature::Encrypted]);
         let both = chosen(Board::Vm, Arch::Amd64, &KernelPackage::Cloud, &features).unwrap();
         assert!(!both.exclude.contains("libdevmapper1.02.1"));
     }
 
     #[test]
-    fn each_board_has_its_architectures() {
+    fn board_accepts_only_supported_architectures() {
         let generic = &KernelPackage::Generic;
         let found = |board, arch| chosen(board, arch, generic, &BTreeSet::new()).is_ok();
         assert!(found(Board::RaspberryPi, Arch::Armhf));
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn the_kernel_is_the_recipes_to_choose() {
+    fn recipe_selects_the_kernel_package() {
         let kernel = |text: &str| {
             let kernel = text.parse().unwrap();
             let found = chosen(Board::Vm, Arch::Arm64, &kernel, &BTreeSet::new()).unwrap();

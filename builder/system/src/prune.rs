@@ -1,4 +1,4 @@
-//! What of a package never reaches an image: `overlays/base/prune.txt` and
+//! Filters package files out of images according to `overlays/base/prune.txt` and
 //! `overlays/base/documentation.txt`.
 
 use crate::{OverlayError, Overlays};
@@ -6,47 +6,46 @@ use globset::{Glob, GlobBuilder, GlobSet, GlobSetBuilder};
 use imgbuild_base::{Digest, Hasher, TreePath};
 use std::sync::OnceLock;
 
-/// What the base does without in its own packages.
+/// Pruning rules for the base packages.
 const BASE: &str = "base/prune.txt";
-/// What all packages go without.
+/// Rules that remove documentation from all packages.
 const DOCUMENTATION: &str = "base/documentation.txt";
 
-/// What a recipe says about the files of packages.
+/// Recipe settings that affect pruning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PruneOptions {
-    /// Packages have their documentation.
+    /// Whether to keep package documentation.
     pub docs: bool,
-    /// Every kernel module is kept, because the recipe names some, which may be of kinds that no
-    /// image has otherwise. Unused ones are dropped when the image is composed.
+    /// Whether to keep all kernel modules, because the recipe may request ones that are normally
+    /// pruned. Unused modules are dropped when the image is composed.
     pub modules: bool,
     /// All of the Raspberry Pi's firmware is kept, because the recipe's lines of config.txt may load any of it.
     pub firmware: bool,
 }
 
-/// The lists that say which files of packages are kept.
+/// The rules that determine which package files are kept.
 #[derive(Clone, Debug)]
 pub struct Keep {
     lines: Vec<(FilterAction, Glob)>,
     digest: Digest,
-    /// Made when the first path is judged: a build that finds everything unpacked needs none.
+    /// Compiled on first use, since a build whose packages are already unpacked does not need it.
     judge: OnceLock<Result<FileFilter, OverlayError>>,
 }
 
-/// Tells which files of packages are kept. The last line that matches a path decides; a path that
-/// none matches is kept.
+/// A compiled filter for package files. The last matching rule wins, and unmatched paths are kept.
 #[derive(Clone, Debug)]
 pub struct FileFilter {
     patterns: GlobSet,
     verdicts: Vec<FilterAction>,
 }
 
-/// What a line says of the paths that it matches.
+/// The action that a rule applies to matching paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FilterAction {
     Keep,
-    /// Left out when the package is unpacked.
+    /// Skipped when the package is unpacked.
     Drop,
-    /// Left out when scripts have run.
+    /// Removed after the package scripts have run.
     After,
 }
 
@@ -64,16 +63,17 @@ impl FilterAction {
 }
 
 impl Keep {
-    /// For the packages that a base takes for its own sake.
+    /// Loads the rules for packages that only the base needs.
     ///
     /// # Errors
-    /// [`OverlayError`] when a list is missing, or a line is none of `keep PATTERN`, `drop
-    /// PATTERN` and `after PATTERN`.
+    /// Returns an [`OverlayError`] if a list is missing or a line is not `keep PATTERN`,
+    /// `drop PATTERN` or `after PATTERN`.
     pub fn of_base(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
         Self::read(overlays, &[BASE], options)
     }
 
-    /// For packages that a recipe may name, or need for what it names: they are whole.
+    /// Loads the rules for requested packages and their dependencies, which lose only their
+    /// documentation.
     pub fn of_named(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
         Self::read(overlays, &[], options)
     }
@@ -119,16 +119,16 @@ impl Keep {
         })
     }
 
-    /// What judges paths by the lists.
+    /// Returns the compiled filter.
     ///
     /// # Errors
-    /// [`OverlayError`] when the patterns are too much for the library that matches them.
+    /// Returns an [`OverlayError`] if the patterns exceed the limits of the glob library.
     pub fn judge(&self) -> Result<&FileFilter, OverlayError> {
         let judge = self.judge.get_or_init(|| FileFilter::new(&self.lines));
         judge.as_ref().map_err(Clone::clone)
     }
 
-    /// Digest of the lists, for the keys of steps that use them.
+    /// Returns a digest of the rules, for use in step keys.
     #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
@@ -161,7 +161,7 @@ impl FileFilter {
         self.verdict(path) != FilterAction::Drop
     }
 
-    /// Whether the file reaches the image.
+    /// Whether the file ends up in the image.
     #[must_use]
     pub fn stays(&self, path: &TreePath) -> bool {
         self.verdict(path) == FilterAction::Keep
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_match_decides() {
+    fn last_matching_rule_wins() {
         let keep = Keep::of_base(&Overlays::builtin(), PruneOptions::default()).unwrap();
         let kept = |path: &str| keep.judge().unwrap().stays(&TreePath::new(path).unwrap());
         for path in [
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn for_a_recipe_with_modules_all_of_them_are_kept() {
+    fn modules_option_keeps_all_modules() {
         let overlays = Overlays::builtin();
         let plain = Keep::of_base(&overlays, PruneOptions::default()).unwrap();
         let options = PruneOptions {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_named() {
+    fn invalid_rule_is_reported_with_its_line() {
         let mut overlays = Overlays::builtin();
         let mut own = imgbuild_base::Tree::new();
         own.put_file(
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_find_what_the_image_goes_without() {
+    fn pruned_files_can_remain_visible_to_scripts() {
         let overlays = Overlays::builtin();
         let base = Keep::of_base(&overlays, PruneOptions::default()).unwrap();
         let base = base.judge().unwrap();

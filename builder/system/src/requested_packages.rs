@@ -1,21 +1,19 @@
-//! Which files belong to packages that the recipe requested, as opposed to packages of the base
-//! system.
+//! Distinguishes the files of packages that the recipe requests from those of the base system.
 //!
-//! A base takes from its packages only what a node needs of them ([`crate::prune`]) and starts only
-//! the units that it lists. What a recipe names is there as Debian ships it, and so is everything
-//! that it depends on.
+//! The base keeps only the files that a node needs ([`crate::prune`]) and starts only the units
+//! that it lists. Requested packages and their dependencies are installed as Debian ships them.
 
 use crate::resolve::resolve;
 use imgbuild_base::{Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use std::collections::BTreeSet;
 
-/// Translations, which say nothing to a program unless the language's locale is there.
+/// Directory of translations, which are useless unless the matching locale is installed.
 const TRANSLATIONS: &str = "usr/share/locale";
-/// The packages that have locales.
+/// Packages that provide locales.
 const LOCALES: [&str; 2] = ["locales", "locales-all"];
 
-/// The packages that a recipe names and what they depend on.
+/// The packages that a recipe requests, and their dependencies.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestedPackages<'a> {
     packages: &'a BTreeSet<String>,
@@ -23,7 +21,7 @@ pub(crate) struct RequestedPackages<'a> {
 }
 
 impl<'a> RequestedPackages<'a> {
-    /// Finds them among all packages by their names.
+    /// Collects the paths of the named `packages` from `all`.
     pub(crate) fn of(all: &[UnpackedDeb], packages: &'a BTreeSet<String>) -> Self {
         let translated = LOCALES.iter().any(|name| packages.contains(*name));
         let is_named = |deb: &&UnpackedDeb| packages.contains(deb.name());
@@ -33,17 +31,18 @@ impl<'a> RequestedPackages<'a> {
         Self { packages, paths }
     }
 
-    /// Whether a package is one of them.
+    /// Whether `package` is in the requested set.
     pub(crate) fn has(&self, package: &str) -> bool {
         self.packages.contains(package)
     }
 
-    /// Whether one of them ships `path`.
+    /// Whether a requested package ships `path`.
     pub(crate) fn ships(&self, path: &TreePath) -> bool {
         self.paths.contains(path)
     }
 
-    /// Whether one of them ships `path`, or it is a link, which a script made, to what one ships.
+    /// Whether a requested package ships `path`, or `path` is a script-created symlink to a file
+    /// that one ships.
     pub(crate) fn owns(&self, tree: &Tree, path: &TreePath) -> bool {
         self.ships(path) || resolve(tree, path.as_str()).is_some_and(|real| self.ships(&real))
     }

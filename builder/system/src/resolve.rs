@@ -1,12 +1,12 @@
-//! Following symbolic links inside a tree, as the running system would.
+//! Resolves symlinks within a tree as the running system would.
 
 use imgbuild_base::{Kind, Tree, TreePath};
 
-/// Linux gives up after this many links (path_resolution(7)).
-const MOST_LINKS: usize = 40;
+/// Maximum number of symlinks that Linux follows (path_resolution(7)).
+const MAX_SYMLINKS: usize = 40;
 
-/// Where `path` (absolute or relative to the root) leads when every link on the way is
-/// followed; `None` when something is missing, the links run in a circle or it is the root.
+/// Resolves `path` (absolute or relative to the root), following all symlinks. Returns `None` if a
+/// component is missing, the links form a loop, or the result is the root.
 pub(crate) fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
     let mut rest: Vec<String> = path.split('/').rev().map(str::to_owned).collect();
     let mut done: Vec<String> = Vec::new();
@@ -23,7 +23,7 @@ pub(crate) fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
         let here = TreePath::new(&done.join("/")).ok()?;
         if let Kind::Symlink(target) = &tree.get(&here)?.kind {
             links += 1;
-            if links > MOST_LINKS {
+            if links > MAX_SYMLINKS {
                 return None;
             }
             done.pop();
@@ -42,7 +42,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta};
 
     #[test]
-    fn links_lead_where_linux_leads_them() {
+    fn resolves_symlinks_like_linux() {
         let path = |text| TreePath::new(text).unwrap();
         let mut tree = Tree::new();
         tree.put_file(path("usr/lib/x.so.1"), Meta::root(0o644, Epoch::ZERO), "");

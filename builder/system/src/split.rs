@@ -1,14 +1,14 @@
 //! Splits a composed system into the base layer and the layer of kernel modules.
 //!
-//! The modules are two thirds of a system and change only with the kernel, so a deploy that adds or
-//! updates another package does not have to send them.
+//! The modules make up two thirds of a system and change only with the kernel, so a deploy that
+//! adds or updates a different package does not have to send them.
 
 use crate::BaseSystem;
 use crate::compose::MODULES;
 use imgbuild_base::{Entry, Epoch, Meta, Tree};
 
 impl BaseSystem {
-    /// The content of the base layer: everything except the kernel's modules.
+    /// Returns the content of the base layer: everything except the kernel modules.
     pub fn base_layer(&self) -> Tree {
         let modules = self.modules_dir();
         let mut tree = self.tree.clone();
@@ -16,10 +16,11 @@ impl BaseSystem {
         tree
     }
 
-    /// The kernel's modules and their indexes.
+    /// Returns the content of the modules layer: the kernel modules and their indexes.
     ///
-    /// All entries get the time `mtime`, and the directories above them are created here. Copying those
-    /// from the system would make the layer depend on the newest of all packages.
+    /// All entries get the timestamp `mtime`, and their parent directories are created from
+    /// scratch. Copying those from the system would make the layer depend on the newest package's
+    /// timestamp.
     pub fn modules_layer(&self, mtime: Epoch) -> Tree {
         let modules = self.modules_dir();
         let mut tree = Tree::new();
@@ -69,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_layer_ignores_the_times_of_other_packages() {
+    fn modules_layer_ignores_other_packages_timestamps() {
         let system = testing::base();
         let mut later = system.clone();
         for (_, entry) in later.tree.iter_mut() {

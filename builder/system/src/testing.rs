@@ -1,5 +1,5 @@
-//! A small but whole set of packages for tests. Kernel modules are compiled by the host's C
-//! compiler: they carry what real ones carry, for depmod to judge.
+//! A small but complete set of packages for tests. Kernel modules are built with the host's C
+//! compiler and carry the same metadata as real ones, so that depmod can process them.
 
 use crate::prune::{Keep, PruneOptions};
 use crate::{BaseRequest, BaseSystem, Board, Overlays, PackageChoices, compose};
@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-/// Compiles a module with this `.modinfo`, offering and needing these symbols.
+/// Compiles a module with the given `.modinfo` strings and exported and imported symbols.
 pub(crate) fn module(info: &[&str], exports: &[&str], needs: &[&str]) -> Bytes {
     let dir = tempfile::tempdir().unwrap();
     let mut source = String::new();
@@ -46,7 +46,7 @@ pub(crate) fn module(info: &[&str], exports: &[&str], needs: &[&str]) -> Bytes {
     fs_err::read(dir.path().join("m.ko")).unwrap().into()
 }
 
-/// The modules of the test kernel: file below `kernel/`, content.
+/// Returns the test kernel's modules as pairs of path under `kernel/` and content.
 pub(crate) fn modules() -> Vec<(&'static str, Bytes)> {
     vec![
         (
@@ -124,7 +124,8 @@ pub(crate) fn modules() -> Vec<(&'static str, Bytes)> {
     ]
 }
 
-/// Everything modules.txt names that the test kernel has not as a file is built in.
+/// Returns a `modules.builtin` that lists every module in modules.txt that the test kernel has no
+/// file for.
 fn built_in() -> String {
     let files = modules();
     let overlays = Overlays::builtin();
@@ -142,7 +143,7 @@ fn built_in() -> String {
     text
 }
 
-/// A `.deb` with these files.
+/// Builds and unpacks a `.deb` that contains `files`.
 pub(crate) fn deb(name: &str, files: &[(&str, Bytes)]) -> UnpackedDeb {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("root");
@@ -180,7 +181,7 @@ pub(crate) fn deb(name: &str, files: &[(&str, Bytes)]) -> UnpackedDeb {
     unpack(&bytes, &|path| judge.is_unpacked(path)).unwrap()
 }
 
-/// Packages enough for [`compose()`].
+/// Returns a minimal set of packages for [`compose()`].
 pub(crate) fn packages() -> Vec<UnpackedDeb> {
     let text = |text: &'static str| Bytes::from_static(text.as_bytes());
     let version = "usr/lib/modules/6.12-test";
@@ -244,18 +245,18 @@ pub(crate) fn packages() -> Vec<UnpackedDeb> {
     ]
 }
 
-/// They composed for a VM.
+/// Composes the test packages for a VM.
 pub(crate) fn base() -> BaseSystem {
     base_with(&[]).unwrap()
 }
 
-/// The same with modules that a recipe names.
+/// Composes the test packages with additional kernel modules from the recipe.
 pub(crate) fn base_with(modules: &[&str]) -> Result<BaseSystem, crate::ComposeError> {
     let modules: Vec<_> = modules.iter().map(|name| name.parse().unwrap()).collect();
     base_of(&packages(), &PackageChoices::default(), &modules)
 }
 
-/// A base for a VM of these packages.
+/// Composes a VM base from the given packages.
 pub(crate) fn base_of(
     packages: &[UnpackedDeb],
     choices: &PackageChoices,

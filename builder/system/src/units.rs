@@ -1,5 +1,5 @@
-//! The units of a root file system: finding, enabling and masking them. What unit files mean
-//! is the crate `imgbuild_systemd`'s to know.
+//! Finds, enables and masks the units of a root file system. Unit files are interpreted by the
+//! `imgbuild_systemd` crate.
 
 use imgbuild_base::{Epoch, Kind, Tree, TreePath};
 use imgbuild_systemd::{
@@ -41,12 +41,12 @@ impl UnitFiles for UnitsOf<'_> {
     }
 }
 
-/// Whether there is something that defines the unit, if only that it is masked.
+/// Whether the unit is defined or masked.
 pub(crate) fn exists(tree: &Tree, unit: &str) -> bool {
     matches!(find(&UnitsOf(tree), unit), Ok(Some(_)))
 }
 
-/// The settings of a unit that exists and is not masked.
+/// Returns a unit's settings, or `None` if it is missing or masked.
 pub(crate) fn settings(tree: &Tree, unit: &str) -> Option<UnitFile> {
     match find(&UnitsOf(tree), unit) {
         Ok(Some(Definition::Unit { file, .. })) => Some(file),
@@ -59,7 +59,7 @@ pub fn is_masked(tree: &Tree, unit: &str) -> bool {
     find(&UnitsOf(tree), unit) == Ok(Some(Definition::Masked))
 }
 
-/// Enables a unit and what its `Also=` names.
+/// Enables a unit and the units listed in its `Also=`.
 pub fn enable_unit(tree: &mut Tree, unit: &str, epoch: Epoch) -> Result<(), UnitsError> {
     for link in enable(&UnitsOf(tree), unit)? {
         let at = TreePath::new(&link.path).map_err(|_| UnitsError::Name(unit.to_owned()))?;
@@ -79,7 +79,7 @@ pub fn mask(tree: &mut Tree, unit: &str, epoch: Epoch) -> Result<(), UnitsError>
     Ok(())
 }
 
-/// Every link that makes a unit start: its path and the unit's name.
+/// Returns the path and unit name of every link that enables a unit.
 pub(crate) fn started(tree: &Tree) -> Vec<(TreePath, String)> {
     let mut found = Vec::new();
     for (at, _) in tree.iter() {
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_cannot_be_enabled() {
+    fn enable_rejects_static_missing_and_masked_units() {
         let mut tree = tree(&[("a.service", "[Service]\nType=simple\n")]);
         mask(&mut tree, "c.service", Epoch::ZERO).unwrap();
         assert!(is_masked(&tree, "c.service"));
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_is_found_through_its_template() {
+    fn instance_is_found_through_its_template() {
         let tree = tree(&[("b@.service", "[Service]\n")]);
         assert!(exists(&tree, "b@tty1.service"));
         assert!(!exists(&tree, "c@tty1.service"));

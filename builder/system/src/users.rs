@@ -1,15 +1,14 @@
-//! The accounts of a root file system: packages' scripts make them, in the order in which packages
-//! are installed.
+//! The accounts of a root file system, which package scripts create in installation order.
 
 use crate::resolve::resolve;
 use imgbuild_base::{Kind, Tree, TreePath};
 
-/// Accounts that come before those of any package, as lines of sysusers.d(5): etcd's data on the
-/// state partition keeps its owner when packages come and go.
+/// sysusers.d(5) lines for accounts created before those of any package, so that etcd's data on the
+/// state partition keeps its owner when packages are added or removed.
 pub(crate) const FIRST: &str = "u etcd 999 \"etcd\" /var/lib/etcd /usr/sbin/nologin\n";
 
-/// Gives every user whose shell is not in the tree `/bin/sh` in its place: base-passwd gives root
-/// bash, which an image may do without.
+/// Replaces `/bin/bash` with `/bin/sh` as the login shell if bash is not installed. base-passwd
+/// assigns bash to root, but an image may omit it.
 pub(crate) fn mend_shells(tree: &mut Tree) {
     let Some(text) = tree.file("etc/passwd") else {
         return;
@@ -37,7 +36,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta};
 
     #[test]
-    fn without_bash_roots_shell_is_sh() {
+    fn root_shell_falls_back_to_sh_without_bash() {
         let path = |text| TreePath::new(text).unwrap();
         let mut tree = Tree::new();
         let accounts = "root:x:0:0:root:/root:/bin/bash\nsync:x:4:65534:sync:/bin:/bin/sync\n";

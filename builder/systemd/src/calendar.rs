@@ -1,12 +1,12 @@
-//! Points in time that repeat (systemd.time(7), "Calendar Events").
+//! Recurring time specifications (systemd.time(7), "Calendar Events").
 
-/// Years before this one are over, wherever an image of this program runs.
-const PRESENT: u32 = 2026;
-/// The last year that systemd reckons with.
-const LAST: u32 = 2199;
+/// Any earlier year is in the past for every image that imgbuild builds.
+const FIRST_YEAR: u32 = 2026;
+/// The last year that systemd supports.
+const LAST_YEAR: u32 = 2199;
 
-/// Words that stand for a whole specification.
-const WORDS: [&str; 13] = [
+/// Shorthands for a complete specification.
+const SHORTHANDS: [&str; 13] = [
     "minutely",
     "hourly",
     "daily",
@@ -32,7 +32,7 @@ const DAYS: [&str; 7] = [
     "sunday",
 ];
 
-/// One value or a range of a component, with the step between its values.
+/// A single value or a range of a date or time component, with an optional step.
 #[derive(Clone, Copy, Debug)]
 struct ValueRange {
     start: u32,
@@ -40,25 +40,25 @@ struct ValueRange {
     step: Option<u32>,
 }
 
-/// The values of a component; none are all.
+/// The values of a component. Empty means all values.
 type ComponentValues = Vec<ValueRange>;
 
-/// What `OnCalendar=` of a timer says.
+/// The parsed value of a timer's `OnCalendar=`.
 #[derive(Clone, Debug, Default)]
 pub struct CalendarSpec {
     weekdays: [bool; 7],
     year: ComponentValues,
     month: ComponentValues,
     day: ComponentValues,
-    /// Whether days are counted from the month's end.
+    /// Whether days are counted from the end of the month.
     from_end: bool,
-    /// One single instant, in seconds since 1970.
+    /// A single point in time, in Unix seconds.
     instant: Option<u64>,
     zone: Option<String>,
 }
 
 impl CalendarSpec {
-    /// Reads a specification; `None` where systemd refuses it.
+    /// Parses a specification, or returns `None` if systemd would reject it.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
@@ -71,7 +71,7 @@ impl CalendarSpec {
             zone,
             ..Self::default()
         };
-        if WORDS.iter().any(|word| word.eq_ignore_ascii_case(text)) {
+        if SHORTHANDS.iter().any(|word| word.eq_ignore_ascii_case(text)) {
             return Some(calendar);
         }
         if let Some(instant) = text.strip_prefix('@') {
@@ -85,28 +85,29 @@ impl CalendarSpec {
         let rest = calendar.date(rest)?;
         time(rest)?;
         let last_day = if calendar.from_end { 28 } else { 31 };
-        let valid = is_valid(&calendar.year, 1970, LAST, false)
+        let valid = is_valid(&calendar.year, 1970, LAST_YEAR, false)
             && is_valid(&calendar.month, 1, 12, false)
             && is_valid(&calendar.day, 1, last_day, calendar.from_end);
         valid.then_some(calendar)
     }
 
-    /// The time zone that it names, if that is not UTC: the node needs the package tzdata for it.
+    /// Returns the time zone unless it is UTC. Any other zone requires the tzdata package on the
+    /// node.
     #[must_use]
     pub fn zone(&self) -> Option<&str> {
         self.zone.as_deref()
     }
 
-    /// Whether such a day is still to come.
+    /// Whether the specification matches any future day.
     #[must_use]
     pub fn comes(&self) -> bool {
-        /// When the present year began, in seconds since 1970.
+        /// Start of the current year, in Unix seconds.
         const BEGAN: u64 = 1_767_225_600;
         if let Some(instant) = self.instant {
             return instant >= BEGAN;
         }
         let every_weekday = !self.weekdays.contains(&true);
-        let days = (PRESENT..=LAST).flat_map(|year| {
+        let days = (FIRST_YEAR..=LAST_YEAR).flat_map(|year| {
             let months = (1..=12).map(move |month| (year, month, length(year, month)));
             months.flat_map(|(year, month, length)| {
                 (1..=length).map(move |day| (year, month, day, length))
@@ -161,7 +162,7 @@ impl CalendarSpec {
         }
     }
 
-    /// Reads a date, if there is one, and returns what is behind it.
+    /// Parses an optional date and returns the remaining text.
     fn date<'a>(&mut self, text: &'a str) -> Option<&'a str> {
         if text.is_empty() {
             return Some(text);
@@ -199,7 +200,7 @@ impl CalendarSpec {
     }
 }
 
-/// What is between two components of a date, and whether it counts from the month's end.
+/// Parses a date separator and returns whether it means counting from the end of the month.
 fn separator(text: &str) -> Option<(bool, &str)> {
     let from_end = text.strip_prefix('~').map(|rest| (true, rest));
     from_end.or_else(|| Some((false, text.strip_prefix('-')?)))
@@ -224,7 +225,7 @@ fn time(text: &str) -> Option<()> {
     valid.then_some(())
 }
 
-/// Reads the values of a component. Fractions are for seconds alone, and are cut off.
+/// Parses a component's values. Fractions are only allowed for seconds, and are truncated.
 fn chain(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some((ComponentValues::new(), rest));
@@ -240,12 +241,12 @@ fn chain(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
         if let Some(repeated) = after.strip_prefix('/') {
             let (every, behind) = number(repeated, fractions)?;
             (step, after) = (Some(every), behind);
-            // Steps of less than a second were cut off to none.
+            // Sub-second steps are truncated to zero, so only seconds may have a zero step.
             if every == 0 && !fractions {
                 return None;
             }
         }
-        // From a value to itself is that value.
+        // A range with equal ends is a single value.
         if stop == Some(start) {
             (stop, step) = (None, None);
         }
@@ -269,7 +270,7 @@ fn number(text: &str, fractions: bool) -> Option<(u32, &str)> {
     }
 }
 
-/// Whether every value is one of the component's, and every step leads to a further one.
+/// Whether all values are in range and every step reaches at least one more value.
 fn is_valid(chain: &ComponentValues, from: u32, to: u32, from_end: bool) -> bool {
     chain.iter().all(|part| {
         let range = from..=to;
@@ -303,7 +304,7 @@ fn has(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
         })
 }
 
-/// How many days a month has.
+/// Returns the number of days in a month.
 fn length(year: u32, month: u32) -> u32 {
     let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     match month {
@@ -314,7 +315,7 @@ fn length(year: u32, month: u32) -> u32 {
     }
 }
 
-/// Whether a word looks like a time zone: `Europe/Prague`, `CET`.
+/// Whether a word looks like a time zone, such as `Europe/Prague` or `CET`.
 fn is_zone(word: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '_' | '-' | '+');
     let upper = word.len() >= 3 && word.chars().all(|c| c.is_ascii_uppercase());
@@ -327,9 +328,10 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// What `systemd-analyze calendar` of systemd 257 says at the end of 2026.
+    /// The expected results are from `systemd-analyze calendar` (systemd 257), run at the end of
+    /// 2026.
     #[test]
-    fn specifications_are_what_systemd_takes() {
+    fn parsing_matches_systemd() {
         let kind = |text: &str| match CalendarSpec::parse(text) {
             None => "bad",
             Some(calendar) if calendar.comes() => "comes",
@@ -345,7 +347,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_panics(text in "[0-9*/.,:~ @a-dmonMT-]{0,24}") {
+        fn parsing_never_panics(text in "[0-9*/.,:~ @a-dmonMT-]{0,24}") {
             let _ = CalendarSpec::parse(&text).map(|calendar| calendar.comes());
         }
     }

@@ -1,29 +1,29 @@
-//! Checks the texts of units in recipes.
+//! Validates unit files in recipes.
 
 use crate::name::UnitName;
 use crate::syntax::{Meaning, UnitFile, lines};
 use crate::{settings, value};
 
-/// What is wrong with the text of a unit.
+/// An error in the text of a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct UnitTextError {
-    /// Counted from 1.
+    /// One-based.
     pub line: usize,
-    /// What is wrong, and what was expected.
+    /// Description of the problem and what was expected.
     pub problem: String,
-    /// What to write instead, where that is known.
+    /// Suggested fix, if one is known.
     pub instead: Option<String>,
 }
 
-/// Files beside units that systemd's programs read as sections of settings.
+/// Configuration files other than units that use systemd's sectioned format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingsFile {
-    /// A network (systemd.network(5)).
+    /// Network configuration (systemd.network(5)).
     Network,
     /// A virtual network device (systemd.netdev(5)).
     NetDev,
-    /// What udev does to a network device (systemd.link(5)).
+    /// udev configuration of a network device (systemd.link(5)).
     Link,
     /// journald.conf(5).
     Journald,
@@ -49,10 +49,10 @@ impl SettingsFile {
     }
 }
 
-/// Finds what the program that reads such a file would ignore in its text.
+/// Checks a configuration file for lines that its program would ignore.
 ///
 /// # Errors
-/// [`UnitTextError`] for the first such line.
+/// Returns a [`UnitTextError`] for the first such line.
 pub fn check_settings(file: SettingsFile, text: &str) -> Result<(), UnitTextError> {
     let file = file.key();
     let known: Vec<&str> = settings::sections(file).into_iter().collect();
@@ -95,7 +95,7 @@ pub fn check_settings(file: SettingsFile, text: &str) -> Result<(), UnitTextErro
     Ok(())
 }
 
-/// What is wrong with one setting, and what to write instead.
+/// Checks one setting and returns any problem with a suggested fix.
 fn setting(
     file: &str,
     section: &str,
@@ -122,7 +122,7 @@ fn setting(
     }
 }
 
-/// The name of the section that says what a unit of a type is.
+/// Returns the type-specific section of a unit type, such as `Service`.
 fn own_section(kind: &str) -> Option<&'static str> {
     match kind {
         "service" => Some("Service"),
@@ -137,13 +137,13 @@ fn own_section(kind: &str) -> Option<&'static str> {
     }
 }
 
-/// Finds what systemd would refuse or ignore in the text of a unit that a person wrote, and
-/// that is certain: lines without a meaning, sections that a unit of the type does not have, settings
-/// that a section does not have, and values that a setting does not take.
-/// With `whole` it must be a unit by itself; without, what a drop-in adds to one.
+/// Checks a hand-written unit for anything that systemd would definitely reject or ignore:
+/// malformed lines, sections that do not belong to the unit type, unknown settings and invalid
+/// values. If `whole` is set, the text must be a complete unit; otherwise it is treated as a
+/// drop-in.
 ///
 /// # Errors
-/// [`UnitTextError`] for the first such line.
+/// Returns a [`UnitTextError`] for the first such line.
 pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextError> {
     let kind = name.kind();
     let own = own_section(kind);
@@ -199,19 +199,19 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
             }
         }
     }
-    // Where the unit's start is itself what is wanted, there is nothing to run.
+    // A unit with `SuccessAction=` may exist only to trigger that action, and needs nothing to run.
     let acts = !UnitFile::parse(text)
         .values("Unit", "SuccessAction")
         .is_empty();
     let lacks = own.filter(|own| !acts && !sections.iter().any(|section| section == own));
     match lacks {
-        // A slice is complete without; the others say there what they do.
+        // The section is optional for slices. Other types need it to define what they do.
         Some(own) if whole && own != "Slice" => Err(UnitTextError {
             line: text.lines().count().max(1),
             problem: format!("a .{kind} unit needs a section [{own}]"),
             instead: None,
         }),
-        // systemd takes an empty file for a unit that is masked.
+        // systemd treats an empty file as a masked unit.
         _ if text.trim().is_empty() => Err(UnitTextError {
             line: 1,
             problem: "it is empty".to_owned(),
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn what_systemd_would_ignore_is_found() {
+    fn reports_lines_that_systemd_would_ignore() {
         let right = "# what\n[Unit]\nDescription=a \\\n  b [c\n\n[Service]\nExecStart=/bin/true\n\
                      [X-Note]\na=b\n[Install]\nWantedBy=multi-user.target\n";
         let name: UnitName = "a.service".parse().unwrap();

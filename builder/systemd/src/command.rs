@@ -1,29 +1,30 @@
-//! Command lines of units (systemd.service(5), "Command Lines"): systemd starts programs itself,
+//! Command lines in units (systemd.service(5), "Command Lines"). systemd runs them directly,
 //! without a shell.
 
-/// A word of a command line.
+/// One word of a command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct CommandWord {
     text: String,
-    /// Whether some of it is in quotes or escaped: then it is meant as it is.
+    /// Whether any part of the word is quoted or escaped, in which case it is taken literally.
     quoted: bool,
 }
 
-/// What shells join and redirect commands with.
+/// Shell operators for chaining and piping commands.
 const OPERATORS: [&str; 5] = ["&&", "||", "|", "&", "|&"];
 
-/// Programs that run what `-c` is followed by.
+/// Programs that execute the argument of `-c`.
 const SHELLS: [&str; 6] = ["sh", "bash", "dash", "zsh", "ksh", "busybox"];
 
-/// Words that only shells know: there is no program of the name.
+/// Shell builtins that do not exist as programs.
 const BUILT_IN: [&str; 8] = [
     "cd", "source", "export", "exec", "set", "ulimit", "umask", "eval",
 ];
 
-/// Programs that are often given patterns, which only a shell replaces by names of files.
-const OF_FILES: [&str; 8] = ["rm", "cp", "mv", "ls", "cat", "chown", "chmod", "touch"];
+/// Programs that are often passed globs, which only a shell expands.
+const GLOB_PROGRAMS: [&str; 8] = ["rm", "cp", "mv", "ls", "cat", "chown", "chmod", "touch"];
 
-/// Why systemd could not run a command line as it is meant, and what to write instead.
+/// Checks that systemd would run a command line as intended. Returns any problem with a suggested
+/// fix.
 pub(crate) fn problem(line: &str) -> Option<(String, String)> {
     let Some(words) = words(line) else {
         let problem = "a quotation mark has no second one".to_owned();
@@ -34,7 +35,7 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
         let script = script.replace('\'', "'\\''");
         format!("run it with a shell: /bin/sh -c '{script}'")
     };
-    // A lone semicolon is between two command lines.
+    // A lone semicolon separates two command lines.
     for command in words.split(|word| word.text == ";" && !word.quoted) {
         let Some((first, rest)) = command.split_first() else {
             continue;
@@ -91,7 +92,7 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
                     in_shell(),
                 ));
             }
-            if text.contains('*') && OF_FILES.contains(&name) {
+            if text.contains('*') && GLOB_PROGRAMS.contains(&name) {
                 return Some((
                     format!("{text:?}: only a shell replaces patterns by the names of files"),
                     in_shell(),
@@ -114,7 +115,7 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
     None
 }
 
-/// The program that a command line starts; `None` where that depends on the unit's instance.
+/// Returns the program that a command line runs, or `None` if it depends on the unit's instance.
 #[must_use]
 pub fn program(line: &str) -> Option<String> {
     let words = words(line)?;
@@ -127,7 +128,7 @@ pub fn program(line: &str) -> Option<String> {
     is_known.then(|| program.to_owned())
 }
 
-/// Words between blanks; `None` where quotes are left open.
+/// Splits a command line into words. Returns `None` if a quote is not closed.
 fn words(line: &str) -> Option<Vec<CommandWord>> {
     let mut words = Vec::new();
     let mut word: Option<CommandWord> = None;
@@ -158,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_needs_a_shell_is_found() {
+    fn detects_commands_that_need_a_shell() {
         for (line, expected) in [
             ("/bin/a && /bin/b", "\"&&\" is for shells"),
             ("/bin/a | /bin/b", "\"|\" is for shells"),

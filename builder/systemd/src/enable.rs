@@ -1,16 +1,16 @@
-//! Enabling units, as `systemctl enable` does.
+//! Enables units the way `systemctl enable` does.
 
 use crate::files::{AliasLoopError, Definition, UnitFiles, find};
 use crate::install::{Install, InstallSectionError};
 use crate::{ADMIN_DIR, NameParts};
 use std::collections::BTreeSet;
 
-/// A link that enables a unit.
+/// A symlink that enables a unit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EnableLink {
-    /// Where it is, below the root.
+    /// Path of the link, relative to the root.
     pub path: String,
-    /// The unit's file, from the root.
+    /// Absolute path of the unit file.
     pub target: String,
 }
 
@@ -30,14 +30,14 @@ pub enum EnableError {
     NoInstance(String),
     #[error(transparent)]
     Find(#[from] AliasLoopError),
-    /// Its `[Install]` section.
+    /// The unit's `[Install]` section is invalid.
     #[error(transparent)]
     Install(#[from] InstallSectionError),
 }
 
-/// The links that enable a unit as its own `[Install]` section says, and the units that its
-/// `Also=` names, in the order of their making. A unit of `Also=` that is masked or has no
-/// `[Install]` section is passed over, as systemctl does.
+/// Returns the links that enable a unit according to its `[Install]` section, and those of its
+/// `Also=` units, in creation order. Like systemctl, skips `Also=` units that are masked or have no
+/// `[Install]` section.
 pub fn enable(files: &impl UnitFiles, unit: &str) -> Result<Vec<EnableLink>, EnableError> {
     let mut made = Vec::new();
     let mut done = BTreeSet::new();
@@ -69,7 +69,8 @@ pub fn enable(files: &impl UnitFiles, unit: &str) -> Result<Vec<EnableLink>, Ena
     Ok(made)
 }
 
-/// The links by which these others start a unit, whatever its own `[Install]` section says.
+/// Returns the links that enable a unit according to `install`, ignoring the unit's own `[Install]`
+/// section.
 pub fn links(
     files: &impl UnitFiles,
     unit: &str,

@@ -1,11 +1,11 @@
-//! The unit files of a root file system, and the one that defines a unit.
+//! Looks up unit definitions in a root file system.
 
 use crate::UNIT_DIRS;
 use crate::name::NameParts;
 use crate::syntax::UnitFile;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is at a path where units are.
+/// A file or symlink in a unit directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnitEntry {
     File(String),
@@ -14,10 +14,11 @@ pub enum UnitEntry {
 
 /// The unit files of a root file system.
 pub trait UnitFiles {
-    /// What is at a path, below the root and without a leading `/`; links not followed.
+    /// Returns the entry at `path`, which is relative to the root with no leading `/`. Does not
+    /// follow symlinks.
     fn entry(&self, path: &str) -> Option<UnitEntry>;
 
-    /// The names in a directory, in any order.
+    /// Lists the names in a directory, in any order.
     fn names(&self, dir: &str) -> Vec<String>;
 }
 
@@ -33,30 +34,30 @@ impl UnitFiles for BTreeMap<String, UnitEntry> {
     }
 }
 
-/// Aliases that lead to each other.
+/// A cycle of unit aliases.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the aliases of the unit {0} form a cycle")]
 pub struct AliasLoopError(pub String);
 
-/// What defines a unit.
+/// The definition of a unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Definition {
     Unit {
-        /// The unit's name behind all aliases.
+        /// The unit's name after resolving aliases.
         name: String,
         path: String,
-        /// Its settings, those of its drop-ins over them.
+        /// The unit's settings, with drop-ins applied.
         file: UnitFile,
     },
-    /// Nothing may start it: its file is empty or a link to /dev/null.
+    /// The unit cannot be started, because its file is empty or a link to /dev/null.
     Masked,
 }
 
-/// What defines a unit: its file in the first directory that has one, the file of its alias's
-/// target, or for an instance that of its template.
+/// Finds a unit's definition in the first directory that has it, following aliases and falling back
+/// to the template for an instance.
 ///
 /// # Errors
-/// [`AliasLoopError`] when aliases lead to each other.
+/// Returns [`AliasLoopError`] if the aliases form a cycle.
 pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, AliasLoopError> {
     let mut seen = BTreeSet::new();
     let mut unit = unit.to_owned();
@@ -109,7 +110,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
                     if other != name {
                         return UnitLookup::Alias(as_instance(unit, other));
                     }
-                    // The same name elsewhere: a unit that is linked in.
+                    // A link to a file of the same name is a linked unit rather than an alias.
                     let path = from_root(dir, &target);
                     if let Some(UnitEntry::File(text)) = files.entry(&path) {
                         return UnitLookup::File { path, text };
@@ -121,7 +122,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
     UnitLookup::Missing
 }
 
-/// The target of an alias: of an instance's, the same instance.
+/// Resolves an alias's target, carrying over the instance if the target is a template.
 fn as_instance(unit: &str, target: &str) -> String {
     match (NameParts::of(unit), NameParts::of(target)) {
         (
@@ -135,7 +136,7 @@ fn as_instance(unit: &str, target: &str) -> String {
     }
 }
 
-/// Where a link in `dir` leads, below the root.
+/// Resolves the target of a link in `dir` to a path relative to the root.
 fn from_root(dir: &str, target: &str) -> String {
     let mut parts: Vec<&str> = match target.starts_with('/') {
         true => Vec::new(),
@@ -151,8 +152,8 @@ fn from_root(dir: &str, target: &str) -> String {
     parts.join("/")
 }
 
-/// The texts of a unit's drop-ins in the order of their names; of two with one name that of
-/// the first directory counts.
+/// Returns the contents of a unit's drop-ins, sorted by name. For duplicate names, the first
+/// directory wins.
 fn drop_ins(files: &impl UnitFiles, unit: &str) -> Vec<String> {
     let parts = NameParts::of(unit);
     let template = parts.and_then(|parts| parts.template());
@@ -167,7 +168,7 @@ fn drop_ins(files: &impl UnitFiles, unit: &str) -> Vec<String> {
                 }
                 let text = match files.entry(&format!("{dir}/{file}")) {
                     Some(UnitEntry::File(text)) => text,
-                    // A link to /dev/null hides one of the same name.
+                    // A link to /dev/null masks a drop-in of the same name.
                     Some(UnitEntry::Link(_)) | None => String::new(),
                 };
                 found.insert(file, text);

@@ -3,7 +3,7 @@
 use crate::name::{NameParts, UnitName};
 use crate::syntax::UnitFile;
 
-/// Why the `[Install]` section of a unit cannot be followed.
+/// An error in a unit's `[Install]` section.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InstallSectionError {
     #[error(
@@ -12,14 +12,14 @@ pub enum InstallSectionError {
     Specifier { unit: String, text: String },
     #[error("{name:?} in the [Install] section of {unit} is not the name of a unit")]
     Name { unit: String, name: String },
-    /// An alias of another type, or of a template for what is none.
+    /// The alias has a different unit type, or is a template while the unit is not.
     #[error(
         "{unit} cannot have the alias {alias}: expected a name of the same type, and of a template for a template"
     )]
     Alias { unit: String, alias: String },
 }
 
-/// What a unit's `[Install]` section says.
+/// A parsed `[Install]` section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Install {
     wanted_by: Vec<String>,
@@ -30,19 +30,19 @@ pub struct Install {
     default_instance: Option<String>,
 }
 
-/// What a directory of links is called whose units start with another one: the ends of its name.
-const STARTING: [&str; 3] = [".wants", ".requires", ".upholds"];
+/// Suffixes of the directories whose linked units are started along with another unit.
+const DEPENDENCY_DIR_SUFFIXES: [&str; 3] = [".wants", ".requires", ".upholds"];
 
-/// Whether the units that a directory links to start with the unit that it is named after.
+/// Whether units linked in this directory are started with the unit that it is named after.
 #[must_use]
 pub fn is_starting_dir(name: &str) -> bool {
-    STARTING.iter().any(|end| name.ends_with(end))
+    DEPENDENCY_DIR_SUFFIXES.iter().any(|end| name.ends_with(end))
 }
 
 const SECTION: &str = "Install";
 
 impl Install {
-    /// That of a unit's file, if it says anything.
+    /// Parses a unit's `[Install]` section, or returns `None` if it is missing or empty.
     #[must_use]
     pub fn of(file: &UnitFile) -> Option<Self> {
         let words = |key: &str| file.words(SECTION, key);
@@ -51,7 +51,7 @@ impl Install {
             required_by: words("RequiredBy"),
             upheld_by: words("UpheldBy"),
             aliases: words("Alias"),
-            // The one list that an empty assignment does not reset.
+            // This is the only list that an empty assignment does not reset.
             also: file
                 .assigned(SECTION, "Also")
                 .flat_map(crate::syntax::split_words)
@@ -60,7 +60,7 @@ impl Install {
         })
     }
 
-    /// One that only says what wants the unit.
+    /// Creates a section with only `WantedBy=`.
     #[must_use]
     pub fn wanted_by<'a>(by: impl IntoIterator<Item = &'a UnitName>) -> Self {
         Self {
@@ -75,20 +75,20 @@ impl Install {
         self.default_instance.is_some()
     }
 
-    /// Units that are enabled with `unit`.
+    /// Returns the units that are enabled along with `unit`.
     pub fn also(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let specifiers = Specifiers { unit };
         let names = self.also.iter().map(|text| specifiers.name(text));
         names.collect()
     }
 
-    /// The links by which `systemctl enable` would enable `unit`, as paths below
-    /// /etc/systemd/system; each leads to the unit's file. A template without an instance is
-    /// enabled as its default one, and not started by anything without one.
+    /// Returns the links to the unit's file that `systemctl enable` would create, relative to
+    /// /etc/systemd/system. A bare template is enabled as its default instance. If it has none, no
+    /// unit starts it.
     pub fn links(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let parts = NameParts::of(unit);
         let template = parts.filter(NameParts::is_template);
-        // What is linked below other units: never a bare template.
+        // The name to link under other units, which is never a bare template.
         let started = match (template, &self.default_instance) {
             (Some(parts), Some(instance)) => {
                 Some(parts.with_instance(&Specifiers { unit }.expand(instance)?))
@@ -109,7 +109,7 @@ impl Install {
         };
         let specifiers = Specifiers { unit: &started };
         let lists = [&self.wanted_by, &self.required_by, &self.upheld_by];
-        for (by, end) in lists.into_iter().zip(STARTING) {
+        for (by, end) in lists.into_iter().zip(DEPENDENCY_DIR_SUFFIXES) {
             for by in by {
                 links.push(format!("{}{end}/{started}", specifiers.name(by)?));
             }
@@ -134,7 +134,7 @@ fn check_alias(unit: &str, alias: &str) -> Result<(), InstallSectionError> {
     }
 }
 
-/// The specifiers that follow from a unit's name (systemd.unit(5), SPECIFIERS).
+/// Expands the specifiers derived from a unit's name (systemd.unit(5), SPECIFIERS).
 struct Specifiers<'a> {
     unit: &'a str,
 }
@@ -169,7 +169,7 @@ impl Specifiers<'_> {
         Ok(expanded)
     }
 
-    /// The same where a unit's name is expected.
+    /// Expands `text` and checks that the result is a valid unit name.
     fn name(&self, text: &str) -> Result<String, InstallSectionError> {
         let name = self.expand(text)?;
         match name.parse::<UnitName>() {
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn links_as_systemctl_makes_them() {
+    fn generates_the_same_links_as_systemctl() {
         let own = install(
             "[Unit]\nWantedBy=no.target\n[Install]\n# WantedBy=no.target\nWantedBy=x.target y.target\n\
              RequiredBy=z.target\nUpheldBy=%N-up.service\nAlias=%p-too.service a.service\nAlso=b@.service\n",
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_followed_is_refused() {
+    fn rejects_invalid_install_sections() {
         let links = |text: &str| install(text).unwrap().links("a.service").unwrap_err();
         let unit = || "a.service".to_owned();
         let text = "%H.target".to_owned();

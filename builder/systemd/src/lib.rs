@@ -1,18 +1,20 @@
-//! What systemd's unit files mean, as far as a builder of images has to know: the one home of
-//! these rules.
+//! The semantics of systemd unit files, to the extent needed for building images. All such rules
+//! live in this crate.
 //!
-//! - [`UnitName`]: a unit's name, its type, prefix and instance (systemd.unit(5)).
-//! - [`UnitFile`]: the settings of a unit file (systemd.syntax(7)): comments, continuation
-//!   lines, repeated keys, empty assignments that reset a list.
-//! - [`check()`]: what systemd would refuse or ignore in a text that a person wrote;
-//!   [`check_settings`] does the same for networks and the settings of systemd's programs.
-//! - [`CalendarSpec`]: the times of `OnCalendar=`; [`program`]: what a command line starts.
-//! - [`Install`]: an `[Install]` section; [`enable()`]: the links by which `systemctl enable`
-//!   would enable a unit, given the [`UnitFiles`] of a root file system; [`find()`]: the file
-//!   that defines a unit, through aliases and templates.
-//! - [`Presets`]: which units a distribution wants enabled (systemd.preset(5)).
+//! - [`UnitName`]: a unit's name, with its type, prefix and instance (systemd.unit(5)).
+//! - [`UnitFile`]: a parsed unit file (systemd.syntax(7)), handling comments, continuation lines,
+//!   repeated keys and empty assignments that reset a list.
+//! - [`check()`]: finds lines in a hand-written unit that systemd would reject or ignore.
+//!   [`check_settings`] does the same for network files and the configuration of systemd's
+//!   programs.
+//! - [`CalendarSpec`]: a parsed `OnCalendar=` value. [`program`]: the program that a command line
+//!   runs.
+//! - [`Install`]: an `[Install]` section. [`enable()`]: the links that `systemctl enable` would
+//!   create, given the [`UnitFiles`] of a root file system. [`find()`]: a unit's definition,
+//!   following aliases and templates.
+//! - [`Presets`]: the units that a distribution enables by default (systemd.preset(5)).
 //!
-//! Pure: no file is read and no link is made here. The tests hold the results against
+//! This crate is pure: it reads no files and creates no links. Its tests compare the results with
 //! `systemctl --root` and `systemd-analyze verify`.
 //!
 //! ```
@@ -55,9 +57,9 @@ pub use name::{NameParts, UnitName, UnitNameError};
 pub use preset::{Preset, Presets};
 pub use syntax::UnitFile;
 
-/// Where units are, below the root, in the order in which the first one found counts. Not
-/// /run, which is empty in an image.
+/// Unit directories relative to the root, highest priority first. /run is omitted because it is
+/// empty in an image.
 pub const UNIT_DIRS: [&str; 2] = ["etc/systemd/system", "usr/lib/systemd/system"];
 
-/// Where an administrator's units and links are.
+/// Directory for the administrator's units and links.
 pub const ADMIN_DIR: &str = UNIT_DIRS[0];

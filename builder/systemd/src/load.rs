@@ -1,9 +1,9 @@
-//! Recognises units that systemd refuses to load although each line is valid.
+//! Detects units that systemd refuses to load even though every line is valid.
 
 use crate::name::NameParts;
 use crate::syntax::UnitFile;
 
-/// What a unit of a type must have one of, as `systemd-analyze verify` puts it.
+/// For each unit type, the settings of which `systemd-analyze verify` requires at least one.
 const TIMERS: [&str; 7] = [
     "OnActiveSec",
     "OnBootSec",
@@ -31,7 +31,8 @@ const SOCKETS: [&str; 8] = [
     "ListenUSBFunction",
 ];
 
-/// Why systemd would not load a unit, whose drop-ins are laid over its file.
+/// Returns the reason that systemd would refuse to load a unit, if any. `unit` must include its
+/// drop-ins.
 #[must_use]
 pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
     let parts = NameParts::of(name)?;
@@ -65,7 +66,7 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
     }
 }
 
-/// The name of a path's unit without its type (systemd-escape(1) with `--path`).
+/// Escapes a path into a unit name without the type suffix, like systemd-escape(1) with `--path`.
 #[must_use]
 pub fn escaped(path: &str) -> String {
     let parts: Vec<&str> = path
@@ -90,8 +91,8 @@ pub fn escaped(path: &str) -> String {
     name
 }
 
-/// Of a service: `service_verify` in src/core/service.c, systemd 257. Most often a drop-in adds a
-/// second `ExecStart=` where it was to replace the first.
+/// Checks a service like `service_verify` in src/core/service.c (systemd 257). The most common
+/// error is a drop-in that adds a second `ExecStart=` instead of replacing the first.
 fn of_service(service: &UnitFile) -> Option<&'static str> {
     let value = |key| service.value("Service", key);
     let starts = service.values("Service", "ExecStart").len();
@@ -128,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_become_names() {
+    fn escapes_paths_into_unit_names() {
         for (path, name) in [
             ("/", "-"),
             ("/srv/data", "srv-data"),

@@ -1,30 +1,31 @@
-//! Names of units.
+//! Unit names.
 
 use std::str::FromStr;
 
-/// A text is not the name of a unit.
+/// An invalid unit name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not the name of a unit with its type, such as backup.service or backup.timer")]
 pub struct UnitNameError(pub String);
 
-/// The name of a unit with its type (systemd.unit(5)). A name with `@` directly before the
-/// type is a template.
+/// A unit name, including its type suffix (systemd.unit(5)). A name with `@` directly before the
+/// suffix is a template.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct UnitName(String);
 
-/// What a unit's name consists of.
+/// The components of a unit name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameParts<'a> {
-    /// Before the `@`, or all before the type.
+    /// The part before the `@`, or before the type suffix if there is no `@`.
     pub prefix: &'a str,
-    /// Between `@` and the type; empty for a template, `None` without `@`.
+    /// The part between the `@` and the type suffix. Empty for a template, and `None` if there is
+    /// no `@`.
     pub instance: Option<&'a str>,
-    /// The type: `service`.
+    /// The unit type, such as `service`.
     pub kind: &'a str,
 }
 
 impl<'a> NameParts<'a> {
-    /// Those of a name, or of a text that is meant to be one; `None` without a type.
+    /// Splits a name without validating it. Returns `None` if it has no type suffix.
     #[must_use]
     pub fn of(name: &'a str) -> Option<Self> {
         let (stem, kind) = name.rsplit_once('.')?;
@@ -39,26 +40,25 @@ impl<'a> NameParts<'a> {
         })
     }
 
-    /// Whether it stands for any number of instances.
     #[must_use]
     pub fn is_template(&self) -> bool {
         self.instance == Some("")
     }
 
-    /// Whether it is one of a template's instances.
+    /// Whether this is an instance of a template.
     #[must_use]
     pub fn is_instance(&self) -> bool {
         self.instance.is_some_and(|instance| !instance.is_empty())
     }
 
-    /// The template of this instance, or this template itself.
+    /// Returns the template name of an instance or a template.
     #[must_use]
     pub fn template(&self) -> Option<String> {
         self.instance?;
         Some(format!("{}@.{}", self.prefix, self.kind))
     }
 
-    /// The same with this instance.
+    /// Returns the name with `instance` substituted.
     #[must_use]
     pub fn with_instance(&self, instance: &str) -> String {
         format!("{}@{instance}.{}", self.prefix, self.kind)
@@ -66,7 +66,7 @@ impl<'a> NameParts<'a> {
 }
 
 impl UnitName {
-    /// The types of units that a file can define.
+    /// The unit types that can be defined in a file.
     pub const TYPES: [&str; 10] = [
         "service",
         "socket",
@@ -80,19 +80,17 @@ impl UnitName {
         "device",
     ];
 
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The type: `service`.
+    /// Returns the unit type, such as `service`.
     #[must_use]
     pub fn kind(&self) -> &str {
         self.0.rsplit('.').next().unwrap_or_default()
     }
 
-    /// Whether it stands for any number of instances.
     #[must_use]
     pub fn is_template(&self) -> bool {
         NameParts::of(&self.0).is_some_and(|parts| parts.is_template())
@@ -131,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn units_have_a_type() {
+    fn validates_unit_names() {
         for good in [
             "a.service",
             "getty@tty1.service",
@@ -158,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_a_name() {
+    fn splits_a_name_into_parts() {
         let parts = NameParts::of("a.b@c.d.service").unwrap();
         assert_eq!(
             (parts.prefix, parts.instance, parts.kind),

@@ -1,27 +1,28 @@
-//! Presets: which units a distribution or an administrator wants enabled (systemd.preset(5)).
+//! Preset files, in which a distribution or an administrator lists the units to enable
+//! (systemd.preset(5)).
 
 use crate::syntax::split_words;
 use std::collections::BTreeMap;
 
-/// What presets say of a unit.
+/// The preset action for a unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Preset {
-    /// Enable it; of a template these instances, if any are named.
+    /// Enable the unit or, for a template, any listed instances.
     Enable(Vec<String>),
     Disable,
-    /// Leave it as it is.
+    /// Leave the unit unchanged.
     Ignore,
 }
 
-/// The rules of preset files in their order.
+/// The rules from all preset files, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Presets {
     rules: Vec<(String, Preset)>,
 }
 
 impl Presets {
-    /// Reads files with their names; of two with one name the first counts. systemd also ignores
-    /// lines that are not rules.
+    /// Parses `(name, text)` pairs. For duplicate names, the first file wins. Lines that are not
+    /// rules are ignored, as in systemd.
     pub fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut by_name: BTreeMap<&str, &str> = BTreeMap::new();
         for (name, text) in files {
@@ -34,7 +35,7 @@ impl Presets {
         }
     }
 
-    /// What the first rule that matches says; without one a unit is enabled.
+    /// Returns the action of the first matching rule. Units are enabled by default.
     #[must_use]
     pub fn of(&self, unit: &str) -> Preset {
         let rule = self
@@ -61,7 +62,7 @@ fn rule(line: &str) -> Option<(String, Preset)> {
     Some((pattern.clone(), preset))
 }
 
-/// Whether a shell pattern matches all of a name: fnmatch(3) with `FNM_NOESCAPE`.
+/// Whether a glob matches the whole name, like fnmatch(3) with `FNM_NOESCAPE`.
 fn matches(pattern: &[u8], name: &[u8]) -> bool {
     match (pattern, name) {
         ([], name) => name.is_empty(),
@@ -78,14 +79,14 @@ fn matches(pattern: &[u8], name: &[u8]) -> bool {
     }
 }
 
-/// Whether a letter is of the class that begins a pattern, and what follows the class; `None`
-/// where the class has no end.
+/// Matches `letter` against the character class at the start of `pattern`, and returns the result
+/// with the rest of the pattern. Returns `None` if the class is not closed.
 fn class(pattern: &[u8], letter: u8) -> Option<(bool, &[u8])> {
     let (negated, body) = match pattern {
         [b'!' | b'^', rest @ ..] => (true, rest),
         rest => (false, rest),
     };
-    // A bracket directly behind the first stands for itself.
+    // A `]` directly after the opening bracket is literal.
     let end = 1 + body.iter().skip(1).position(|byte| *byte == b']')?;
     let (mut members, rest) = (body.get(..end)?, body.get(end + 1..)?);
     let mut inside = false;
@@ -109,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_rule_that_matches_counts() {
+    fn first_matching_rule_wins() {
         let presets = Presets::parse([
             (
                 "50-a.preset",
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_match_as_a_shell_s() {
+    fn patterns_match_like_shell_globs() {
         for (pattern, name, expected) in [
             ("*", "", true),
             ("a*c?", "abbcd", true),

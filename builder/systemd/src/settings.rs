@@ -1,14 +1,14 @@
-//! Which settings systemd reads in which sections.
+//! The settings that systemd accepts in each section.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 const TABLE: &str = include_str!("settings.txt");
 
-/// Names of settings, each with the form of its value; an empty form is any text.
+/// Maps setting names to their value format. An empty format accepts any text.
 type SettingForms = BTreeMap<&'static str, &'static str>;
 
-/// By file and section.
+/// Known settings, by file type and section.
 static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| {
     let mut known: BTreeMap<(&str, &str), SettingForms> = BTreeMap::new();
     let mut inside: Vec<(&str, &str)> = Vec::new();
@@ -30,19 +30,18 @@ static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| 
     known
 });
 
-/// The sections that files of a kind may have.
+/// Returns the sections allowed in a file type.
 pub(crate) fn sections(file: &str) -> BTreeSet<&'static str> {
     let all = KNOWN.keys().filter(|(of, _)| *of == file);
     all.map(|(_, section)| *section).collect()
 }
 
-/// The form of a setting's value, if the section has the setting.
+/// Returns a setting's value format, or `None` if the section has no such setting.
 pub(crate) fn form(file: &str, section: &str, name: &str) -> Option<&'static str> {
     KNOWN.get(&(file, section))?.get(name).copied()
 }
 
-/// What an unknown setting was probably meant to be: the same in another section, or one of a
-/// similar name.
+/// Suggests a fix for an unknown setting: the same name in a different section, or a similar name.
 pub(crate) fn meant(file: &str, section: &str, name: &str, others: &[&str]) -> Option<String> {
     let elsewhere = |other: &&&str| form(file, other, name).is_some();
     if let Some(other) = others.iter().find(elsewhere) {
@@ -64,7 +63,7 @@ pub(crate) fn meant(file: &str, section: &str, name: &str, others: &[&str]) -> O
     })
 }
 
-/// The candidate that a word was probably meant to be.
+/// Returns the candidate closest to a misspelt `word`, if any is close enough.
 pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
@@ -82,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn misspelt_settings_are_guessed() {
+    fn suggests_corrections_for_misspelt_settings() {
         let of_service = |name| meant("unit", "Service", name, &["Unit", "Install"]);
         for (name, expected) in [
             ("After", "After= belongs in the section [Unit]"),

@@ -1,13 +1,13 @@
-//! Lengths of time (systemd.time(7)).
+//! Time spans (systemd.time(7)).
 
-/// Units, as systemd spells them.
+/// The time units that systemd accepts.
 const UNITS: [&str; 31] = [
     "seconds", "second", "sec", "s", "minutes", "minute", "min", "months", "month", "M", "msec",
     "ms", "m", "hours", "hour", "hr", "h", "days", "day", "d", "weeks", "week", "w", "years",
     "year", "y", "usec", "us", "µs", "μs", "",
 ];
 
-/// Whether a text is a length of time such as `5min 20s`, or `infinity`.
+/// Whether `text` is a time span such as `5min 20s`, or `infinity`.
 pub(crate) fn is_span(text: &str) -> bool {
     let text = text.trim();
     if text == "infinity" {
@@ -46,9 +46,9 @@ pub(crate) fn is_span(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// As `systemd-analyze timespan` of systemd 257 has them.
+    /// The expected results are from `systemd-analyze timespan` (systemd 257).
     #[test]
-    fn spans_are_what_systemd_takes() {
+    fn span_parsing_matches_systemd() {
         for good in [
             "5",
             "5 seconds",

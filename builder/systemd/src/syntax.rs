@@ -1,31 +1,31 @@
 //! The syntax of unit files (systemd.syntax(7)).
 
-/// What a line is, after lines that a backslash continues were joined.
+/// The content of a logical line, after joining continuation lines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
     /// `[Section]`.
     Section(String),
     /// `Key=value`.
     Setting {
-        /// Without the blanks around it.
+        /// Trimmed.
         key: String,
-        /// Without the blanks around it.
+        /// Trimmed.
         value: String,
     },
-    /// Neither of the two: systemd ignores it.
+    /// Any other line, which systemd ignores.
     Neither(String),
 }
 
-/// A line of meaning; comments and empty lines have none.
+/// A logical line that is not blank or a comment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct UnitLine {
-    /// Where it begins, counted from 1.
+    /// One-based number of its first line.
     pub(crate) number: usize,
     pub(crate) meaning: Meaning,
 }
 
-/// The lines of a text. A backslash at the end of a line joins it to the next with a blank in
-/// its place, and comments between the two are left out.
+/// Splits text into logical lines. A trailing backslash is replaced by a space and joins the line
+/// to the next, skipping any comments in between.
 pub(crate) fn lines(text: &str) -> Vec<UnitLine> {
     let mut found = Vec::new();
     let mut pending: Option<(usize, String)> = None;
@@ -52,7 +52,7 @@ pub(crate) fn lines(text: &str) -> Vec<UnitLine> {
     found
 }
 
-/// Whether the text ends with a backslash that no other one escapes.
+/// Whether the text ends with an unescaped backslash.
 fn continues(text: &str) -> bool {
     let backslashes = text.bytes().rev().take_while(|byte| *byte == b'\\').count();
     backslashes % 2 == 1
@@ -86,8 +86,7 @@ struct UnitSetting {
     value: String,
 }
 
-/// The settings of a unit file, and of the drop-ins that are laid over it, in order. What
-/// systemd ignores is left out.
+/// The settings of a unit file and its drop-ins, in order. Lines that systemd ignores are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnitFile {
     settings: Vec<UnitSetting>,
@@ -101,7 +100,7 @@ impl UnitFile {
         file
     }
 
-    /// Lays the text of a drop-in over it.
+    /// Applies a drop-in.
     pub fn add(&mut self, text: &str) {
         let mut inside: Option<String> = None;
         for line in lines(text) {
@@ -119,13 +118,13 @@ impl UnitFile {
         }
     }
 
-    /// Whether a section sets anything.
+    /// Whether a section has any settings.
     #[must_use]
     pub fn has(&self, section: &str) -> bool {
         self.settings.iter().any(|one| one.section == section)
     }
 
-    /// The values of a key that is a list: those after the last empty one, which resets it.
+    /// Returns the values of a list setting. An empty assignment resets the list.
     #[must_use]
     pub fn values(&self, section: &str, key: &str) -> Vec<&str> {
         let all: Vec<&str> = self.assigned(section, key).collect();
@@ -134,14 +133,14 @@ impl UnitFile {
         all.into_iter().skip(from).collect()
     }
 
-    /// The words in the values of a key that is a list.
+    /// Returns the values of a list setting, split into words.
     #[must_use]
     pub fn words(&self, section: &str, key: &str) -> Vec<String> {
         let values = self.values(section, key);
         values.into_iter().flat_map(split_words).collect()
     }
 
-    /// Every value of a key, resets ignored.
+    /// Iterates over every value assigned to a key, without applying resets.
     pub(crate) fn assigned(&self, section: &str, key: &str) -> impl Iterator<Item = &str> {
         self.settings
             .iter()
@@ -149,14 +148,14 @@ impl UnitFile {
             .map(|one| one.value.as_str())
     }
 
-    /// The value of a key that has one: the last; `None` when that is empty.
+    /// Returns the last value of a single-valued setting, or `None` if it is unset or empty.
     #[must_use]
     pub fn value(&self, section: &str, key: &str) -> Option<&str> {
         let last = self.assigned(section, key).last();
         last.filter(|value| !value.is_empty())
     }
 
-    /// Whether a key is true; the last value counts (systemd.syntax(7)).
+    /// Whether the last value of a boolean setting is true (systemd.syntax(7)).
     #[must_use]
     pub fn is_true(&self, section: &str, key: &str) -> bool {
         self.value(section, key).is_some_and(|value| {
@@ -166,7 +165,7 @@ impl UnitFile {
     }
 }
 
-/// Words between blanks; quotes hold a word together.
+/// Splits text at whitespace, keeping quoted words together.
 pub(crate) fn split_words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -193,19 +192,19 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn lines_are_joined_and_comments_between_them_left_out() {
+    fn joins_continuation_lines_and_skips_comments_between_them() {
         let file = UnitFile::parse(
             "[Service]\nExecStart=/bin/a \\\n  # no part of it\n; nor this\n  b \\\n\n\
              Environment=x\\\\\nUser=u\n",
         );
         assert_eq!(file.values("Service", "ExecStart"), ["/bin/a  b"]);
-        // Two backslashes are one, and no continuation.
+        // An escaped backslash does not continue the line.
         assert_eq!(file.values("Service", "Environment"), ["x\\\\"]);
         assert_eq!(file.value("Service", "User"), Some("u"));
     }
 
     #[test]
-    fn an_empty_assignment_resets_a_list() {
+    fn empty_assignment_resets_a_list() {
         let file = UnitFile::parse(
             "[Install]\nWantedBy=a.target b.target\nWantedBy=\nWantedBy=c.target\n\
              WantedBy=\"d.target\" 'e.target'\n[Unit]\nWantedBy=x.target\n[Install]\nWantedBy=f.target\n",
@@ -218,14 +217,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_in_no_section_is_ignored() {
+    fn ignores_lines_outside_a_section() {
         let file = UnitFile::parse("WantedBy=a.target\n=x\n[Install\n[Install]\nno assignment\n");
         assert!(!file.has("Install"));
     }
 
     proptest! {
         #[test]
-        fn no_text_panics(text in "[\\[\\]a-c=\\\\#;\" \n]{0,60}") {
+        fn parsing_never_panics(text in "[\\[\\]a-c=\\\\#;\" \n]{0,60}") {
             let file = UnitFile::parse(&text);
             let _ = file.words("a", "b");
         }

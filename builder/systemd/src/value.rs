@@ -1,5 +1,5 @@
-//! Values of settings, as far as their form is known: a value of another form is ignored, or the
-//! unit is not loaded.
+//! Validates setting values whose format is known. systemd ignores an invalid value or refuses to
+//! load the unit.
 
 use crate::calendar::CalendarSpec;
 use crate::name::{NameParts, UnitName};
@@ -11,7 +11,7 @@ const FLAGS: [&str; 12] = [
     "yes", "no", "true", "false", "on", "off", "1", "0", "y", "n", "t", "f",
 ];
 
-/// The words that a setting may have; nothing where there are too many.
+/// Returns the allowed values of an enumerated format, or an empty list for any other format.
 fn words(form: &str) -> &'static [&'static str] {
     match form {
         "restart" => &[
@@ -64,14 +64,14 @@ fn words(form: &str) -> &'static [&'static str] {
     }
 }
 
-/// Why a value is not what the setting takes, and what to write instead.
+/// Validates a value and returns any problem with a suggested fix.
 pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, String)> {
-    // Nothing takes earlier values back; specifiers are known on the node only.
+    // An empty value resets the setting, and specifiers can only be resolved on the node.
     if value.is_empty() || (value.contains('%') && form != "percent" && form != "command") {
         return None;
     }
     let wrong = |expected: &str| Some((format!("{name}={value}"), format!("expected {expected}")));
-    // A comment after a value is a part of it.
+    // systemd treats a trailing comment as part of the value.
     if !matches!(form, "" | "command" | "environment")
         && let Some((before, _)) = value.split_once(" #")
     {
@@ -242,7 +242,7 @@ fn is_assignment(word: &str) -> bool {
     })
 }
 
-/// Whether it names a unit: with a type, or a path, which stands for its mount.
+/// Whether `word` refers to a unit, either by a name with a type suffix or by a mount path.
 fn is_unit(word: &str) -> bool {
     let kind = NameParts::of(word).map(|parts| parts.kind);
     word.starts_with('/')
@@ -254,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_the_form_of_their_setting() {
+    fn validates_values_against_their_format() {
         for (form, good, bad) in [
             ("restart", "on-failure", "allways"),
             ("restart", "no", "Always"),
@@ -291,9 +291,9 @@ mod tests {
         );
     }
 
-    /// An unchecked form would accept anything as a whole number.
+    /// A format without a check would silently accept invalid values.
     #[test]
-    fn every_form_of_the_table_is_checked() {
+    fn every_format_in_the_table_is_checked() {
         let table = include_str!("settings.txt").lines();
         let table = table.filter(|line| !line.starts_with(['#', '[']));
         let forms = table.flat_map(str::split_whitespace);

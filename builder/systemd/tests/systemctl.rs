@@ -1,5 +1,5 @@
-//! systemd's own programs as judges: `systemctl --root` makes the links, `systemd-analyze
-//! verify` reads the texts.
+//! Compares this crate with systemd's own tools: `systemctl --root` for links and
+//! `systemd-analyze verify` for unit files.
 #![allow(clippy::unwrap_used)]
 
 use imgbuild_systemd::{
@@ -13,7 +13,7 @@ type Units = BTreeMap<String, UnitEntry>;
 
 const VENDOR: &str = "usr/lib/systemd/system";
 
-/// Units with these names and texts; `-> x` is a link.
+/// Builds units from names and contents. A content of `-> x` creates a link to `x`.
 fn units(all: &[(&str, &str)]) -> Units {
     all.iter()
         .map(|(name, text)| {
@@ -41,7 +41,7 @@ fn write(root: &Path, units: &Units) {
     }
 }
 
-/// Every link below /etc/systemd/system.
+/// Collects every link under /etc/systemd/system.
 fn links_below(root: &Path, dir: &Path, found: &mut Vec<EnableLink>) {
     let Ok(entries) = fs_err::read_dir(dir) else {
         return;
@@ -68,7 +68,7 @@ fn links_below(root: &Path, dir: &Path, found: &mut Vec<EnableLink>) {
     }
 }
 
-/// What `systemctl enable` makes in a root with these units, or nothing when it fails.
+/// Returns the links that `systemctl enable` creates for these units, or `None` if it fails.
 fn systemctl(units: &Units, unit: &str) -> Option<Vec<EnableLink>> {
     let root = tempfile::tempdir().unwrap();
     write(root.path(), units);
@@ -88,7 +88,8 @@ fn systemctl(units: &Units, unit: &str) -> Option<Vec<EnableLink>> {
     (ran.status.success() && !found.is_empty()).then_some(found)
 }
 
-/// What both make of it: the number of links, or nothing.
+/// Asserts that this crate and systemctl agree, and returns the number of links, or `None` if both
+/// fail.
 fn both(all: &[(&str, &str)], unit: &str) -> Option<usize> {
     let units = units(all);
     let expected = systemctl(&units, unit);
@@ -103,14 +104,14 @@ fn both(all: &[(&str, &str)], unit: &str) -> Option<usize> {
 const SERVICE: &str = "[Service]\nExecStart=/bin/true\n";
 
 #[test]
-fn units_are_enabled_by_the_links_that_systemctl_makes() {
+fn enable_creates_the_same_links_as_systemctl() {
     let install = |text: &str| format!("{SERVICE}[Install]\n{text}\n");
     let made = |text: &str| both(&[("a.service", &install(text))], "a.service");
     for (text, links) in [
         ("WantedBy=multi-user.target", Some(1)),
         ("WantedBy=x.target y.target\nRequiredBy=z.target", Some(3)),
         ("Alias=b.service c.service\nWantedBy=x.target", Some(3)),
-        // Its own name among the aliases.
+        // An alias that equals the unit's own name.
         ("Alias=a.service\nWantedBy=x.target", Some(1)),
         ("WantedBy=x.target\nWantedBy=\nWantedBy=y.target", Some(1)),
         ("WantedBy=x.target \\\n# no.target\n  y.target", Some(2)),
@@ -120,13 +121,13 @@ fn units_are_enabled_by_the_links_that_systemctl_makes() {
     ] {
         assert_eq!(made(text), links, "{text}");
     }
-    // No section at all; no unit at all.
+    // A unit without an `[Install]` section, then a missing unit.
     assert_eq!(both(&[("a.service", SERVICE)], "a.service"), None);
     assert_eq!(both(&[], "a.service"), None);
 }
 
 #[test]
-fn templates_and_instances_as_systemctl_does() {
+fn templates_and_instances_match_systemctl() {
     let template = format!("{SERVICE}[Install]\nWantedBy=%i.target\nDefaultInstance=one\n");
     let all = [("b@.service", template.as_str())];
     assert_eq!(both(&all, "b@.service"), Some(1));
@@ -138,7 +139,7 @@ fn templates_and_instances_as_systemctl_does() {
 }
 
 #[test]
-fn further_units_and_drop_ins_as_systemctl_does() {
+fn also_units_and_drop_ins_match_systemctl() {
     let first = format!("{SERVICE}[Install]\nWantedBy=x.target\nAlso=a.socket c.service\n");
     let socket = "[Socket]\nListenStream=1\n[Install]\nWantedBy=sockets.target\nAlso=a.service\n";
     let all = [
@@ -153,7 +154,7 @@ fn further_units_and_drop_ins_as_systemctl_does() {
         (own, "[Install]\nWantedBy=y.target\n"),
     ];
     assert_eq!(both(&all, "a.service"), Some(1));
-    // By another name, what it leads to is enabled.
+    // Enabling an alias enables its target.
     let ssh = format!("{SERVICE}[Install]\nWantedBy=x.target\n");
     let all = [
         ("ssh.service", ssh.as_str()),
@@ -163,7 +164,7 @@ fn further_units_and_drop_ins_as_systemctl_does() {
 }
 
 #[test]
-fn masked_units_and_circles_are_refused_by_both() {
+fn masked_units_and_alias_cycles_are_rejected_like_systemctl() {
     let install = format!("{SERVICE}[Install]\nWantedBy=x.target\n");
     let all = [
         ("a.service", install.as_str()),
@@ -179,7 +180,7 @@ fn masked_units_and_circles_are_refused_by_both() {
     assert_eq!(why, "the aliases of the unit a.service form a cycle");
 }
 
-/// Whether systemd reads a service without ignoring anything, and what it says.
+/// Returns whether systemd loads a service without ignoring any line, along with its output.
 fn analyze(text: &str) -> (bool, String) {
     analyze_unit("a.service", text)
 }
@@ -199,7 +200,7 @@ fn analyze_unit(name: &str, text: &str) -> (bool, String) {
 }
 
 #[test]
-fn what_is_refused_systemd_would_have_ignored() {
+fn rejects_the_lines_that_systemd_ignores() {
     let name: UnitName = "a.service".parse().unwrap();
     let start = "ExecStart=/bin/true\n";
     for (text, good) in [
@@ -216,7 +217,7 @@ fn what_is_refused_systemd_would_have_ignored() {
             format!("[Service]\n{start}[Timer]\nOnCalendar=daily\n"),
             false,
         ),
-        // Line ends of Windows are taken.
+        // Windows line endings are accepted.
         (format!("[Service]\r\n{start}").replace('\n', "\r\n"), true),
     ] {
         assert_eq!(check(&name, &text, true).is_ok(), good, "{text}");
@@ -226,7 +227,7 @@ fn what_is_refused_systemd_would_have_ignored() {
 }
 
 #[test]
-fn services_are_refused_as_systemd_does() {
+fn service_load_errors_match_systemd() {
     let start = "ExecStart=/bin/true\n";
     for text in [
         start.to_owned(),
@@ -251,7 +252,7 @@ fn services_are_refused_as_systemd_does() {
 }
 
 #[test]
-fn settings_and_values_are_refused_as_systemd_does() {
+fn setting_validation_matches_systemd() {
     for (setting, good) in [
         ("Restart=always", true),
         ("Restart=allways", false),
@@ -305,7 +306,7 @@ fn settings_and_values_are_refused_as_systemd_does() {
 }
 
 #[test]
-fn other_units_are_refused_as_systemd_does() {
+fn other_unit_load_errors_match_systemd() {
     for (name, text) in [
         ("a.timer", "[Timer]\nOnCalendar=daily\nUnit=b.service\n"),
         ("a.timer", "[Timer]\nPersistent=true\nUnit=b.service\n"),
@@ -332,7 +333,7 @@ fn other_units_are_refused_as_systemd_does() {
 }
 
 #[test]
-fn calendars_are_read_as_systemd_does() {
+fn calendar_parsing_matches_systemd() {
     for line in include_str!("../src/calendar.txt").lines() {
         let (_, text) = line.split_once(' ').unwrap();
         let ran = Command::new("systemd-analyze")
@@ -349,7 +350,7 @@ fn calendars_are_read_as_systemd_does() {
 }
 
 #[test]
-fn mounts_are_named_as_systemd_does() {
+fn path_escaping_matches_systemd() {
     for path in ["/", "/srv/data", "/srv/my-disk", "/.a b", "/srv//x/"] {
         let ran = Command::new("systemd-escape")
             .args(["--path", path])
@@ -363,9 +364,9 @@ fn mounts_are_named_as_systemd_does() {
     }
 }
 
-/// The table has all that this machine's systemd knows; an older one knows less.
+/// The table must cover every setting of the installed systemd. Older versions have fewer.
 #[test]
-fn the_table_has_every_setting() {
+fn table_covers_every_systemd_setting() {
     let systemd = ["/usr/lib/systemd/systemd", "/lib/systemd/systemd"];
     let systemd = systemd.into_iter().find(|path| Path::new(path).exists());
     let ran = Command::new(systemd.expect("Debian's package systemd"))

@@ -1,4 +1,5 @@
-//! What holds files: squashfs, cpio, compressed streams, Debian packages, Go's and etcd's archives.
+//! Fuzz targets for archive formats: squashfs, cpio, compressed streams, Debian packages, and Go
+//! and etcd archives.
 
 use crate::outcome;
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 use std::io::{Cursor, Read, Write as _};
 use std::sync::LazyLock;
 
-/// A layer, which is read, written and read again.
+/// Reads a squashfs layer and checks that it round-trips.
 pub fn squashfs(data: &[u8]) {
     let read = layer::read(data);
     outcome::note(&read);
@@ -34,7 +35,7 @@ pub fn squashfs(data: &[u8]) {
     }
 }
 
-/// An initramfs, which is read, written and read again.
+/// Reads an initramfs and checks that it round-trips.
 pub fn cpio(data: &[u8]) {
     let read = initramfs::read_newc(data);
     outcome::note(&read);
@@ -47,11 +48,11 @@ pub fn cpio(data: &[u8]) {
     );
 }
 
-/// Bytes that are taken of what a stream decompresses to.
-const DECOMPRESSED: u64 = 8 << 20;
+/// Maximum number of decompressed bytes to read from a stream.
+const MAX_DECOMPRESSED: u64 = 8 << 20;
 
-/// A zstd or xz stream, decompressed at once and in pieces of as many bytes as the first byte
-/// says.
+/// Decompresses a zstd or xz stream in large reads and in small ones, and compares the results. The
+/// first input byte sets the small read size.
 pub fn compressed(data: &[u8]) {
     let Some((&piece, packed)) = data.split_first() else {
         return;
@@ -61,7 +62,7 @@ pub fn compressed(data: &[u8]) {
     };
     let decode = |piece: usize| -> Result<Vec<u8>, String> {
         let decoder = codec.decoder(packed).map_err(|error| error.to_string())?;
-        let mut decoder = decoder.take(DECOMPRESSED);
+        let mut decoder = decoder.take(MAX_DECOMPRESSED);
         let (mut all, mut buffer) = (Vec::new(), vec![0; piece]);
         loop {
             match decoder
@@ -81,12 +82,12 @@ pub fn compressed(data: &[u8]) {
     }
 }
 
-/// A whole `.deb`.
+/// Unpacks a complete `.deb`.
 pub fn deb(data: &[u8]) {
     unpack(data);
 }
 
-/// A tar as the data of an otherwise sound `.deb`.
+/// Unpacks an otherwise valid `.deb` with the input as its data tar.
 pub fn deb_data(data: &[u8]) {
     static HEAD: LazyLock<Vec<u8>> = LazyLock::new(|| {
         let control = b"Package: a\nVersion: 1\nArchitecture: all\n";
@@ -107,7 +108,7 @@ pub fn deb_data(data: &[u8]) {
     unpack(&deb);
 }
 
-/// A member of an `ar` archive (deb(5)).
+/// Encodes a member of an `ar` archive (deb(5)).
 #[must_use]
 pub fn ar_member(name: &str, bytes: &[u8]) -> Vec<u8> {
     let mut member = format!(
@@ -126,7 +127,7 @@ pub fn ar_member(name: &str, bytes: &[u8]) -> Vec<u8> {
     member
 }
 
-/// Unpacks all files; the store's form of the package is written and read again.
+/// Unpacks all files and checks that the package's stored form round-trips.
 fn unpack(deb: &[u8]) {
     let unpacked = package_format::unpack(deb, &|_| true);
     outcome::note(&unpacked);
@@ -139,7 +140,7 @@ fn unpack(deb: &[u8]) {
     assert_eq!(again, unpacked);
 }
 
-/// A package as the store keeps it.
+/// Decodes a package in its stored form and checks that it round-trips.
 pub fn package(data: &[u8]) {
     let decoded = UnpackedDeb::decode(&Bytes::copy_from_slice(data));
     outcome::note(&decoded);
@@ -150,12 +151,12 @@ pub fn package(data: &[u8]) {
     assert_eq!(again, decoded);
 }
 
-/// The zip archive of a Go module.
+/// Hashes the zip archive of a Go module.
 pub fn go_zip(data: &[u8]) {
     outcome::note(&H1::of_zip(Cursor::new(data)));
 }
 
-/// Upstream's archive of etcd, or its tar alone, which is then compressed first.
+/// Unpacks an upstream etcd archive. A plain tar is compressed first.
 pub fn etcd_archive(data: &[u8]) {
     let archive = if data.starts_with(&[0x1F, 0x8B]) {
         data.to_vec()

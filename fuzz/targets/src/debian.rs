@@ -1,4 +1,4 @@
-//! What Debian's archive publishes about its packages.
+//! Fuzz targets for Debian archive metadata.
 
 use crate::outcome;
 use imgbuild_base::{ByteSize, Digest, Epoch};
@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 use std::io::Read as _;
 use std::sync::LazyLock;
 
-/// Stanzas; each is read again by itself.
+/// Parses control stanzas and checks that each also parses on its own.
 pub fn control(data: &[u8]) {
     let text = deb822::text(data);
     outcome::note(&text);
@@ -22,13 +22,13 @@ pub fn control(data: &[u8]) {
         let again = Stanza::parse(stanza.as_str().as_bytes()).expect("a stanza that was read");
         assert_eq!(again, Stanza::from(stanza));
         for (name, value) in stanza.fields() {
-            // A name may stand there twice: the first counts.
+            // A field may appear twice, in which case the first wins.
             assert!(stanza.get(name).is_some() && value == value.trim());
         }
     }
 }
 
-/// The value of a `Depends`.
+/// Parses a `Depends` value and checks that it round-trips.
 pub fn relations(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else {
         return;
@@ -41,7 +41,7 @@ pub fn relations(data: &[u8]) {
     }
 }
 
-/// Versions, one a line: their order must be one.
+/// Parses one version per line and checks that their ordering is consistent.
 pub fn versions(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else {
         return;
@@ -64,12 +64,12 @@ pub fn versions(data: &[u8]) {
     }
 }
 
-/// A package's copyright file.
+/// Parses a package's copyright file.
 pub fn copyright(data: &[u8]) {
     outcome::note(&licences(data).ok_or("no machine-readable file"));
 }
 
-/// A signed `InRelease`, checked with the one of Debian's keys that is quick to check.
+/// Verifies a signed `InRelease` against the Debian key that is fastest to verify.
 pub fn inrelease(data: &[u8]) {
     static KEYS: LazyLock<Keyring> = LazyLock::new(|| {
         let key = include_bytes!("../../seeds/keyring/trixie-stable");
@@ -88,7 +88,7 @@ pub fn keyring(data: &[u8]) {
     }
 }
 
-/// A package index: as it is if it is xz, else compressed first.
+/// Parses a package index. Input that is not xz is compressed first.
 pub fn index(data: &[u8]) {
     let compressed = if data.starts_with(b"\xFD7zXZ\0") {
         data.to_vec()

@@ -1,4 +1,4 @@
-//! Partition tables, FAT volumes, whole disks, block maps, boot files.
+//! Fuzz targets for partition tables, FAT volumes, whole disks, block maps and boot files.
 
 use crate::outcome;
 use crate::sparse::{SECTOR, SparseDisk};
@@ -17,8 +17,8 @@ use imgbuild_pki::program_signer;
 use std::collections::BTreeMap;
 use std::io::Read as _;
 
-/// A [`SparseDisk`]: its partitions, and the table written and read again. The checksums of a
-/// GPT are made right first, since no mutation would.
+/// Reads the partition table of a [`SparseDisk`] and checks that it round-trips. GPT checksums are
+/// fixed up first, since mutation would never get them right.
 pub fn partitions(data: &[u8]) {
     let mut disk = SparseDisk::decode(data);
     outcome::note(&Partitions::read(&disk));
@@ -35,7 +35,7 @@ pub fn partitions(data: &[u8]) {
         Partitions::Mbr(table) => table.extents(size).map_err(|error| error.to_string()),
         Partitions::Gpt(table) => table.extents(size).map_err(|error| error.to_string()),
     };
-    // A GPT that was written for a smaller disk does not have to fit this one's size.
+    // A GPT written for a smaller disk may not fit this disk's size.
     let Ok(extents) = extents else { return };
     let written = DiskImage::new(size, extents).expect("a table lies within its disk");
     assert_eq!(
@@ -44,7 +44,7 @@ pub fn partitions(data: &[u8]) {
     );
 }
 
-/// Computes the checksums of both copies of a GPT (UEFI 2.10, section 5.3.2).
+/// Recomputes the checksums of both GPT copies (UEFI 2.10, section 5.3.2).
 fn seal_gpt(disk: &mut SparseDisk) {
     const HEADER: usize = 92;
     for at in [1, disk.sectors().saturating_sub(1)] {
@@ -65,10 +65,10 @@ fn seal_gpt(disk: &mut SparseDisk) {
     }
 }
 
-/// Bytes of files that are read from a volume; a small volume can claim gigabytes of zeros.
-const CONTENT: u64 = 8 << 20;
+/// Maximum number of file bytes to read from a volume. A small volume can claim gigabytes of zeros.
+const MAX_CONTENT: u64 = 8 << 20;
 
-/// A [`SparseDisk`] that is a volume: its files, laid out and listed again.
+/// Lists a [`SparseDisk`] as a FAT volume and checks that its files round-trip.
 pub fn fat(data: &[u8]) {
     let volume = SparseDisk::decode(data);
     let listing = fat::list(&volume);
@@ -76,7 +76,7 @@ pub fn fat(data: &[u8]) {
     let Ok(listing) = listing else { return };
     let info = fat::info(&volume).expect("a volume that can be listed");
     let mut tree = Tree::new();
-    let mut left = CONTENT;
+    let mut left = MAX_CONTENT;
     for (path, entry) in &listing {
         match &entry.kind {
             ListedKind::Directory => tree.put_dir(path.clone(), Meta::root(0o755, entry.mtime)),
@@ -92,7 +92,8 @@ pub fn fat(data: &[u8]) {
             }
         }
     }
-    // Not every tree fits a volume of this size, and names may need what this writer lacks.
+    // The tree may not fit a volume of this size, or may have names that the writer does not
+    // support.
     let options = fat::VolumeOptions {
         volume_id: 1,
         label: "FUZZ".parse::<Label>().expect("a label"),
@@ -116,7 +117,8 @@ pub fn fat(data: &[u8]) {
     assert_eq!(sizes(&again), sizes(&listing), "of {info:?}");
 }
 
-/// A [`SparseDisk`] as `imgbuild inspect` reads it: table, boot volume, layers, certificates.
+/// Inspects a [`SparseDisk`] as `imgbuild inspect` does: partition table, boot volume, layers and
+/// certificates.
 pub fn disk(data: &[u8]) {
     let disk = SparseDisk::decode(data);
     let size = disk.size();
@@ -127,7 +129,7 @@ pub fn disk(data: &[u8]) {
     }
 }
 
-/// The text of a block map, a NUL, and the disk that it is for.
+/// Checks a block map against a disk. The input is the map, a NUL and the disk.
 pub fn bmap(data: &[u8]) {
     let (text, content) = crate::texts::split(data, 0);
     let size = ByteSize::bytes(content.len() as u64);
@@ -140,12 +142,13 @@ pub fn bmap(data: &[u8]) {
     }
 }
 
-/// The core of GRUB for a PC's BIOS.
+/// Inspects a GRUB core image for BIOS boot.
 pub fn grub(data: &[u8]) {
     outcome::note(&loader::inspect(data));
 }
 
-/// What Secure Boot signs: an EFI program, a layer with its hash tree, the lists of a variable.
+/// Parses the Secure Boot formats: an EFI binary, a layer with its hash tree, and a variable's
+/// signature lists.
 pub fn signed(data: &[u8]) {
     let program = EfiProgram::parse(data);
     outcome::note(&program);

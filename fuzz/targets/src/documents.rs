@@ -1,4 +1,4 @@
-//! The documents of a release, and locks.
+//! Fuzz targets for release documents and locks.
 
 use crate::outcome;
 use imgbuild_attest::provenance::Statement;
@@ -9,7 +9,7 @@ use serde::Serialize;
 use std::fmt::{Debug, Display};
 use std::str::from_utf8;
 
-/// Reads a JSON document, writes it, and reads that again: it must say the same.
+/// Parses a JSON document and checks that it round-trips.
 fn read_twice<T: Serialize + Debug, E: Display + Debug>(
     data: &[u8],
     read: impl Fn(&[u8]) -> Result<T, E>,
@@ -31,17 +31,17 @@ pub fn manifest(data: &[u8]) {
     }
 }
 
-/// A provenance statement (in-toto, SLSA).
+/// Parses a provenance statement (in-toto, SLSA).
 pub fn provenance(data: &[u8]) {
     read_twice(data, Statement::read);
 }
 
-/// A bill of materials (CycloneDX).
+/// Parses an SBOM (CycloneDX).
 pub fn sbom(data: &[u8]) {
     read_twice(data, Bom::read);
 }
 
-/// An envelope (DSSE), opened without and with a key.
+/// Opens a DSSE envelope with and without a key.
 pub fn dsse(data: &[u8]) {
     let opened = Envelope::open(data, None);
     outcome::note(&opened);
@@ -54,7 +54,7 @@ pub fn dsse(data: &[u8]) {
     assert_eq!(again, payload);
 }
 
-/// A `SHA256SUMS`.
+/// Parses a `SHA256SUMS` file.
 pub fn sums(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     crate::texts::written_and_read::<Sums>(text);

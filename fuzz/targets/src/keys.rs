@@ -1,4 +1,4 @@
-//! Certificates, keys and secrets.
+//! Fuzz targets for certificates, keys and secrets.
 
 use crate::outcome;
 use crate::texts::split;
@@ -7,15 +7,15 @@ use imgbuild_base::Epoch;
 use imgbuild_pki::{Authority, Certificate, ClusterSecret};
 use std::str::from_utf8;
 
-/// A secret key of minisign without a passphrase, known to everybody: it signs the seeds.
+/// A publicly known, unencrypted minisign secret key that signs the seeds.
 pub const SECRET_KEY: &str = "untrusted comment: the key of fuzz/seeds\n\
     RWQAAEIyAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAQIDBAUGBwgHBwcHBwcHBwcH\
     BwcHBwcHBwcHBwcHBwcHBwcHBwcHB+pKbGPinFIKvvVQexMuxfmVR3auvr57kkIe6mkURtIsAAAAAAAAAAAAAAAAAAAAAAAA\
     AAAAAAAAAAAAAAAAAAA=\n";
-/// The public key that belongs to it.
+/// The matching public key.
 pub const PUBLIC_KEY: &str = "RWQBAgMEBQYHCOpKbGPinFIKvvVQexMuxfmVR3auvr57kkIe6mkURtIs";
 
-/// PEM certificates; each is read again from its own text.
+/// Parses PEM certificates and checks that each round-trips.
 pub fn certificates(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     outcome::note(&Certificate::parse(text));
@@ -28,7 +28,7 @@ pub fn certificates(data: &[u8]) {
     }
 }
 
-/// An authority of the user's: certificate, a NUL, key.
+/// Loads a user-supplied CA. The input is the certificate, a NUL and the key.
 pub fn authority(data: &[u8]) {
     let (certificate, key) = split(data, 0);
     let (Ok(certificate), Ok(key)) = (from_utf8(certificate), from_utf8(key)) else {
@@ -38,7 +38,7 @@ pub fn authority(data: &[u8]) {
     outcome::note(&Authority::bring(certificate, key, now));
 }
 
-/// The file of a cluster's secret.
+/// Parses a cluster secret file and checks that it round-trips.
 pub fn secret(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     let secret = ClusterSecret::parse(text);
@@ -50,7 +50,8 @@ pub fn secret(data: &[u8]) {
     }
 }
 
-/// A signature, a NUL, and a public or secret key: what each says, and whether it signs.
+/// Parses minisign keys and signatures, and exercises signing and verification. The input is a
+/// signature, a NUL and a public or secret key.
 pub fn minisign(data: &[u8]) {
     const CONTENT: &[u8] = b"content";
     let (signature, key) = split(data, 0);

@@ -1,13 +1,13 @@
-//! What is fuzzed: one function for every reader of bytes that come from outside.
+//! Fuzz targets, one for every parser of untrusted input.
 //!
-//! Each function takes any bytes, gives them to a reader, and panics when the reader breaks a
-//! promise. Not panicking is the least of them: where a format has a writer, what was read is
-//! written and read again, and must be the same. [`memory`] adds one promise to all of them: no
-//! more than 512 MiB are allocated. libFuzzer measures the time of each run.
+//! Each target passes arbitrary bytes to a parser and panics if an invariant is violated. At a
+//! minimum, the parser must not panic. If the format has a writer, the parsed value must also
+//! round-trip. [`memory`] limits every target to 512 MiB of allocations, and libFuzzer times each
+//! run.
 //!
-//! [`TARGETS`] is the list of them, by topic: [`disks`], [`archives`], [`debian`], [`programs`],
-//! [`keys`], [`documents`], [`scripts`], [`texts`]. [`outcome`] tells libFuzzer how a reader answered, so that
-//! inputs with different answers are kept apart even where the code is not instrumented.
+//! [`TARGETS`] lists them by topic: [`disks`], [`archives`], [`debian`], [`programs`], [`keys`],
+//! [`documents`], [`scripts`], [`texts`]. [`outcome`] reports each parser's result to libFuzzer, so
+//! that it can distinguish inputs with different outcomes even in uninstrumented code.
 
 pub mod archives;
 pub mod debian;
@@ -21,14 +21,14 @@ pub mod scripts;
 pub mod sparse;
 pub mod texts;
 
-/// A function that is fuzzed.
+/// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
-    /// Its name, also that of its seeds' directory and of its `cargo fuzz` target.
+    /// Also the name of its seed directory and its `cargo fuzz` target.
     pub name: &'static str,
-    /// Bytes in the longest input worth trying.
+    /// Maximum useful input length, in bytes.
     pub max_len: usize,
-    /// Takes any bytes; panics when a promise is broken.
+    /// Accepts arbitrary bytes and panics if an invariant is violated.
     pub run: fn(&[u8]),
 }
 
@@ -92,7 +92,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn every_target_has_a_program_for_cargo_fuzz() {
+    fn every_target_has_a_cargo_fuzz_binary() {
         let names: BTreeSet<_> = TARGETS
             .iter()
             .map(|target| target.name.to_owned())

@@ -1,16 +1,16 @@
-//! How much memory a reader may take.
+//! The memory limit for fuzz targets.
 
 use cap::Cap;
 use std::alloc::System;
 
-/// Bytes that may be allocated at one time; what asks for more gets none, and the run ends as a
-/// crash.
+/// Maximum number of bytes allocated at once. Exceeding it makes the allocation fail, which counts
+/// as a crash.
 pub const LIMIT: usize = 512 << 20;
 
 #[global_allocator]
 static ALLOCATOR: Cap<System> = Cap::new(System, LIMIT);
 
-/// Bytes allocated at this moment.
+/// Returns the number of bytes currently allocated.
 #[must_use]
 pub fn allocated() -> usize {
     ALLOCATOR.allocated()

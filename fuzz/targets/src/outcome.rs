@@ -1,9 +1,9 @@
-//! Telling libFuzzer how a reader answered.
+//! Reports parser outcomes to libFuzzer.
 //!
-//! libFuzzer keeps an input that reaches something new. What that is, instrumented code counts by
-//! itself; beside that, libFuzzer looks at a section of "extra counters" which the program may
-//! count in as it likes. Every kind of answer has a counter there: so even without
-//! instrumentation, inputs that are refused for different reasons are kept and built upon.
+//! libFuzzer keeps inputs that reach new coverage. Besides the counters in instrumented code, it
+//! reads a section of "extra counters" that the program may use freely. Each kind of outcome gets a
+//! counter there, so inputs that are rejected for different reasons are kept and mutated even
+//! without instrumentation.
 
 #![allow(unsafe_code)] // A named section needs it; the counters in it are plain atomics.
 
@@ -13,12 +13,12 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 const COUNTERS: usize = 4096;
 
-// The name is libFuzzer's (FuzzerExtraCounters.cpp).
+// The section name is defined by libFuzzer (FuzzerExtraCounters.cpp).
 #[used]
 #[unsafe(link_section = "__libfuzzer_extra_counters")]
 static ANSWERS: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 
-/// Notes the answer: success, or the error's text without what it quotes from the input.
+/// Records an outcome: success, or the error message without any quoted input.
 pub fn note<T>(answer: &Result<T, impl Display>) {
     match answer {
         Ok(_) => count(""),
@@ -26,7 +26,8 @@ pub fn note<T>(answer: &Result<T, impl Display>) {
     }
 }
 
-/// The letters of an error's text outside quotes: numbers and quotations make no kind of error.
+/// Reduces an error message to its unquoted letters, so that numbers and quoted input do not create
+/// new kinds.
 fn kind(text: &str) -> String {
     let outside_quotes = text.split('"').step_by(2);
     outside_quotes
@@ -49,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_quoted_makes_no_kind() {
+    fn quoted_text_and_numbers_do_not_affect_the_kind() {
         assert_eq!(
             kind("line 7: \"a\" is not a name"),
             kind("line 12: \"b\" is not a name")

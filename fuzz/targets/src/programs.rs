@@ -1,4 +1,4 @@
-//! Programs and kernel modules.
+//! Fuzz targets for executables and kernel modules.
 
 use crate::outcome;
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use imgbuild_golang::BuildInfo;
 use imgbuild_system::check;
 use imgbuild_system::kmod::{KernelModule, index};
 
-/// A program: for which machine it is, and which libraries it needs.
+/// Reads an ELF binary's architecture and required libraries.
 pub fn elf(data: &[u8]) {
     outcome::note(&imgbuild_etcd::elf::inspect(data));
     let mut tree = Tree::new();
@@ -27,7 +27,7 @@ fn path(text: &str) -> TreePath {
     text.parse().expect("a path")
 }
 
-/// A Go program: how it says it was built.
+/// Reads a Go binary's build information.
 pub fn build_info(data: &[u8]) {
     let info = BuildInfo::of(data);
     outcome::note(&info);
@@ -36,7 +36,7 @@ pub fn build_info(data: &[u8]) {
     }
 }
 
-/// A kernel module, compressed or not.
+/// Reads a kernel module, which may be compressed.
 pub fn kernel_module(data: &[u8]) {
     let file = match data {
         [0xFD, b'7', b'z', ..] => "kernel/a-b.ko.xz",
@@ -52,7 +52,7 @@ pub fn kernel_module(data: &[u8]) {
     }
 }
 
-/// A binary index of kernel modules, which is read, written and read again.
+/// Reads a binary kernel module index and checks that it round-trips.
 pub fn module_index(data: &[u8]) {
     let Some(mut entries) = index::read(data) else {
         return;
@@ -61,7 +61,7 @@ pub fn module_index(data: &[u8]) {
     for values in entries.values_mut() {
         values.sort();
     }
-    // What is not ASCII is read but not written.
+    // Non-ASCII content can be read but not written.
     if let Ok(written) = index::write(&entries) {
         // Keys without values are not written.
         entries.retain(|_, values| !values.is_empty());

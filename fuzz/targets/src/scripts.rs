@@ -1,4 +1,4 @@
-//! Maintainer scripts, which come with packages of strangers.
+//! Fuzz target for maintainer scripts, which come from untrusted packages.
 
 use crate::outcome;
 use bytes::Bytes;
@@ -9,14 +9,14 @@ use imgbuild_scripts::{
 };
 use std::sync::LazyLock;
 
-/// What a script may use here: enough for a long one, and over in a moment.
+/// Limits that allow a long script but still keep each run short.
 const LIMITS: ScriptLimits = ScriptLimits {
     steps: 20_000,
     bytes: 4 << 20,
     depth: 60,
 };
 
-/// A script over a small tree: it ends, and comes to the same when it is interpreted again.
+/// Interprets a script on a small tree, and checks that it terminates and is deterministic.
 pub fn script(data: &[u8]) {
     let (ended, tree) = interpret(data);
     outcome::note(&ended);

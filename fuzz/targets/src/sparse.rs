@@ -1,20 +1,20 @@
-//! Whole disks as short inputs.
+//! A compact encoding of whole disks as fuzz inputs.
 //!
-//! The smallest disk imgbuild reads has 33 MiB, nearly all of it zeros. As an input it is its
-//! number of sectors (32 bits, little endian), then records: the number of a sector (the same)
-//! and its 512 bytes. A last record that is cut off is filled up with zeros. What no record has
-//! is zero.
+//! The smallest disk that imgbuild reads is 33 MiB, nearly all zeros. An input starts with the
+//! sector count (32 bits, little-endian), followed by records of a sector number in the same format
+//! and that sector's 512 bytes. A truncated last record is padded with zeros, and sectors without a
+//! record are zero.
 
 use imgbuild_base::ByteSize;
 use imgbuild_formats::source::Source;
 use std::collections::BTreeMap;
 use std::io;
 
-/// Bytes in a sector.
+/// Sector size in bytes.
 pub const SECTOR: usize = 512;
 const NUMBER: usize = 4;
 
-/// A disk of which only the sectors that are not zero are there.
+/// A disk that stores only its nonzero sectors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SparseDisk {
     sectors: u32,
@@ -22,7 +22,7 @@ pub struct SparseDisk {
 }
 
 impl SparseDisk {
-    /// Reads an input. Sectors behind the disk's end are dropped.
+    /// Decodes an input, dropping sectors past the end of the disk.
     #[must_use]
     pub fn decode(input: &[u8]) -> Self {
         let (sectors, records) = number(input);
@@ -38,10 +38,10 @@ impl SparseDisk {
         Self { sectors, written }
     }
 
-    /// The input for a disk.
+    /// Encodes a disk as a fuzz input.
     ///
     /// # Errors
-    /// What reading the disk gives, or that it has more than 2³² sectors.
+    /// Fails if the disk cannot be read or has more than 2³² sectors.
     pub fn encode(disk: &(impl Source + ?Sized)) -> io::Result<Vec<u8>> {
         let sectors = disk.size().get() / SECTOR as u64;
         let sectors = u32::try_from(sectors).map_err(io::Error::other)?;
@@ -56,19 +56,19 @@ impl SparseDisk {
         Ok(input)
     }
 
-    /// How many sectors it has.
+    /// Returns the number of sectors.
     #[must_use]
     pub const fn sectors(&self) -> u32 {
         self.sectors
     }
 
-    /// A sector that is not zero.
+    /// Returns a sector if it is stored.
     pub fn sector_mut(&mut self, at: u32) -> Option<&mut [u8; SECTOR]> {
         self.written.get_mut(&at)
     }
 }
 
-/// The number that `bytes` begin with, and what follows it.
+/// Splits a little-endian `u32` off the start of `bytes`.
 fn number(bytes: &[u8]) -> (u32, &[u8]) {
     match bytes.split_first_chunk::<NUMBER>() {
         Some((number, rest)) => (u32::from_le_bytes(*number), rest),
@@ -94,7 +94,7 @@ impl Source for SparseDisk {
             let Some(room) = (at + buffer.len() as u64).checked_sub(start) else {
                 break;
             };
-            // Which bytes of the sector go where in the buffer: one of the two begins at 0.
+            // Offsets into the sector and into the buffer. One of the two is always 0.
             let skipped = usize::try_from(at.saturating_sub(start)).unwrap_or(SECTOR);
             let place = usize::try_from(start.saturating_sub(at)).unwrap_or(usize::MAX);
             let room = usize::try_from(room).unwrap_or(usize::MAX).min(SECTOR);
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_disk_comes_back() {
+    fn disk_round_trips() {
         let mut disk = vec![0; 8 * SECTOR];
         disk[3 * SECTOR - 2..3 * SECTOR + 2].copy_from_slice(b"abcd");
         disk[7 * SECTOR + 511] = 1;

@@ -1,4 +1,4 @@
-//! What people write: recipes, units, names, addresses.
+//! Fuzz targets for hand-written text: recipes, units, names and URLs.
 
 use crate::outcome;
 use imgbuild_base::{Arch, ByteSize, ClusterName, Digest, Epoch, HostName, NodeName, TreePath};
@@ -13,7 +13,7 @@ use std::fmt::{Debug, Display};
 use std::path::{Component, Path};
 use std::str::{FromStr, from_utf8};
 
-/// What lies before and behind the first `mark`; all of it before, when there is none.
+/// Splits `data` at the first `mark`. If there is none, the second half is empty.
 #[must_use]
 pub fn split(data: &[u8], mark: u8) -> (&[u8], &[u8]) {
     match data.iter().position(|byte| *byte == mark) {
@@ -22,7 +22,7 @@ pub fn split(data: &[u8], mark: u8) -> (&[u8], &[u8]) {
     }
 }
 
-/// Reads a text; what was read is written, and must read the same.
+/// Parses `text` and checks that the value round-trips through `Display`.
 pub fn written_and_read<T>(text: &str)
 where
     T: FromStr<Err: Display + Debug> + Display + PartialEq + Debug,
@@ -35,7 +35,7 @@ where
     }
 }
 
-/// A recipe. All its mistakes are shown, too.
+/// Loads a recipe and renders all of its errors.
 pub fn recipe(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     match load(text, "fuzz.toml") {
@@ -53,7 +53,7 @@ pub fn recipe(data: &[u8]) {
     }
 }
 
-/// A unit of systemd, whole and as a drop-in.
+/// Checks a systemd unit, both as a complete unit and as a drop-in.
 pub fn unit(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     let name = "a.service".parse().expect("a unit's name");
@@ -64,13 +64,14 @@ pub fn unit(data: &[u8]) {
     }
 }
 
-/// A `go.sum`.
+/// Parses a `go.sum` file.
 pub fn go_sum(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     written_and_read::<GoSum>(text);
 }
 
-/// A place to fetch from, a newline, and a path below it: what is joined stays below.
+/// Joins a fetch location and a relative path, separated by a newline, and checks that the result
+/// stays under the location.
 pub fn locations(data: &[u8]) {
     let (base, path) = split(data, b'\n');
     let (Ok(base), Ok(path)) = (from_utf8(base), from_utf8(path)) else {
@@ -92,7 +93,7 @@ pub fn locations(data: &[u8]) {
             assert_eq!(joined, base.join(Path::new(path)));
         }
         (None, None) => {
-            // A query stays behind the path.
+            // Ignore the query, which stays after the path.
             let path = |place: &Location| {
                 let text = place.to_string();
                 text.split('?').next().unwrap_or_default().to_owned()
@@ -111,7 +112,7 @@ pub fn locations(data: &[u8]) {
     }
 }
 
-/// Any name or small value that is written as text.
+/// Parses the input as every kind of name and small textual value.
 pub fn names(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
     written_and_read::<Arch>(text);
@@ -125,7 +126,7 @@ pub fn names(data: &[u8]) {
     written_and_read::<NodeName>(text);
     written_and_read::<ImageReference>(text);
     written_and_read::<TreePath>(text);
-    // Written rounded, for people.
+    // Sizes are rounded for display, so they do not round-trip.
     outcome::note(&text.parse::<ByteSize>());
     if let Ok(seconds) = text.parse::<u64>() {
         outcome::note(&Epoch::try_from(seconds));

@@ -1,5 +1,5 @@
-//! The book below docs/: whoever opens it finds every page, and every link leads somewhere. What it
-//! quotes is there.
+//! Checks the book in docs/: every page is reachable, every link resolves, and quoted text exists
+//! in the source.
 
 use super::committed;
 use crate::support::{must, repository};
@@ -10,7 +10,7 @@ use std::process::Command;
 const SUMMARY: &str = "docs/SUMMARY.md";
 const OVERVIEW: &str = "docs/README.md";
 
-/// The pages of the book, without its table of contents.
+/// Returns the pages of the book, excluding the table of contents.
 fn pages() -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
     for dir in ["docs", "docs/contributing"] {
@@ -25,14 +25,14 @@ fn pages() -> BTreeSet<PathBuf> {
     files
 }
 
-/// What a document's links name, as written, but for other sites.
+/// Returns a document's link targets as written, excluding external URLs.
 fn targets(text: &str) -> impl Iterator<Item = &str> {
     let links = text.split("](").skip(1);
     let links = links.filter_map(|it| it.split(')').next());
     links.filter(|target| !target.contains("://"))
 }
 
-/// A path without `..`, as a link in `from` means it.
+/// Resolves a link in `from` to a path without `..` components.
 fn resolved(from: &Path, path: &str) -> PathBuf {
     let mut to = from.parent().unwrap().to_owned();
     for part in Path::new(path).components() {
@@ -44,7 +44,7 @@ fn resolved(from: &Path, path: &str) -> PathBuf {
     to
 }
 
-/// The pages that a document links to, each as often as it does.
+/// Returns the pages that a document links to, including duplicates.
 fn linked(document: &str) -> Vec<PathBuf> {
     let text = committed(document);
     let files = targets(&text).map(|target| target.split('#').next().unwrap());
@@ -55,7 +55,7 @@ fn linked(document: &str) -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_table_of_contents_has_every_page_once() {
+fn table_of_contents_lists_every_page_once() {
     let mut times: BTreeMap<PathBuf, usize> = BTreeMap::new();
     for page in linked(SUMMARY) {
         *times.entry(page).or_default() += 1;
@@ -66,9 +66,9 @@ fn the_table_of_contents_has_every_page_once() {
     assert!(times.is_empty(), "{SUMMARY} repeats {times:?}");
 }
 
-/// On a forge, the overview is what one sees of docs/.
+/// A forge shows the overview as the landing page of docs/.
 #[test]
-fn the_overview_leads_to_every_page() {
+fn overview_links_to_every_page() {
     let mut missing = pages();
     missing.remove(Path::new(OVERVIEW));
     for page in linked(OVERVIEW) {
@@ -77,7 +77,7 @@ fn the_overview_leads_to_every_page() {
     assert!(missing.is_empty(), "{OVERVIEW} lacks links to {missing:?}");
 }
 
-/// The fragments that lead to a document's headings, as GitHub and mdBook form them.
+/// Returns the anchors that GitHub and mdBook generate for a document's headings.
 fn fragments(text: &str) -> BTreeSet<String> {
     let mut in_block = false;
     let mut found = BTreeSet::new();
@@ -99,7 +99,7 @@ fn fragments(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn links_lead_to_files_and_headings() {
+fn links_resolve_to_files_and_headings() {
     let mut followed = 0;
     let others = ["README.md", "CHANGELOG.md", SUMMARY].map(PathBuf::from);
     for from in pages().into_iter().chain(others) {
@@ -132,9 +132,10 @@ fn links_lead_to_files_and_headings() {
     assert!(followed > 100, "only {followed} links found");
 }
 
-/// The head of Cargo.toml has the order of the crates, which the crate `architecture` checks.
+/// The comment at the top of Cargo.toml defines the crate order, which the `architecture` crate
+/// enforces.
 #[test]
-fn the_drawing_of_crates_is_that_of_the_manifest() {
+fn crate_diagram_matches_the_manifest() {
     let manifest = committed("Cargo.toml");
     let head = manifest
         .lines()
@@ -153,7 +154,7 @@ fn the_drawing_of_crates_is_that_of_the_manifest() {
     assert_eq!(drawn, order);
 }
 
-/// Every source in Rust and every file for nodes, with texts that go on over lines put together.
+/// Concatenates all Rust sources and node files, joining continuation lines.
 fn sources() -> String {
     let mut all = String::new();
     let mut dirs = ["builder", "overlays"]
@@ -175,7 +176,7 @@ fn sources() -> String {
 }
 
 #[test]
-fn troubles_have_the_words_of_the_program() {
+fn troubleshooting_page_quotes_real_messages() {
     let sources = sources();
     let page = committed("docs/troubleshooting.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| "));
@@ -195,7 +196,7 @@ fn troubles_have_the_words_of_the_program() {
 }
 
 #[test]
-fn the_recording_is_drawn_and_names_no_machine() {
+fn recording_is_up_to_date_and_has_no_host_details() {
     let cast = "docs/recording/tour.cast";
     let mut draw = Command::new("packaging/record");
     let drawn = must(draw.current_dir(repository()).args(["--draw", cast]));

@@ -1,5 +1,5 @@
-//! The machines that `imgbuild run` imitates are described and tried: each is in the documents' table, and in
-//! one of the tests that boot.
+//! Checks that every machine profile of `imgbuild run` is listed in the docs and covered by a boot
+//! test.
 
 use super::committed;
 use imgbuild_lab::profile::PROFILES;
@@ -11,7 +11,7 @@ const TESTS: [&str; 2] = [
 ];
 
 #[test]
-fn every_machine_is_in_the_documents() {
+fn every_machine_is_documented() {
     let page = committed(PAGE);
     let rows = page
         .lines()
@@ -38,7 +38,7 @@ fn every_machine_boots_in_a_test() {
 }
 
 #[test]
-fn vendors_commands_use_only_files_that_their_page_builds() {
+fn vendor_commands_only_use_files_built_on_the_same_page() {
     for path in ["docs/hypervisors.md", "docs/clouds.md"] {
         let page = committed(path);
         let built: Vec<&str> = page

@@ -1,5 +1,5 @@
-//! Nodes without their own clock, in a network without time servers: each starts at the time of its
-//! certificates, however long ago that is.
+//! Nodes without a hardware clock or time server. Each one starts at the issue time of its
+//! certificates, however old they are.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::vm::boot_slots;
@@ -10,7 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
 #[test]
-fn an_authority_is_exchanged_while_clocks_say_1970_and_2099() {
+fn rotates_the_ca_with_clocks_at_1970_and_2099() {
     let _turn = boot_slots::cluster(3);
     let (dir, work) = (scratch(), scratch());
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
@@ -21,7 +21,7 @@ fn an_authority_is_exchanged_while_clocks_say_1970_and_2099() {
         operate.arg("--out").arg(&out);
         operate
     };
-    // The certificates are half a year old.
+    // Backdate the certificates by about half a year.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let then = now.as_secs() - 200 * 86_400;
     let lock = recipe.with_extension("lock");
@@ -34,7 +34,7 @@ fn an_authority_is_exchanged_while_clocks_say_1970_and_2099() {
         cluster.wait_healthy(healthy, 900);
         cluster
     };
-    // It ends with another code than 0 where something is to be done.
+    // Ignore the exit code, which is non-zero when the cluster needs attention.
     let status = || {
         let said = run(&mut operate("status", &["--json"])).stdout;
         String::from_utf8(said).unwrap()
@@ -48,8 +48,8 @@ fn an_authority_is_exchanged_while_clocks_say_1970_and_2099() {
     assert_says(&error, &["etcd-2 cannot be reached"]);
     cluster.quit();
 
-    // All lose power in the midst of it. The one that was off has none of the new certificates, and believes
-    // that theirs begin half a year later.
+    // All nodes lose power mid-rotation. The node that was off has none of the new certificates,
+    // and by its clock the others' only become valid in half a year.
     let mut cluster = start("2099-12-31T00:00:00", &NODES[..2]);
     let late = "days behind, so it considers the other members' certificates not yet valid";
     assert_says(&status(), &["the clock of etcd-2", late]);

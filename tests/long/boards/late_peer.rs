@@ -1,5 +1,5 @@
-//! `pi-2node` (armhf): a node that waits long for the only peer it has. Most of that time it leaves
-//! the processors to others.
+//! `pi-2node` (armhf): a node that waits a long time for its only peer. The test uses little CPU
+//! for most of that time.
 
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -22,10 +22,10 @@ const CONTROLLERS: Walkthrough = Walkthrough {
     ],
 };
 
-/// Two 32-bit Pis, as a Pi starts: the clock at 1970, no time server, and the second one
-/// switched on after a time in which services with default timeouts would have given up.
+/// Two 32-bit Pis under realistic boot conditions: the clock is at 1970, there is no time server,
+/// and the second Pi is powered on after default service timeouts would have expired.
 #[test]
-fn two_pis_form_a_cluster_from_1970_though_one_comes_late() {
+fn two_pis_form_a_cluster_in_1970_despite_a_late_peer() {
     let _turn = boot_slots::cluster(2);
     let (dir, out) = (scratch(), scratch());
     let recipe = CONTROLLERS.open(dir.path(), |text| text);
@@ -36,12 +36,12 @@ fn two_pis_form_a_cluster_from_1970_though_one_comes_late() {
             .get("controller-0")
             .is_some_and(|node| node.report.contains("etcd=activating"))
     });
-    // Longer than systemd's default of 90 s for a service to start.
+    // Wait longer than systemd's default start timeout of 90 s.
     std::thread::sleep(Duration::from_secs(100));
     assert!(!cluster.node("controller-0").is_healthy());
     cluster.command("start controller-1");
     let mut console = CONTROLLERS.verify(&mut cluster);
-    // The walkthrough's tools ask on the node itself, without a certificate.
+    // The walkthrough's tools connect locally on the node, without a certificate.
     let etcdctl = "/usr/local/bin/etcdctl --command-timeout=60s --endpoints=http://127.0.0.1:2379";
     assert_eq!(
         console.run(&format!("{etcdctl} get outside --print-value-only")),

@@ -1,4 +1,4 @@
-//! Raspberry Pis.
+//! Raspberry Pi tests.
 
 mod clocks;
 mod device_trees;

@@ -1,4 +1,4 @@
-//! The Raspberry Pi recipes on QEMU's models of the boards, and on disks instead of SD cards.
+//! Boots the Raspberry Pi recipes on QEMU's board models, and from disks instead of SD cards.
 
 use crate::support::fixtures::inputs::first_nodes;
 use crate::support::vm::board::{boots_alone, forms_a_cluster};
@@ -8,23 +8,25 @@ use crate::support::vm::qemu::ChangedQemu;
 use crate::support::{scratch, variant};
 
 #[test]
-fn a_pi_2() {
+fn boots_a_pi_2() {
     boots_alone("pi-2node", "controller-0");
 }
 
-/// One node runs on the model of a Pi 3, the others on QEMU's faster generic machine.
+/// One node runs on the Pi 3 model, the others on QEMU's faster generic machine.
 #[test]
-fn three_64_bit_pis() {
+fn three_64_bit_pis_form_a_cluster() {
     forms_a_cluster("pi-3node", &["pi-0", "pi-1", "pi-2"], Some("pi-0"));
 }
 
-/// QEMU's model of the Pi 3 in 64 bits: SD card, the board's own kernel drivers, network by USB.
+/// Uses QEMU's 64-bit Pi 3 model, with an SD card, the board's own kernel drivers and USB
+/// networking.
 #[test]
-fn an_sd_card_for_all_boards_boots_a_pi_3() {
+fn multi_board_sd_card_boots_a_pi_3() {
     boots_alone("pi5-3node", "pi-0");
 }
 
-/// What a disk is attached to, in QEMU's words and in Linux': NVMe, a USB adapter of today, one of old.
+/// Disk attachments as QEMU arguments and the resulting Linux device: NVMe, a modern USB adapter
+/// and a legacy one.
 const DISKS: [(&str, &str, &str); 3] = [
     ("", "nvme,serial=disk0", "/dev/nvme0n1p1"),
     (
@@ -35,9 +37,9 @@ const DISKS: [(&str, &str, &str); 3] = [
     ("qemu-xhci -device", "usb-storage", "/dev/sda1"),
 ];
 
-/// The recipe has no key for it, and the disk keeps its data when it moves.
+/// This needs no recipe setting, and the data survives moving the disk between adapters.
 #[test]
-fn a_pi_starts_from_nvme_and_usb_disks() {
+fn pi_boots_from_nvme_and_usb_disks() {
     const NODE: &str = "pi-0";
     let _turn = boot_slots::machine();
     let (dir, work) = (scratch(), scratch());

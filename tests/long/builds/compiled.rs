@@ -1,4 +1,4 @@
-//! What compiles all of etcd, more than once.
+//! Tests that compile all of etcd more than once.
 
 use crate::support::fixtures::inputs::{reference, scratch_beside_store, store_with_bundles};
 use crate::support::fixtures::other_builder::{Stranger, content, host, own_build, programs};
@@ -16,10 +16,10 @@ const CURRENT: [Module; 7] = [
     module("etcdutl/v3", "etcdutl", "v3.6.16"),
 ];
 
-/// etcd itself, as its repository is now.
+/// Uses the real etcd with its current repository layout.
 #[test]
-fn etcd_is_reproduced() {
-    // Afterwards the shared store has the compiler.
+fn reproduces_the_etcd_build() {
+    // Make sure that the compiler is in the shared store.
     reference();
     let source = Source {
         recipe: repository().join("recipes/vm-1node.toml"),
@@ -29,14 +29,14 @@ fn etcd_is_reproduced() {
         modules: CURRENT.to_vec(),
     };
     let maker = made_and_reproduced(source, scratch_beside_store());
-    // What is available now is not got again.
+    // Cached inputs are not downloaded again.
     let site = format!("file://{}", maker.path("site").display());
     must(&mut maker.reproduce(&site, &["--offline"]));
 }
 
-/// For a machine of another architecture: the compiler's output is the same too.
+/// Cross-compiles for a different architecture and compares the compiler output too.
 #[test]
-fn everything_built_by_a_stranger_is_the_same_compiler_output_included() {
+fn independent_build_is_identical_including_compiler_output() {
     let (_dir, own) = own_build("pi-2node");
     let stranger = Stranger::new("pi-2node", store_with_bundles);
     let before = host();

@@ -1,4 +1,4 @@
-//! A cache in the object storages that people rent. Google's is among the tests of `commands`.
+//! Build caches in cloud object storage. Google Cloud Storage is covered by the `commands` tests.
 
 use crate::support::servers::object_storage::{Cloud, shares};
 

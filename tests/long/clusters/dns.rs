@@ -1,4 +1,4 @@
-//! Nodes without etcd: the DNS servers of dns-2node.
+//! Nodes without etcd, using the DNS servers of dns-2node.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
 use crate::support::servers::cache_storage::free_port;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const NAMES: &str = "local-zone: home.arpa. static\n";
 
 #[test]
-fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_work() {
+fn dns_servers_answer_over_tls_and_roll_back_a_broken_config() {
     let _turn = boot_slots::cluster(2);
     let (dir, out) = (scratch(), scratch());
     let key = new_ssh_key(dir.path(), "key");
@@ -42,7 +42,7 @@ fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_wo
     for node in ["ns1", "ns2"] {
         assert_says(&on(node).certificate("dns.home.arpa"), &["serial="]);
     }
-    // One server's clients are the other's: the certificate is for the name that both have.
+    // Clients can use either server, because the certificate is issued for their shared name.
     let ask = |name: &str| {
         let authority = on("ns1").run("find /etc -name 'ca.*'");
         let dig = format!(
@@ -64,7 +64,7 @@ fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_wo
     must(change("deploy").args(["--node", "ns2"]));
     assert_eq!(ask("printer.home.arpa"), "10.40.0.30\n");
 
-    // The service shows its new certificate, and has not started again.
+    // The service presents its new certificate without restarting.
     let started = |node| {
         let show = "systemctl show -P ActiveEnterTimestampMonotonic -P MainPID unbound.service";
         on(node).run(show)
@@ -79,7 +79,7 @@ fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_wo
     assert_eq!(started("ns2"), since);
     assert_eq!(ask("printer.home.arpa"), "10.40.0.30\n");
 
-    // A setting that unbound does not know. The other server is not touched.
+    // Deploy a setting that unbound rejects. The rollout must not reach the second server.
     let broken = text.replacen(NAMES, &format!("{NAMES}    local-dota: none\n"), 1);
     assert_ne!(broken, text);
     fs_err::write(&recipe, broken).unwrap();
@@ -92,7 +92,7 @@ fn dns_servers_answer_over_tls_and_go_back_from_a_configuration_that_does_not_wo
     cluster.quit();
 }
 
-/// A node that lets in whoever has the key.
+/// SSH access to a node, using key authentication.
 struct OnNode<'a> {
     node: &'static str,
     port: String,
@@ -124,12 +124,13 @@ impl OnNode<'_> {
         must(self.ssh(&[]).arg(command))
     }
 
-    /// The serial number of the certificate that the DNS server shows, which must be the CA's and for `name`.
+    /// Returns the serial number of the DNS server's certificate, which must be issued by the CA
+    /// and valid for `name`.
     #[track_caller]
     fn certificate(&self, name: &str) -> String {
         let port = free_port();
         let forward = format!("{port}:127.0.0.1:853");
-        // It stays in the background until the last connection has ended.
+        // ssh stays in the background until the last forwarded connection closes.
         let mut ssh = self.ssh(&["-f", "-o", "ExitOnForwardFailure=yes", "-L", &forward]);
         let ssh = ssh
             .arg("sleep 10")

@@ -1,5 +1,5 @@
-//! `run --until healthy` of a cluster that will never be. That a node says so is shown where another
-//! test deploys such an etcd (`machines::deploy`).
+//! `run --until healthy` on a cluster that never becomes healthy. The node's own failure report is
+//! covered by `machines::deploy`, which deploys a broken etcd.
 
 use crate::support::vm::boot_slots;
 use crate::support::{any_image, build, imgbuild, must, must_fail, scratch, variant};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 #[test]
-fn an_etcd_that_cannot_start_ends_the_wait() {
+fn stops_waiting_when_etcd_cannot_start() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = variant(dir.path(), "vm-1node", "broken", |text| {

@@ -1,4 +1,4 @@
-//! Clusters with other networks, roles and failures.
+//! Clusters with non-default networks and roles, and failure scenarios.
 
 mod dns;
 mod failing;

@@ -1,5 +1,5 @@
-//! A cluster on IPv6 behind a firewall, whose nodes boot from qcow2 files: a whole one, and a thin
-//! one that leaves to another file what nodes share.
+//! An IPv6 cluster behind a firewall. One node boots from a full qcow2 file, the other from a thin
+//! one whose backing file has the shared data.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::vm::boot_slots;
@@ -9,7 +9,7 @@ use crate::support::vm::qemu::{ChangedQemu, DiskFile, built};
 use crate::support::{imgbuild, must, scratch, variant};
 
 #[test]
-fn an_ipv6_cluster_forms_behind_its_firewalls() {
+fn ipv6_cluster_forms_with_the_firewall_enabled() {
     let _turn = boot_slots::cluster(2);
     let (dir, out) = (scratch(), scratch());
     let recipe = variant(dir.path(), "vm-1node", "six", |text| {
@@ -46,8 +46,8 @@ fn an_ipv6_cluster_forms_behind_its_firewalls() {
         assert_eq!(urls, format!("https://[fd00:7::1{last}]:2379"));
     }
 
-    // The rules are there, what is not allowed was counted: the node that asks is a member, but
-    // nothing on another port than etcd's answers it.
+    // The rules are loaded and dropped packets are counted. Even a member gets no response on ports
+    // other than etcd's.
     let mut console = Console::connect(&cluster.console_socket("six-0"), 120);
     let rules = console.run("nft list table inet imgbuild");
     assert_says(&rules, &["policy drop", "fd00:9::/64"]);

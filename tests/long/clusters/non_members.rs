@@ -1,4 +1,4 @@
-//! Nodes that are not members.
+//! Nodes that are not etcd members.
 
 use crate::support::fixtures::inputs::{assert_says, reference};
 use crate::support::vm::boot_slots;
@@ -6,10 +6,10 @@ use crate::support::vm::cluster::Cluster;
 use crate::support::{imgbuild, must_fail, scratch, variant};
 use std::time::{Duration, Instant};
 
-/// One member, and the node of backup-4node that saves its data. A system on which a service of that node fails
-/// is rolled back.
+/// Runs one member and the backup node of backup-4node. A deployment that breaks a service on the
+/// backup node is rolled back.
 #[test]
-fn a_node_that_only_uses_the_cluster_saves_its_data() {
+fn client_node_backs_up_the_cluster() {
     let _turn = boot_slots::cluster(2);
     reference();
     let (dir, out) = (scratch(), scratch());

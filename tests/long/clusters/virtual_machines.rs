@@ -1,6 +1,6 @@
-//! `vm-3node` boots under UEFI, forms a cluster, and lives through what happens to clusters. Two
-//! of the nodes are cards written from one published image without secrets, to which their own
-//! layers were copied; the third one is an appliance.
+//! `vm-3node` boots under UEFI, forms a cluster and survives common failures. Two nodes are flashed
+//! from one published image without secrets and then given their node layers. The third is an
+//! appliance.
 
 use crate::support::fixtures::inputs::recipe_copy;
 use crate::support::nodes::first_year::Year;
@@ -16,11 +16,11 @@ use std::process::Command;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
-/// Those whose disks are written from the published image.
+/// Nodes flashed from the published image.
 const FLASHED: [&str; 2] = ["etcd-0", "etcd-1"];
 
 #[test]
-fn three_vms_form_a_cluster_and_survive() {
+fn three_vms_form_a_cluster_and_survive_failures() {
     let _turn = boot_slots::cluster(3);
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
@@ -45,7 +45,8 @@ fn three_vms_form_a_cluster_and_survive() {
     cluster.wait_clean(&FLASHED, 300);
     appliance.assert_used();
 
-    // A key put through one member is read through the others; each knows all three.
+    // A key written through one member can be read through the others, and each lists all three
+    // members.
     cluster.put("etcd-0", "first", "one");
     assert_eq!(cluster.get("etcd-1", "first").as_deref(), Some("one"));
     assert_eq!(cluster.get("etcd-2", "first").as_deref(), Some("one"));
@@ -55,8 +56,8 @@ fn three_vms_form_a_cluster_and_survive() {
         assert_eq!(names, NODES);
     }
 
-    // Without a client certificate a member does not talk: TLS itself refuses (curl's 56, or 35
-    // with TLS 1.2).
+    // Without a client certificate, the connection is rejected at the TLS level (curl exit code 56,
+    // or 35 with TLS 1.2).
     let endpoint = cluster.node("etcd-0").endpoint;
     let anonymous = run(Command::new("curl")
         .args(["--silent", "--show-error", "--insecure", "--max-time", "20"])
@@ -68,8 +69,8 @@ fn three_vms_form_a_cluster_and_survive() {
         "a member served a stranger, or could not be asked: {said}"
     );
 
-    // One dies with its disk: writes go on. With a new disk from the same image, on which its
-    // certificates are newer ones, it comes back as another member.
+    // Writes continue after a node and its disk are lost. With a new disk from the same image and
+    // renewed certificates, the node rejoins as a new member.
     let status = || {
         let mut status = imgbuild();
         status.arg("status").arg(&recipe);
@@ -96,7 +97,8 @@ fn three_vms_form_a_cluster_and_survive() {
     assert_eq!(now["may_fail"], 1, "{now:#}");
     assert_eq!(now["nodes"][2]["generation"], 0, "{now:#}");
 
-    // One is cut off: the others go on, it does not; reconnected, it has what it missed.
+    // While one node is partitioned, only the other two make progress. It catches up after
+    // reconnecting.
     cluster.command("cut etcd-2");
     cluster.wait("etcd-2 unhealthy", 120, |nodes| {
         !nodes["etcd-2"].is_healthy()
@@ -109,14 +111,14 @@ fn three_vms_form_a_cluster_and_survive() {
     cluster.quit();
 }
 
-/// A copy that takes no more room than what is written in the original.
+/// Copies a file, keeping it sparse.
 fn copy_sparse(from: &Path, to: &Path) {
     let paths = [from, to].map(|path| path.to_str().unwrap());
     tool("cp", &["--sparse=always", paths[0], paths[1]]);
 }
 
-/// Publishes the recipe's image, writes it to two nodes' disks in `work`, and copies each one's
-/// layer to it as from any laptop.
+/// Publishes the recipe's image, flashes it to two node disks in `work`, and copies each node's
+/// layer onto its disk as a user would from any laptop.
 fn flash_published(recipe: &Path, scratch: &Path, work: &Path) {
     let release = scratch.join("release");
     let mut publish = imgbuild();
@@ -138,8 +140,8 @@ fn flash_published(recipe: &Path, scratch: &Path, work: &Path) {
     }
 }
 
-/// The README's way to renew certificates: another "now", and the node's layer exchanged on the
-/// boot partition of its disk.
+/// Renews certificates as the README describes: builds the node layer with a new timestamp and
+/// replaces the old one on the boot partition.
 fn renew(recipe: &Path, node: &str, disk: &Path, scratch: &Path) {
     let mut renewing = imgbuild();
     renewing.env("SOURCE_DATE_EPOCH", now().to_string());
@@ -149,7 +151,8 @@ fn renew(recipe: &Path, node: &str, disk: &Path, scratch: &Path) {
     on_boot_partition("mcopy", disk, &[fresh.to_str().unwrap(), "::layers/"]);
 }
 
-/// A node's layer as the only file in `to` that is named after the node.
+/// Builds a node's layer into `to` and returns its path, which is the only one there named after
+/// the node.
 fn node_layer(mut program: Command, recipe: &Path, node: &str, to: &Path) -> PathBuf {
     program.arg("node-layer").arg(recipe).arg(node).arg("--out");
     must(program.arg(to));

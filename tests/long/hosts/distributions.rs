@@ -1,13 +1,13 @@
-//! From the archive of a release to a healthy cluster, on each distribution that the README names.
+//! Goes from a release archive to a healthy cluster on each distribution listed in the README.
 
 use crate::support::fixtures::fresh_host::{Distribution, NewMachine};
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::vm::boot_slots;
 
-/// What `imgbuild run` needs, and what signs releases.
+/// Packages needed for `imgbuild run` and for signing releases.
 const PACKAGES: [&str; 3] = ["minisign", "ovmf", "qemu-system-x86"];
 
-fn begins_on(distribution: &Distribution) {
+fn check_fresh_install(distribution: &Distribution) {
     let machine = NewMachine::install(distribution, &PACKAGES);
     machine.build();
     let said = machine.work(
@@ -21,15 +21,15 @@ fn begins_on(distribution: &Distribution) {
 
 #[test]
 fn debian_12() {
-    begins_on(&Distribution::DEBIAN_12);
+    check_fresh_install(&Distribution::DEBIAN_12);
 }
 
 #[test]
 fn debian_13() {
-    begins_on(&Distribution::DEBIAN_13);
+    check_fresh_install(&Distribution::DEBIAN_13);
 }
 
 #[test]
 fn ubuntu_24_04() {
-    begins_on(&Distribution::UBUNTU_24_04);
+    check_fresh_install(&Distribution::UBUNTU_24_04);
 }

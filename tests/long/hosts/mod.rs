@@ -1,3 +1,3 @@
-//! From a release's archive to a healthy cluster on freshly installed distributions.
+//! Tests that go from a release archive to a healthy cluster on freshly installed distributions.
 
 mod distributions;

@@ -1,4 +1,4 @@
-//! One image, whichever firmware a machine has, and what Secure Boot refuses of it.
+//! One image boots on every kind of firmware, and Secure Boot rejects it if it is modified.
 
 use crate::support::fixtures::inputs::{assert_says, own_recipe, sha256};
 use crate::support::vm::boot_slots;
@@ -10,7 +10,8 @@ use std::path::Path;
 
 const NODE: &str = "etcd-0";
 
-/// The firmware, and what the kernel makes of it: whether it was started by UEFI, and what it forbids to root.
+/// Each firmware with the expected kernel state: whether it booted through UEFI, and its lockdown
+/// mode.
 const FIRMWARE: [(&str, [&str; 2]); 3] = [
     ("bios", ["efi=no", "[none] integrity"]),
     ("uefi", ["efi=yes", "[none] integrity"]),
@@ -18,7 +19,7 @@ const FIRMWARE: [(&str, [&str; 2]); 3] = [
 ];
 
 #[test]
-fn one_image_starts_from_a_bios_from_uefi_and_with_secure_boot() {
+fn one_image_boots_on_bios_uefi_and_secure_boot() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = own_recipe(dir.path(), "hybrid");
@@ -42,7 +43,7 @@ fn one_image_starts_from_a_bios_from_uefi_and_with_secure_boot() {
     }
 }
 
-/// One bit of it is flipped on the node's disk.
+/// Flips one bit of the kernel on the node's disk and checks that Secure Boot rejects it.
 fn a_changed_kernel_is_refused(cluster: &mut Cluster, image: &Path, dir: &Path) {
     cluster.command(&format!("kill {NODE}"));
     cluster.wait("the node off", 60, |nodes| nodes[NODE].state == "off");

@@ -1,4 +1,4 @@
-//! Single nodes: firmware, screens, ssh, packages and overlay archives.
+//! Single-node tests: firmware, displays, ssh, packages and overlay archives.
 
 mod firmware;
 mod overlays;

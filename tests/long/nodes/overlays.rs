@@ -1,5 +1,5 @@
-//! Overlay archives (`--format overlay`): what is in them, that they are the same every time,
-//! and that one makes a member of a machine that ran something else before.
+//! Overlay archives (`--format overlay`): their contents, reproducibility, and turning an existing
+//! machine into a cluster member.
 
 use crate::support::fixtures::inputs::{
     isolate, isolated_build, recipe_copy, reference, scratch_beside_store, store_with_etcd, sums,
@@ -13,7 +13,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// What an archive holds: mode and path, for a link its target. All of it is root's.
+/// Lists the mode, path and symlink target of each archive entry. Asserts that root owns them all.
 #[track_caller]
 fn listing(archive: &Path) -> String {
     let listed = must(
@@ -62,10 +62,10 @@ drwxr-xr-x usr/local/lib/imgbuild/
 drwx------ var/lib/etcd/
 ";
 
-/// Nothing of the operating system is needed for archives, and nothing of the machine's name
-/// or network is in them.
+/// Archives are built without OS inputs and don't include the machine's host name or network
+/// settings.
 #[test]
-fn archives_hold_etcd_and_nothing_of_the_machine() {
+fn archives_contain_etcd_but_no_machine_config() {
     reference();
     let dir = scratch_beside_store();
     let store = dir.path().join("store");
@@ -88,13 +88,14 @@ fn archives_hold_etcd_and_nothing_of_the_machine() {
         assert_eq!(mode & 0o777, 0o600);
     }
 
-    // The same bytes again, from elsewhere; what is there is not written again.
+    // A build in a different directory yields the same bytes, and existing outputs are not
+    // rewritten.
     let again = dir.path().join("again");
     build(&again, &store);
     assert_eq!(sums(&again), sums_first);
     assert!(build(&again, &store).contains("unchanged"));
 
-    // A recipe can ask for them by itself, next to images.
+    // Archives can be requested along with images, or by the recipe itself.
     let mut show = imgbuild();
     show.arg("show")
         .arg(&recipe)
@@ -111,9 +112,9 @@ fn archives_hold_etcd_and_nothing_of_the_machine() {
     assert_eq!(sums(&own), sums_first);
 }
 
-/// Of both formats each has its file, and a second look finds both as they were left.
+/// Each format has its own file, and a later build reports both as unchanged.
 #[test]
-fn archives_stand_beside_images() {
+fn archives_coexist_with_images() {
     reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
@@ -137,9 +138,10 @@ fn archives_stand_beside_images() {
     assert_eq!(sums(&out), both);
 }
 
-/// The archive of `vm-1node` on a plain Debian with its own name, users and network.
+/// Unpacks the `vm-1node` archive on a plain Debian system that has its own host name, users and
+/// network.
 #[test]
-fn a_plain_debian_becomes_a_member() {
+fn plain_debian_becomes_a_member() {
     let _turn = boot_slots::machine();
     reference();
     let dir = scratch();
@@ -149,7 +151,7 @@ fn a_plain_debian_becomes_a_member() {
     build.arg("build").arg(&recipe).arg("--out").arg(&out);
     must(build.args(["--format", "overlay"]));
     let archive = out.join("etcd-0.overlay.tar.gz");
-    // Of the kernels that tests have, this one needs no initramfs.
+    // This recipe's kernel boots without an initramfs.
     let other = scratch();
     crate::support::build("tests/recipes/hybrid.toml", other.path());
     let lock = repository().join("tests/recipes/hybrid.lock");
@@ -177,7 +179,7 @@ fn a_plain_debian_becomes_a_member() {
     let put = r#"{"key":"a2V5","value":"dmFsdWU="}"#;
     machine.ask(&admin, "/v3/kv/put", Some(put)).unwrap();
 
-    // From inside: the machine is who it was, and etcd runs as a user of its own numbers.
+    // The machine keeps its identity, and etcd runs as a user with locally assigned IDs.
     let mut console = Console::connect(&machine.console_socket(), 300);
     assert_eq!(
         console.run("systemctl is-system-running --wait"),
@@ -193,13 +195,14 @@ fn a_plain_debian_becomes_a_member() {
     assert_eq!(console.run(owners), expected);
     let errors = "journalctl --boot --quiet --priority=err --unit=etcd --unit=etcd-prepare";
     assert_eq!(console.run(errors), "");
-    // Emulated, under load, a handshake may take longer than etcdctl waits for by itself.
+    // Under emulation and load, a handshake can exceed etcdctl's default timeouts.
     let etcdctl = "etcdctl --dial-timeout=60s --command-timeout=60s";
     let members = console.run(&format!("{etcdctl} member list"));
     assert!(members.contains("etcd-0"), "{members}");
     assert_eq!(console.run(&format!("{etcdctl} get key")), "key\nvalue");
 
-    // As after unpacking a newer archive: all is root's until etcd is started again.
+    // Simulate unpacking a newer archive, which leaves everything owned by root until etcd
+    // restarts.
     console.run("chown root:root /etc/kubernetes/pki/etcd/* /var/lib/etcd; systemctl restart etcd");
     assert_eq!(
         console.run(owners.split(" /proc").next().unwrap()),

@@ -1,4 +1,4 @@
-//! Widely used packages of Debian on one node: each does its job, though none of their scripts ever
+//! Checks that popular Debian packages work on a node even though their maintainer scripts never
 //! ran.
 
 use crate::support::fixtures::inputs::own_recipe;
@@ -7,31 +7,31 @@ use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 
-/// A local server whose certificate is trusted because of `update-ca-certificates`.
+/// Connects to a local server whose certificate was added with `update-ca-certificates`.
 const TLS: &str = "cd /run && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
     -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout k -out c -days 9 2>/dev/null && \
     cp c /usr/local/share/ca-certificates/own.crt && update-ca-certificates >/dev/null 2>&1 && \
     { openssl s_server -quiet -accept 8443 -key k -cert c -www >/dev/null 2>&1 & } && sleep 2 && \
     curl -sS -o /dev/null -w '%{http_code}' https://localhost:8443/";
 
-/// A logical volume on a file.
+/// Creates a logical volume backed by a file.
 const LVM: &str = "truncate -s 64M /var/disk && disk=$(losetup -f --show /var/disk) && \
     pvcreate -q $disk >/dev/null && vgcreate -q own $disk >/dev/null && \
     lvcreate -q -L 16M -n one own >/dev/null && lvs --noheadings -o lv_name | tr -d ' '";
 
-/// A file that comes over ssh, which scp asks the sftp server for.
+/// Copies a file with scp, which relies on the sftp server.
 const SCP: &str = "ssh-keygen -q -t ed25519 -N '' -f /run/key && mkdir -p /root/.ssh && \
     cp /run/key.pub /root/.ssh/authorized_keys && \
     scp -q -i /run/key -o StrictHostKeyChecking=no localhost:/etc/hostname /run/copy && cat /run/copy";
 
-/// The network cards of common hypervisors.
-const CARDS: &str = "for m in e1000 e1000e vmxnet3 hv_netvsc ena gve mlx5_core; do \
+/// Checks for the NIC drivers of common hypervisors.
+const NIC_DRIVERS: &str = "for m in e1000 e1000e vmxnet3 hv_netvsc ena gve mlx5_core; do \
     test -n \"$(find /usr/lib/modules -name $m.ko*)\" || echo no $m; done; echo that is all";
 
-/// What is typed, and what the answer contains.
-const QUESTIONS: [(&str, &str); 45] = [
+/// Commands to run, each with a substring expected in its output.
+const CHECKS: [(&str, &str); 45] = [
     ("uname -r", "7.3."),
-    (CARDS, "that is all"),
+    (NIC_DRIVERS, "that is all"),
     ("date +%Z", "CE"),
     (
         "readlink -f /etc/localtime",
@@ -96,7 +96,7 @@ const QUESTIONS: [(&str, &str); 45] = [
     ("unattended-upgrade --help | head -n 1", "Usage"),
     (LVM, "one"),
     ("ip link add wg0 type wireguard && wg show", "wg0"),
-    // It starts under VMware only.
+    // This service only starts under VMware.
     ("systemctl show -P ConditionResult open-vm-tools", "no"),
     ("qemu-ga --version", "QEMU Guest Agent"),
     ("growpart --help | head -n 1", "growpart"),
@@ -115,7 +115,7 @@ const QUESTIONS: [(&str, &str); 45] = [
 ];
 
 #[test]
-fn widely_used_packages_do_their_job() {
+fn popular_packages_work() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = own_recipe(dir.path(), "packages");
@@ -128,7 +128,7 @@ fn widely_used_packages_do_their_job() {
         1800,
     );
     let mut wrong = Vec::new();
-    for (question, expected) in QUESTIONS {
+    for (question, expected) in CHECKS {
         match console.ask(question) {
             (answer, 0) if answer.contains(expected) && !answer.starts_with("no ") => {}
             (answer, status) => wrong.push(format!(

@@ -1,4 +1,4 @@
-//! Nodes that have a screen and nothing else: what it shows, and what one can do there.
+//! Nodes whose only interface is a display: the status it shows and the login it offers.
 
 use crate::support::fixtures::inputs::own_recipe;
 use crate::support::vm::boot_slots;
@@ -7,7 +7,8 @@ use crate::support::{any_image, boot_offset, build, must, scratch};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The built disk of the recipe `hybrid`, changed, with space for the state partition.
+/// Builds the `hybrid` recipe with `change` appended and returns the disk, enlarged to fit the
+/// state partition.
 fn disk(dir: &Path, change: &str) -> PathBuf {
     let recipe = own_recipe(dir, "hybrid");
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -18,10 +19,10 @@ fn disk(dir: &Path, change: &str) -> PathBuf {
     disk
 }
 
-/// Without its layer a node says what is missing. With the layer, which a laptop has copied to its disk, it
-/// becomes healthy, and the screen shows that. Whoever presses Enter there gets what the recipe offers.
+/// Without its layer, the node reports what is missing. Once the layer is copied to its disk, the
+/// screen shows that it is healthy. Pressing Enter opens the console configured in the recipe.
 #[test]
-fn a_screen_shows_how_a_node_is() {
+fn screen_shows_node_status() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let disk = disk(dir.path(), "");
@@ -63,9 +64,9 @@ fn a_screen_shows_how_a_node_is() {
     pc.await_text(&page, 120);
 }
 
-/// A disk of the recipe's that is not there stops systemd long after the initramfs.
+/// A missing disk that the recipe mounts stops systemd long after the initramfs has finished.
 #[test]
-fn a_system_in_emergency_mode_says_why() {
+fn emergency_mode_reports_its_cause() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let mount = r#"
@@ -88,9 +89,9 @@ fn a_system_in_emergency_mode_says_why() {
     );
 }
 
-/// A systemd that hangs does not feed the hardware's watchdog any more.
+/// A hung systemd stops feeding the hardware watchdog.
 #[test]
-fn a_watchdog_notices_that_a_node_hangs() {
+fn watchdog_detects_a_hung_node() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let hang = r#"

@@ -1,5 +1,5 @@
-//! `vm-1node-arm64` boots by UEFI from its `.vhd`, gets its address by DHCP on a VLAN, on the card that its
-//! recipe names, and lets in whom that names.
+//! `vm-1node-arm64` boots its `.vhd` through UEFI, gets a DHCP address on a VLAN of the configured
+//! NIC, and accepts the SSH keys in its recipe.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key};
 use crate::support::vm::boot_slots;
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
+fn arm64_vm_gets_a_dhcp_address_and_accepts_its_ssh_key() {
     const NODE: &str = "etcd-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
@@ -35,7 +35,7 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
     cluster.put(NODE, "key", "value");
     assert_eq!(cluster.get(NODE, "key").as_deref(), Some("value"));
 
-    // The host key is the one that the admin bundle knows, under the node's name.
+    // The host key matches the node's entry in the admin bundle.
     let port = cluster.node(NODE).ssh_port.unwrap().to_string();
     let ssh = |key: &str, name: &str, words: &[&str]| {
         let mut ssh = Command::new("ssh");
@@ -58,7 +58,7 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
     assert_eq!(on_node(&["uname", "-m"]), "aarch64\n");
     let version = on_node(&["/usr/local/bin/etcd", "--version"]);
     assert!(version.contains("linux/arm64"), "{version}");
-    // Emulated, under load, a handshake may take longer than etcdctl waits for by itself.
+    // Under emulation and load, a handshake can exceed etcdctl's default timeouts.
     let patient = ["--dial-timeout=60s", "--command-timeout=60s"];
     let members = on_node(&["etcdctl", patient[0], patient[1], "member", "list"]);
     assert!(members.contains(NODE), "{members}");
@@ -69,7 +69,7 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
     let separation = on_node(&["id -u sshd >/dev/null && stat -c '%U %a' /run/sshd"]);
     assert_eq!(separation, "root 755\n");
 
-    // Keys are the only way in, only this key, and nobody is taken for the node who is not.
+    // Other keys and password logins are rejected, and the host key only verifies for this node.
     let stranger = new_ssh_key(dir.path(), "stranger");
     let refused = must_fail(&mut ssh(&stranger, NODE, &["true"]), 255);
     assert!(
@@ -88,24 +88,25 @@ fn an_arm64_vm_finds_its_address_and_lets_in_who_has_a_key() {
         "{unknown}"
     );
 
-    // The console offers a root shell on the port that this architecture has.
+    // The console provides a root shell on this architecture's serial port.
     let mut console = Console::connect(&cluster.console_socket(NODE), 120);
     let said = console.run("id -un; cat /etc/hostname; tty");
     assert_eq!(said, "root\netcd-0\n/dev/ttyAMA0");
-    judge_network(&mut console);
+    check_network(&mut console);
     drop(console);
     cluster.quit();
 }
 
-/// Two VLANs on one card, one with larger packets; the name server is the DHCP server's, the domain the recipe's.
-fn judge_network(console: &mut Console) {
+/// Checks two VLANs on one NIC, one of them with a larger MTU. The name server comes from DHCP and
+/// the search domain from the recipe.
+fn check_network(console: &mut Console) {
     let addresses = console.run("cat /proc/net/fib_trie");
     assert_says(&addresses, &["10.42.0.10", "10.7.0.10"]);
     assert_eq!(
         console.run("cat /sys/class/net/lan.40/address"),
         "52:54:00:0a:0b:0c"
     );
-    // The card carries what one of them may send; the other has what is usual.
+    // The NIC's MTU is raised to the larger VLAN's. The other VLAN keeps the default.
     let sizes = console.run("cd /sys/class/net; cat eth0/mtu lan.7/mtu lan.40/mtu");
     assert_eq!(sizes, "9000\n9000\n1500");
     assert_eq!(
@@ -115,7 +116,7 @@ fn judge_network(console: &mut Console) {
     assert_says(&console.run("getent hosts registry"), &["10.42.0.7"]);
 }
 
-/// The tests' own recipe with this key instead of its own.
+/// Copies the test recipe, replacing its SSH key with `key`.
 fn recipe_with_key(dir: &Path, key: &str) -> std::path::PathBuf {
     let from = repository().join("tests/recipes/ssh-arm64.toml");
     let text = fs_err::read_to_string(&from).unwrap();

@@ -1,4 +1,4 @@
-//! Many clusters, built by workers that know nothing of each other: together they make what one would.
+//! Fleets built by independent workers, whose combined output must match that of a single worker.
 
 use crate::support::fixtures::fleet::{build, build_by_slurm, check, recipes, sums};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference};
@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn workers_make_together_what_one_would() {
+fn sharded_build_matches_a_single_worker() {
     let small = Small::new();
     recipes(&small, 7, |at| 1 + at % 3);
     let (alone, together) = (small.join("alone"), small.join("together"));
@@ -19,7 +19,7 @@ fn workers_make_together_what_one_would() {
     assert_says(&said, &["created a new secret for site-0"]);
     must(&mut check(&small, &alone));
 
-    // As Slurm, GitLab and Kubernetes tell a worker which it is.
+    // Pass the shard index through the variables that Slurm, GitLab and Kubernetes set.
     let mut slurm = build(&small, &together, "auto");
     slurm
         .env("SLURM_ARRAY_TASK_MIN", "5")
@@ -45,7 +45,7 @@ fn workers_make_together_what_one_would() {
             .current_dir(&together),
     );
 
-    // What the plan says is what they did.
+    // The plan matches what the workers built.
     let plan = must(&mut small.imgbuild(&["fleet", "plan", "recipes", "--shards", "3", "--json"]));
     let plan: serde_json::Value = serde_json::from_str(plan.trim()).unwrap();
     for part in plan["data"]["parts"].as_array().unwrap() {
@@ -60,7 +60,7 @@ fn workers_make_together_what_one_would() {
         (&7.into(), &true.into())
     );
 
-    // A worker with another recipe, and a cluster that was touched.
+    // Detect a worker that used a different recipe, and a cluster modified after the build.
     let recipe = small.join("recipes/site-3.toml");
     tool(
         "sed",
@@ -76,17 +76,17 @@ fn workers_make_together_what_one_would() {
     assert_says(&nobody, &["no scheduler variable is set"]);
 }
 
-/// `tests/long` has hundreds of clusters.
+/// The `large_fleets` tests do this with hundreds of clusters.
 #[test]
-fn slurm_builds_a_fleet_although_a_worker_is_killed() {
+fn slurm_builds_a_fleet_despite_a_killed_worker() {
     let small = Small::new();
     recipes(&small, 60, |_| 3);
     build_by_slurm(&small, &[4]);
 }
 
-/// `make` as the page on fleets has it.
+/// Uses the Makefile from docs/fleets.md.
 #[test]
-fn make_builds_parts_side_by_side() {
+fn make_builds_shards_in_parallel() {
     let small = Small::new();
     recipes(&small, 5, |_| 1);
     let page = fs_err::read_to_string(repository().join("docs/fleets.md")).unwrap();
@@ -107,9 +107,9 @@ fn make_builds_parts_side_by_side() {
     assert_eq!(sums(&out).matches(".overlay.tar.gz").count(), 5);
 }
 
-/// A worker that must not compile anything takes what was made before from the cache, or stops.
+/// A worker that must not compile anything takes prebuilt outputs from the cache, or fails.
 #[test]
-fn a_worker_makes_only_what_is_a_clusters_own() {
+fn cache_only_worker_builds_only_cluster_specific_steps() {
     let team = Team::new();
     recipes(&team.small, 2, |_| 1);
     let cache = team.small.join("cache");
@@ -135,9 +135,9 @@ fn a_worker_makes_only_what_is_a_clusters_own() {
     must(&mut check(&team.small, &out));
 }
 
-/// Images without keys, on a worker that has no secret.
+/// Public images contain no keys, so the worker needs no secret.
 #[test]
-fn a_worker_without_secrets_builds_what_anybody_may_have() {
+fn worker_without_secrets_builds_public_images() {
     reference();
     let dir = scratch();
     let recipes = dir.path().join("recipes");

@@ -1,4 +1,4 @@
-//! The workflows that the documents show, and the repository's own action, run as on GitHub.
+//! Runs the documented workflows and the repository's action the way GitHub would.
 
 use crate::support::fixtures::fleet::{build, check, recipes, sums};
 use crate::support::fixtures::inputs::assert_says;
@@ -7,14 +7,14 @@ use crate::support::tools::act::{Repository, lint};
 use crate::support::{must, repository, run, tool};
 
 #[test]
-fn the_workflows_are_right() {
+fn example_workflows_pass_lint() {
     for name in ["release.yml", "fleet.yml"] {
         lint(&repository().join("docs/examples").join(name));
     }
 }
 
 #[test]
-fn the_action_builds_images() {
+fn action_builds_images() {
     let small = Small::new();
     must(&mut small.build());
     let workflow = small.join("workflow.yml");
@@ -44,9 +44,9 @@ fn the_action_builds_images() {
     );
 }
 
-/// Nothing is compiled: the runner has the program from an archive, as docs/ci.md says.
+/// The runner installs imgbuild from an archive instead of compiling it, as docs/ci.md describes.
 #[test]
-fn the_action_takes_the_program_from_an_archive() {
+fn action_installs_imgbuild_from_an_archive() {
     let small = Small::new();
     must(&mut small.build());
     let program = small.imgbuild(&[]);
@@ -86,7 +86,7 @@ fn the_action_takes_the_program_from_an_archive() {
     let ran = push(sum.split_whitespace().next().unwrap());
     let said = String::from_utf8_lossy(&ran.stdout).into_owned();
     assert!(ran.status.success(), "{said}");
-    // Not the one that this machine has in its PATH.
+    // The action must not use the binary on the host's PATH.
     assert!(
         !said.contains(program) && said.contains("/bin/imgbuild"),
         "{said}"

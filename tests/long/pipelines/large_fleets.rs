@@ -1,4 +1,4 @@
-//! As many clusters as a chain of shops has, and the schedulers that build them.
+//! Fleets the size of a retail chain, built by job schedulers.
 
 use crate::support::fixtures::fleet::{build, build_by_slurm, check, recipes, sums};
 use crate::support::fixtures::small_cluster::Small;
@@ -13,7 +13,8 @@ fn slurm_builds_334_clusters() {
     build_by_slurm(&small, &[1, 4, 16]);
 }
 
-/// The page's Job, with what a registry and a download site would give.
+/// Returns the Job from docs/fleets.md, patched to use a local image and mirror instead of a
+/// registry and a download site.
 fn job() -> String {
     let page = fs_err::read_to_string(repository().join("docs/fleets.md")).unwrap();
     let (_, rest) = page.split_once("## Kubernetes").unwrap();
@@ -37,7 +38,7 @@ fn job() -> String {
     })
 }
 
-/// The claim of the page's Job, and a directory of the node that fulfils it.
+/// The volume claim used by the documented Job, and a host path volume that satisfies it.
 const CLAIM: &str = r#"
 apiVersion: v1
 kind: PersistentVolume
@@ -55,7 +56,7 @@ spec:
 "#;
 
 #[test]
-fn kubernetes_builds_a_fleet_although_a_pod_fails() {
+fn kubernetes_builds_a_fleet_despite_a_failed_pod() {
     let small = Small::new();
     recipes(&small, 96, |_| 3);
     let [alone, together] = ["alone", "together"].map(|name| small.join(name));

@@ -1,4 +1,4 @@
-//! Clusters on the default virtual machine of each platform. Google's is in `tests/boots`.
+//! Boots clusters on each platform's default VM. Google Cloud is covered in `tests/boots`.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::vm::boot_slots;
@@ -7,7 +7,7 @@ use crate::support::vm::console::Console;
 use crate::support::vm::platform::forms_a_cluster;
 use crate::support::{scratch, variant};
 
-/// A BIOS, SATA disks, an Intel network card and no serial port.
+/// BIOS, SATA disks, an Intel NIC and no serial port.
 #[test]
 fn on_virtualbox() {
     forms_a_cluster("virtualbox");
@@ -18,7 +18,7 @@ fn on_proxmox() {
     forms_a_cluster("proxmox");
 }
 
-/// With Secure Boot on.
+/// Secure Boot is enabled.
 #[test]
 fn on_proxmox_with_uefi() {
     forms_a_cluster("proxmox-uefi");
@@ -39,15 +39,15 @@ fn on_hetzner() {
     forms_a_cluster("hetzner");
 }
 
-/// In 64 bits of ARM, with a screen that needs a driver.
+/// arm64, with a display that needs a driver.
 #[test]
 fn on_utm() {
     forms_a_cluster("utm");
 }
 
-/// In 64 bits of ARM, too, Debian's signed programs start from firmware with Microsoft's keys.
+/// Debian's signed binaries also boot on arm64 firmware that has Microsoft's keys.
 #[test]
-fn arm64_starts_with_secure_boot() {
+fn arm64_boots_with_secure_boot() {
     const NODE: &str = "etcd-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());

@@ -1,6 +1,6 @@
-//! Power that comes and goes: cuts in the middle of a first boot, reboots and larger disks. The disk is
-//! one that a BIOS and UEFI start (`image.firmware = "hybrid"`): UEFI does until the disk becomes
-//! larger, then a BIOS.
+//! Power cuts during the first boot, followed by reboots and a disk resize. The disk supports both
+//! BIOS and UEFI (`image.firmware = "hybrid"`). It boots through UEFI before the resize and through
+//! BIOS afterwards.
 
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -14,7 +14,7 @@ const NODE: &str = "etcd-0";
 
 const MIB: u64 = 1 << 20;
 
-/// One in each step of a first boot.
+/// One power cut for each step of the first boot.
 const CUTS: [Cut; 7] = [
     (&[PARTITION], 0),
     (&[PARTITION, FILE_SYSTEM, SYSTEMD], 300),
@@ -28,12 +28,12 @@ const CUTS: [Cut; 7] = [
 const REPORT: &str = "imgbuild: node=";
 
 #[test]
-fn a_node_survives_power_cuts_reboots_and_a_larger_disk() {
+fn node_survives_power_cuts_reboots_and_a_disk_resize() {
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = hybrid();
     build(recipe.to_str().unwrap(), out.path());
-    judge_image(&any_image(out.path()));
+    check_image(&any_image(out.path()));
     let disk = work.path().join(NODE).join("disk.img");
     let start = |firmware: &str| {
         let options = [
@@ -47,16 +47,16 @@ fn a_node_survives_power_cuts_reboots_and_a_larger_disk() {
         Cluster::start_in(work.path(), &recipe, out.path(), &options)
     };
 
-    // First boots that the power does not let finish, and then one that it does.
+    // Interrupt several first boots, then let one finish.
     let mut cluster = start("uefi");
     let interrupted = cut_off(&mut cluster, NODE, &CUTS);
     assert!(interrupted.contains(&FILE_SYSTEM), "{interrupted:?}");
     cluster.command(&format!("start {NODE}"));
     let mut console = healthy(&mut cluster);
     assert_eq!(started_by(&mut console), "UEFI\n/dev/vda3");
-    judge_from_inside(&mut console);
+    check_running_node(&mut console);
 
-    // A reboot: /etc is as the image has it, /var and the cluster's data are kept.
+    // A reboot resets /etc to the image's contents, but keeps /var and the cluster's data.
     let size = var_size(&mut console);
     console
         .run("echo x >/etc/probe; echo y >/var/probe; echo other >/proc/sys/kernel/hostname; sync");
@@ -77,9 +77,9 @@ fn a_node_survives_power_cuts_reboots_and_a_larger_disk() {
     console.run("sync");
     drop(console);
     cluster.quit();
-    judge_disk(&disk, 2048 * MIB, dir.path());
+    check_disk(&disk, 2048 * MIB, dir.path());
 
-    // The disk becomes larger, as when a card is copied to a larger one, and a BIOS starts it.
+    // Grow the disk, as if the card were copied to a larger one, and boot it through BIOS.
     let file = fs_err::OpenOptions::new().write(true).open(&disk).unwrap();
     file.set_len(3072 * MIB).unwrap();
     drop(file);
@@ -98,17 +98,17 @@ fn a_node_survives_power_cuts_reboots_and_a_larger_disk() {
     console.run("sync");
     drop(console);
     cluster.quit();
-    judge_disk(&disk, 3072 * MIB, dir.path());
+    check_disk(&disk, 3072 * MIB, dir.path());
 }
 
-/// Waits until the node is healthy and says that nothing is wrong with it; its console.
+/// Waits until the node is healthy and reports no errors, then returns its console.
 #[track_caller]
 fn healthy(cluster: &mut Cluster) -> Console {
     let before = cluster.console(NODE).len();
     healthy_since(cluster, before)
 }
 
-/// As [`healthy`], of the boot that begins after so many bytes of the console.
+/// Like [`healthy`], but for the boot that starts at byte offset `before` in the console log.
 #[track_caller]
 fn healthy_since(cluster: &mut Cluster, before: usize) -> Console {
     await_console(cluster, NODE, before, &["state=running"], 600);
@@ -122,8 +122,8 @@ fn healthy_since(cluster: &mut Cluster, before: usize) -> Console {
     Console::connect(&cluster.console_socket(NODE), 120)
 }
 
-/// What root finds on a running node.
-fn judge_from_inside(console: &mut Console) {
+/// Checks the state of a running node from a root shell.
+fn check_running_node(console: &mut Console) {
     assert_eq!(console.run("stat -fc %T /"), "overlayfs");
     assert_eq!(console.run("stat -fc %T /var"), "ext2/ext3");
     assert_eq!(console.run("id -u"), "0");
@@ -140,7 +140,7 @@ fn judge_from_inside(console: &mut Console) {
         console.run("etcdctl get from-inside --print-value-only"),
         "one"
     );
-    // The keys are etcd's and nobody else's.
+    // Keys are readable only by their owner, and etcd owns its own.
     let pki = "/etc/kubernetes/pki";
     let keys = console.run(&format!("stat -c '%a %U %n' {pki}/*.key {pki}/*/*.key"));
     for key in ["server", "peer"] {
@@ -154,7 +154,7 @@ fn judge_from_inside(console: &mut Console) {
     );
 }
 
-/// The size of the file system of /var in bytes.
+/// Returns the size of the /var file system in bytes.
 fn var_size(console: &mut Console) -> u64 {
     let size = console.run("df -B1 --output=size /var | tail -n 1");
     size.trim().parse().unwrap_or_else(|_| panic!("{size}"))
@@ -164,7 +164,7 @@ fn hybrid() -> PathBuf {
     repository().join("tests/recipes/hybrid.toml")
 }
 
-/// By which firmware a node was started, and what /var is.
+/// Returns the firmware type that booted the node and the device mounted at /var.
 fn started_by(console: &mut Console) -> String {
     console.run(
         "test -d /sys/firmware/efi && echo UEFI || echo BIOS; \
@@ -173,7 +173,7 @@ fn started_by(console: &mut Console) -> String {
     )
 }
 
-/// The partitions of a disk as sfdisk sees them.
+/// Returns the partitions of a disk as reported by sfdisk.
 fn partitions(disk: &Path) -> Vec<serde_json::Value> {
     let json = must(Command::new("sfdisk").arg("--json").arg(disk));
     let mut table: serde_json::Value = serde_json::from_str(&json).unwrap();
@@ -185,9 +185,10 @@ fn text(value: &serde_json::Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Asks sgdisk and sfdisk about the image: a partition for GRUB stands behind the boot partition.
+/// Verifies the image with sgdisk and sfdisk, and checks that a GRUB partition follows the boot
+/// partition.
 #[track_caller]
-fn judge_image(image: &Path) {
+fn check_image(image: &Path) {
     let file = image.to_str().unwrap();
     assert!(tool("sgdisk", &["-v", file]).contains("No problems found"));
     assert!(tool("sfdisk", &["--verify", file]).contains("No errors detected"));
@@ -200,9 +201,9 @@ fn judge_image(image: &Path) {
     );
 }
 
-/// Asks sgdisk, e2fsck and dumpe2fs about a disk whose node is off.
+/// Verifies the disk of a powered-off node with sgdisk, e2fsck and dumpe2fs.
 #[track_caller]
-fn judge_disk(disk: &Path, length: u64, scratch: &Path) {
+fn check_disk(disk: &Path, length: u64, scratch: &Path) {
     assert_eq!(fs_err::metadata(disk).unwrap().len(), length);
     let verdict = must(Command::new("sgdisk").arg("-v").arg(disk));
     assert!(verdict.contains("No problems found"), "{verdict}");
@@ -232,7 +233,7 @@ fn judge_disk(disk: &Path, length: u64, scratch: &Path) {
             .arg(format!("skip={start}"))
             .arg(format!("count={size}")),
     );
-    // A node that was switched off leaves a journal to replay; then nothing may be wrong.
+    // Powering off leaves a journal to replay. After that, the file system must be clean.
     let replay = run(Command::new("e2fsck").args(["-f", "-p"]).arg(&state));
     let text = String::from_utf8_lossy(&replay.stdout).into_owned();
     assert!(matches!(replay.status.code(), Some(0 | 1)), "{text}");

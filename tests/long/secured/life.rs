@@ -1,4 +1,4 @@
-//! Three members with everything switched on, through all operations.
+//! Runs every operation on a three-member cluster with all features enabled.
 
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::fixtures::release_key::trust_new_key;
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
 #[test]
-fn a_cluster_is_renewed_upgraded_changed_repaired_and_updated() {
+fn survives_renew_upgrade_deploy_replace_and_update() {
     let _turn = boot_slots::cluster(3);
     let dir = scratch();
     let recipe = own_recipe(dir.path(), "secured");
@@ -92,7 +92,7 @@ fn edit(recipe: &Path, old: &str, new: &str) {
     fs_err::write(recipe, text.replace(old, new)).unwrap();
 }
 
-/// The node gets a new disk.
+/// Gives the node a new disk and replaces it as a member.
 fn replace(nodes: &mut SecuredNode, node: &str) {
     nodes.cluster.ask_lab(&["power-off", node]);
     must(&mut nodes.imgbuild(&format!("build --node {node}")));
@@ -108,8 +108,8 @@ fn replace(nodes: &mut SecuredNode, node: &str) {
     nodes.cluster.wait_healthy(&NODES, 600);
 }
 
-/// The node fetches a release that was signed without the secret. The lab's network leads nowhere, so the web
-/// server comes through ssh.
+/// Makes the node fetch a release that was signed without the cluster secret. The lab network is
+/// isolated, so the web server is tunnelled through ssh.
 fn pull(nodes: &SecuredNode, node: &str, key: &Path) {
     nodes.shell(&format!(
         "mkdir ci; cp secured.toml secured.lock ci
@@ -142,7 +142,8 @@ fn pull(nodes: &SecuredNode, node: &str, key: &Path) {
     assert!(ssh(nodes, node, &["cat /proc/cmdline"]).contains(" newer "));
 }
 
-/// What a command prints; a restart may end the connection.
+/// Runs a command over ssh and returns its stdout. Ignores the exit status, since a reboot may drop
+/// the connection.
 #[track_caller]
 fn ssh(nodes: &SecuredNode, node: &str, words: &[&str]) -> String {
     let port = nodes.cluster.node(node).ssh_port.unwrap().to_string();

@@ -1,4 +1,4 @@
-//! `secure_boot = "own"` and `encrypt` on booted nodes. Power cuts are in `replay`.
+//! Tests `secure_boot = "own"` and `encrypt` on booted nodes. Power cuts are covered in `replay`.
 
 mod life;
 mod modes;

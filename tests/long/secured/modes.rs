@@ -1,4 +1,4 @@
-//! Secure Boot without encryption, `encrypt = "key"`, and other machines than a PC.
+//! Secure Boot without encryption, `encrypt = "key"`, and non-PC machines.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, own_recipe};
 use crate::support::nodes::first_year::done;
@@ -7,7 +7,8 @@ use crate::support::vm::power_cut::SYSTEMD;
 use crate::support::vm::secured_node::{NODE, SecuredNode, secrets_on};
 use crate::support::{boot_range, imgbuild, must_fail, scratch};
 
-/// One member with this value of `encrypt`. A second node, which stays off, keeps the lock as it is.
+/// Starts one member with the given `encrypt` value. A second node, which stays off, keeps the lock
+/// unchanged.
 fn with_encryption(how: &str) -> SecuredNode {
     SecuredNode::start_with(imgbuild(), &["--node", NODE], |text| {
         let own = format!("\"etcd-0\"\nimage.encrypt = \"{how}\"\n");
@@ -22,7 +23,7 @@ fn of_recipe(name: &str, options: &[&str]) -> SecuredNode {
 }
 
 #[test]
-fn without_encryption_the_nodes_layer_is_verified_on_the_boot_partition() {
+fn unencrypted_node_verifies_its_layer_on_the_boot_partition() {
     let _turn = boot_slots::machine();
     let mut node = with_encryption("no");
     node.fill();
@@ -48,7 +49,7 @@ fn without_encryption_the_nodes_layer_is_verified_on_the_boot_partition() {
 }
 
 #[test]
-fn a_hypervisor_gives_the_key_and_a_slot_for_a_tpm_is_removed() {
+fn hypervisor_supplies_the_key_and_the_tpm_slot_is_removed() {
     let _turn = boot_slots::machine();
     let mut node = with_encryption("key");
     assert_says(&node.await_end(0, SYSTEMD), &["encrypting"]);
@@ -72,7 +73,7 @@ fn a_hypervisor_gives_the_key_and_a_slot_for_a_tpm_is_removed() {
 }
 
 #[test]
-fn a_raspberry_pi_takes_its_key_from_a_medium() {
+fn raspberry_pi_reads_its_key_from_a_key_medium() {
     let _turn = boot_slots::machine();
     let mut node = of_recipe("encrypted-pi", &[]);
     node.fill();
@@ -85,7 +86,7 @@ fn a_raspberry_pi_takes_its_key_from_a_medium() {
 }
 
 #[test]
-fn a_bios_starts_an_encrypted_node_with_a_kernel_from_backports() {
+fn encrypted_node_boots_on_bios_with_a_backports_kernel() {
     let _turn = boot_slots::machine();
     let mut node = of_recipe("encrypted-bios", &["--firmware", "bios"]);
     assert_says(&node.await_end(0, SYSTEMD), &["encrypting"]);
@@ -93,7 +94,7 @@ fn a_bios_starts_an_encrypted_node_with_a_kernel_from_backports() {
 }
 
 #[test]
-fn an_arm64_machine_enrols_its_keys_and_encrypts_its_disk() {
+fn arm64_enrols_its_keys_and_encrypts_its_disk() {
     let _turn = boot_slots::machine();
     let mut node = of_recipe("secured-arm64", &["--node", NODE]);
     assert_says(
@@ -103,9 +104,9 @@ fn an_arm64_machine_enrols_its_keys_and_encrypts_its_disk() {
     starts_again_without_its_layer(node);
 }
 
-/// When this fails because the node starts, the recipes' warning and the documentation are out of date.
+/// If this test fails because the node boots, the recipe warning and the docs are out of date.
 #[test]
-fn an_arm64_machine_says_that_its_tpm_has_no_driver() {
+fn arm64_reports_a_missing_tpm_driver() {
     let _turn = boot_slots::machine();
     let mut node = of_recipe("secured-arm64", &["--node", "with-tpm"]);
     let expected = "no working driver for the machine's TPM";

@@ -1,4 +1,5 @@
-//! The ways back of docs/secure-boot.md, by its commands. A new TPM alone is in `tests/boots`.
+//! The recovery procedures in docs/secure-boot.md, run with the documented commands. Replacing only
+//! the TPM is covered in `tests/boots`.
 
 use crate::support::boot_range;
 use crate::support::fixtures::inputs::assert_says;
@@ -10,14 +11,14 @@ use crate::support::vm::secured_node::{LOCKED, SEALING, SecuredNode, secrets_on}
 const OWNER: &str = "11111111-2222-3333-4444-555555555555";
 
 #[test]
-fn the_owner_is_never_locked_out() {
+fn owner_is_never_locked_out() {
     let _turn = boot_slots::machine();
     let mut node = SecuredNode::start();
     node.fill();
     done(&mut node.imgbuild("renew"));
     node.switch_off();
 
-    // A new mainboard.
+    // Replace the motherboard.
     node.replace_tpm();
     node.shell("rm etcd-0/uefi-vars.fd");
     assert_says(&node.boot(LOCKED), &["keys successfully enrolled"]);
@@ -30,7 +31,7 @@ fn the_owner_is_never_locked_out() {
     assert_says(&node.boot(SYSTEMD), &[SEALING]);
     node.switch_off();
 
-    // Changed keys in the firmware.
+    // Change the firmware's keys.
     node.edit_firmware(&["--add-db", OWNER, "out/secure-boot/KEK.der"]);
     node.boot(LOCKED);
     node.type_key("ccccc-ccccc", "not the right one");
@@ -38,7 +39,7 @@ fn the_owner_is_never_locked_out() {
     assert_says(&node.type_key(&sloppy, SYSTEMD), &[SEALING]);
     starts_unattended(&mut node);
 
-    // An update of dbx.
+    // Update dbx.
     node.edit_firmware(&["--add-dbx-hash", OWNER, &"5a".repeat(32)]);
     node.boot(LOCKED);
     node.switch_off();
@@ -46,7 +47,7 @@ fn the_owner_is_never_locked_out() {
     assert_says(&node.boot(SYSTEMD), &[SEALING]);
     starts_unattended(&mut node);
 
-    // A lost boot partition.
+    // Wipe the boot partition.
     let end = boot_range(&node.disk()).end >> 20;
     node.shell(&format!(
         "dd if=/dev/zero of=etcd-0.img bs=1M seek=1 count={} conv=notrunc",

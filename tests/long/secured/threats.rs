@@ -19,13 +19,13 @@ const MISMATCH: &str = "does not match its signed hash";
 const NOT_KEPT: &str = "is not one that this node keeps";
 
 #[test]
-fn whoever_holds_the_disk_gets_neither_the_node_nor_its_data() {
+fn disk_access_exposes_neither_the_node_nor_its_data() {
     let _turn = boot_slots::machine();
     let mut node = SecuredNode::start();
     node.fill();
     node.save("generation-0");
     done(&mut node.imgbuild("renew"));
-    was_root(&mut node);
+    check_root_cannot_persist(&mut node);
     node.save("generation-1");
     done(&mut node.imgbuild("renew"));
     node.switch_off();
@@ -49,7 +49,7 @@ fn refused(node: &mut SecuredNode, expected: &str) -> String {
 
 /// What root leaves in the system and on the boot partition has no effect
 /// after a restart: options of the entry, an addon that another key has signed, `imgbuild.txt`.
-fn was_root(node: &mut SecuredNode) {
+fn check_root_cannot_persist(node: &mut SecuredNode) {
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     console.run("touch /usr/bin/backdoor; sync");
     drop(console);
@@ -98,7 +98,7 @@ fn changed_programs(node: &mut SecuredNode) {
         });
         refused(node, DENIED);
     }
-    // Debian's chain, which would start any initramfs.
+    // Swap in Debian's boot chain, which would boot any initramfs.
     node.shell(
         "imgbuild build vm-3node --node etcd-0 --out debian
          mcopy -s -i debian/etcd-0.img@@1M ::EFI debian/
@@ -108,10 +108,10 @@ fn changed_programs(node: &mut SecuredNode) {
 }
 
 fn changed_layers(node: &mut SecuredNode) {
-    // The time in its superblock, which nothing else checks.
+    // Change the superblock timestamp, which nothing else checks.
     node.edit_file(BASE, |layer| layer[8] ^= 1);
     refused(node, MISMATCH);
-    // The same with a hash tree that fits.
+    // Make the same change, but with a matching hash tree.
     node.edit_file(BASE, |layer| {
         layer[8] ^= 1;
         let used = u64::from_le_bytes(layer[40..48].try_into().unwrap());
@@ -119,7 +119,7 @@ fn changed_layers(node: &mut SecuredNode) {
         imgbuild_formats::verity::append_tree(layer);
     });
     refused(node, MISMATCH);
-    // Files, which are read only when the layer is mounted.
+    // Corrupt file data, which is only read once the layer is mounted.
     node.edit_file(BASE, |layer| {
         layer[1 << 20..20 << 20]
             .iter_mut()
@@ -127,7 +127,7 @@ fn changed_layers(node: &mut SecuredNode) {
             .for_each(|byte| *byte ^= 1)
     });
     refused(node, "dm-verity device corrupted");
-    // A list with a valid checksum that leaves a layer out.
+    // Drop a layer from the list, but keep the checksum valid.
     node.edit_file("generations/2", |list| {
         let text = String::from_utf8_lossy(list);
         let lines = text
@@ -148,7 +148,8 @@ fn old_boot_partitions(node: &mut SecuredNode) {
     node.shell(&put_back("generation-1"));
     assert_says(&node.boot(SYSTEMD), &["generation 1"]);
     node.restore("good");
-    // A different system that the cluster has signed, under the number of one that is kept.
+    // Put a different system, also signed by the cluster, under the number of a retained
+    // generation.
     node.shell(&format!(
         "cp -r recipes other
          printf '[kernel]\\nargs = [\"older\"]\\n' >>other/secure-3node.toml
@@ -177,7 +178,8 @@ fn foreign_states(node: &mut SecuredNode) {
     node.restore("good");
 }
 
-/// Changes the LUKS header at `at` so that data is no longer encrypted. Its checksum needs no key.
+/// Edits the LUKS header at `at` to disable encryption. Recomputing the header checksum needs no
+/// key.
 fn remove_cipher(disk: &Path, at: u64) {
     let disk = fs_err::OpenOptions::new()
         .read(true)

@@ -1,5 +1,5 @@
-//! Other kernels for nodes that systemd-boot does not start: GRUB and a Raspberry Pi's firmware are told
-//! which one.
+//! Kernel upgrades on nodes that don't use systemd-boot, where GRUB or the Raspberry Pi firmware
+//! selects the kernel.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::program::json_output::message;
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A recipe of one node, whose lock is next to it.
+/// A single-node recipe with its lock next to it.
 struct Deployed<'a> {
     recipe: &'a Path,
     out: &'a Path,
@@ -34,7 +34,7 @@ impl Deployed<'_> {
         command
     }
 
-    /// The kernel that the node runs.
+    /// Returns the node's running kernel.
     fn kernel(&self) -> String {
         let status = message(&must(self.command("status").arg("--json")));
         let kernel = &status["data"]["nodes"][0]["kernel"];
@@ -42,12 +42,12 @@ impl Deployed<'_> {
     }
 }
 
-fn with_words(text: &str, words: &str) -> String {
+fn with_kernel_args(text: &str, words: &str) -> String {
     format!("{text}\n[kernel]\nargs = [\"{words}\"]\n")
 }
 
 #[test]
-fn a_bios_goes_back_from_what_does_not_start() {
+fn bios_node_rolls_back_a_generation_that_fails_to_boot() {
     const NODE: &str = "etcd-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
@@ -71,7 +71,7 @@ fn a_bios_goes_back_from_what_does_not_start() {
     };
     assert_says(&words(&cluster), &[" imgbuild.generation=0"]);
 
-    fs_err::write(&recipe, with_words(&text, "probe=first")).unwrap();
+    fs_err::write(&recipe, with_kernel_args(&text, "probe=first")).unwrap();
     must(&mut node.deploy());
     let told = [
         " probe=first imgbuild.generation=1 ",
@@ -79,8 +79,8 @@ fn a_bios_goes_back_from_what_does_not_start() {
     ];
     assert_says(&words(&cluster), &told);
 
-    // No kernel can do anything with so little memory. Somebody switches the machine off and on.
-    fs_err::write(&recipe, with_words(&text, "mem=16M")).unwrap();
+    // No kernel can boot with this little memory, so the machine has to be power-cycled.
+    fs_err::write(&recipe, with_kernel_args(&text, "mem=16M")).unwrap();
     let mut deploying = node.deploy();
     let deploying = deploying.args(["--patience", "60"]).stderr(Stdio::piped());
     let deploying = deploying.spawn().unwrap();
@@ -99,13 +99,14 @@ fn a_bios_goes_back_from_what_does_not_start() {
         Some("through everything")
     );
 
-    // An initramfs that does not find its disk, and a system that gets neither to etcd nor to ssh.
+    // Try an initramfs that cannot find its disk, and a system that hangs before etcd and ssh
+    // start.
     let hang = "\n[[unit]]\nname = \"hang.service\"\nenable = true\ncontent = \"\"\"\n\
                 [Unit]\nDefaultDependencies=no\nBefore=sysinit.target\n\
                 [Service]\nType=oneshot\nExecStart=/usr/bin/sleep infinity\n\
                 [Install]\nWantedBy=sysinit.target\n\"\"\"\n";
     for bad in [
-        with_words(&text, "imgbuild.state=/dev/none"),
+        with_kernel_args(&text, "imgbuild.state=/dev/none"),
         format!("{text}{hang}"),
     ] {
         fs_err::write(&recipe, bad).unwrap();
@@ -120,7 +121,7 @@ fn a_bios_goes_back_from_what_does_not_start() {
 }
 
 #[test]
-fn secure_boot_takes_another_kernel_of_debians() {
+fn secure_boot_accepts_a_different_debian_kernel() {
     const NODE: &str = "etcd-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
@@ -140,7 +141,7 @@ fn secure_boot_takes_another_kernel_of_debians() {
         "secure-boot",
     ];
     let with = |kernel: &str| {
-        // There must be space for a larger one.
+        // Reserve space for a larger kernel.
         let image =
             format!("[image]\nkernel = \"{kernel}\"\nboot_reserve = \"256M\"\nsize = \"1G\"\n");
         fs_err::write(&recipe, text.replacen("[image]\n", &image, 1)).unwrap();
@@ -162,18 +163,18 @@ fn secure_boot_takes_another_kernel_of_debians() {
 }
 
 #[test]
-fn a_raspberry_pi_takes_the_kernel_of_backports_and_goes_back_from_it() {
+fn raspberry_pi_upgrades_to_a_backports_kernel_and_rolls_back() {
     const NODE: &str = "pi-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = dir.path().join("pi.toml");
-    // The first node of a published recipe, under one name whichever it is of.
+    // Use the first node of a published recipe, always under the same cluster name.
     let take = |name: &str, more: &str| {
         let from = repository().join("recipes").join(name);
         let text = fs_err::read_to_string(from.with_extension("toml")).unwrap();
         let named =
             first_nodes(&text, 1).replacen(&format!("name = \"{name}\""), "name = \"pi\"", 1);
-        // What comes later is larger.
+        // Reserve space for the later, larger generations.
         let named = named.replacen("[image]\n", "[image]\nboot_reserve = \"512M\"\n", 1);
         fs_err::write(&recipe, format!("{named}{more}")).unwrap();
         fs_err::copy(from.with_extension("lock"), recipe.with_extension("lock")).unwrap();
@@ -189,7 +190,7 @@ fn a_raspberry_pi_takes_the_kernel_of_backports_and_goes_back_from_it() {
     cluster.put(NODE, "kept", "through everything");
     let first = node.kernel();
 
-    // One that reaches its initramfs, with an etcd that never starts.
+    // Deploy a kernel that reaches its initramfs, with an etcd that never starts.
     let broken = "\n[[unit]]\nname = \"etcd.service\"\ndrop_in = \"broken\"\n\
                   content = \"[Service]\\nExecStartPre=/bin/false\\n\"\n";
     take("pi5-3node", broken);
@@ -214,14 +215,14 @@ fn a_raspberry_pi_takes_the_kernel_of_backports_and_goes_back_from_it() {
     cluster.quit();
 }
 
-/// Seconds after a deploy began: power fails while the node is looked at, while files are sent, and while
-/// they are made to count.
+/// Power cut times, in seconds after a deploy starts. They cover inspecting the node, uploading
+/// files and activating them.
 const WHILE_SENDING: [u64; 7] = [1, 3, 5, 7, 9, 12, 15];
-/// Seconds after the new generation has started, which has still to prove itself.
+/// Power cut times, in seconds after the new generation has booted but before it is confirmed.
 const ON_TRIAL: [u64; 5] = [0, 2, 5, 10, 15];
 
 #[test]
-fn power_fails_twelve_times_in_an_update() {
+fn update_survives_twelve_power_cuts() {
     const NODE: &str = "etcd-0";
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
@@ -241,8 +242,8 @@ fn power_fails_twelve_times_in_an_update() {
     let cuts = WHILE_SENDING.map(|seconds| (seconds, false)).into_iter();
     for (seconds, on_trial) in cuts.chain(ON_TRIAL.map(|seconds| (seconds, true))) {
         let words = format!("cut={seconds}-{on_trial}");
-        fs_err::write(&recipe, with_words(&text, &words)).unwrap();
-        // Building is not to take the time.
+        fs_err::write(&recipe, with_kernel_args(&text, &words)).unwrap();
+        // Build up front so that build time doesn't skew the timing.
         must(node.deploy().arg("--dry-run"));
         let before = cluster.console(NODE).len();
         let mut deploying = node.deploy();
@@ -257,7 +258,7 @@ fn power_fails_twelve_times_in_an_update() {
         cluster.wait("the node off", 60, |nodes| nodes[NODE].state == "off");
         let before = cluster.console(NODE).len();
         cluster.command(&format!("start {NODE}"));
-        // Nobody has called the new one well.
+        // The new generation was never confirmed as healthy.
         cluster.await_console(NODE, before, "generation 0", 120);
         cluster.wait_healthy(&[NODE], 300);
         let kept = cluster.get(NODE, "kept");
@@ -265,7 +266,7 @@ fn power_fails_twelve_times_in_an_update() {
     }
 
     // The next update works.
-    fs_err::write(&recipe, with_words(&text, "cut=none")).unwrap();
+    fs_err::write(&recipe, with_kernel_args(&text, "cut=none")).unwrap();
     must(&mut node.deploy());
     cluster.quit();
 }

@@ -1,4 +1,4 @@
-//! New kernels, and nodes that released versions built.
+//! Kernel upgrades, and upgrades of nodes built by released versions.
 
 mod flaws;
 mod kernels;

@@ -1,5 +1,5 @@
-//! A node that runs what a released version has built is operated with this one. The test compiles the
-//! released version, so it needs this repository's history.
+//! Operates nodes built by a released version with the current one. The tests compile the released
+//! version, so they need this repository's git history.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::inputs::first_nodes;
@@ -14,12 +14,12 @@ use std::process::Command;
 const NODE: &str = "etcd-0";
 
 #[test]
-fn a_node_of_1830d8f_is_renewed_and_deployed() {
+fn renews_and_deploys_a_node_built_by_1830d8f() {
     renew_deploy_and_roll_back("1830d8f");
 }
 
 #[test]
-fn a_node_of_2e30602_is_renewed_and_deployed() {
+fn renews_and_deploys_a_node_built_by_2e30602() {
     renew_deploy_and_roll_back("2e30602");
 }
 
@@ -30,9 +30,9 @@ fn renew_deploy_and_roll_back(commit: &str) {
     let recipe = older.recipe_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
-    // The disk has space for the member's data twice.
+    // Leave space for two copies of the member's data.
     let options = ["--memory", "256", "--disk-size", "1G"];
-    // It ends when it is dropped: `quit` expects the messages of today's version.
+    // Stop the cluster by dropping it, since `quit` expects the current version's messages.
     let mut cluster = Cluster::start_by(
         older.imgbuild(),
         work.path(),
@@ -48,7 +48,7 @@ fn renew_deploy_and_roll_back(commit: &str) {
     let look = || done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
     assert_eq!(look()["effect"], "restart");
 
-    // Certificates alone, once and again. The system stays, and etcd goes on.
+    // Renew only the certificates, twice. The system is unchanged and etcd keeps running.
     let renew = |cluster: &Cluster| {
         let (started, old) = (etcd_started(cluster, NODE), cluster.served_until(NODE));
         let node = done(&mut year.command("imgbuild renew vm-3node"));
@@ -67,7 +67,7 @@ fn renew_deploy_and_roll_back(commit: &str) {
     cluster.wait_healthy(&[NODE], 900);
     assert_eq!(cluster.served_until(NODE), renewed);
 
-    // Then all of it.
+    // Now deploy the whole system.
     let node = done(year.command("imgbuild deploy vm-3node").arg("--yes"));
     assert_eq!(node["effect"], "restart", "{node}");
     assert_eq!(look()["effect"], "nothing");
@@ -76,7 +76,7 @@ fn renew_deploy_and_roll_back(commit: &str) {
     renew(&cluster);
     assert_eq!(look()["effect"], "nothing");
 
-    // And back to what the released version has built.
+    // Roll back to the system built by the released version.
     let back = done(
         year.command("imgbuild deploy vm-3node --rollback")
             .arg("--yes"),
@@ -107,9 +107,10 @@ fn a_signed_node_of_2e30602_takes_the_modules_layer_and_rolls_back() {
     node.assert_data_kept();
 }
 
-/// A release is intact, and not blamed for what has changed in imgbuild since.
+/// An old release verifies as intact, and differences caused by later imgbuild changes are not
+/// reported as tampering.
 #[test]
-fn a_release_of_1830d8f_is_verified() {
+fn verifies_a_release_built_by_1830d8f() {
     verify_release("1830d8f");
 }
 

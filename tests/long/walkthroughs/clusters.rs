@@ -1,4 +1,4 @@
-//! The clusters of docs/walkthroughs.md with all their nodes.
+//! Boots the clusters of docs/walkthroughs.md with all of their nodes.
 
 use crate::support::fixtures::inputs::reference;
 use crate::support::scratch;
@@ -6,10 +6,10 @@ use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 use crate::support::vm::walkthrough::{
-    DEBIAN, ENVFILE, KUBEADM, Kubeadm, Walkthrough, judge_debian, judge_envfile, judge_kubeadm,
+    DEBIAN, ENVFILE, KUBEADM, Kubeadm, Walkthrough, check_debian, check_envfile, check_kubeadm,
 };
 
-/// The members come up one after the other.
+/// The members start one at a time.
 #[test]
 fn kubeadm_3node() {
     let _turn = boot_slots::cluster(3);
@@ -25,25 +25,25 @@ fn kubeadm_3node() {
             .get("e1")
             .is_some_and(|node| node.report.contains("etcd=activating"))
     });
-    // A node that waits longer than any service's default is what `latecomer` boots.
+    // Waiting longer than the default service timeout is covered by `late_peer`.
     cluster.command("start e2");
     cluster.wait("e2 is healthy with e1", 600, |nodes| {
         nodes["e1"].is_healthy() && nodes["e2"].is_healthy()
     });
     cluster.command("start e3");
     let mut console = KUBEADM.verify(&mut cluster);
-    judge_kubeadm(&cluster, &mut console);
+    check_kubeadm(&cluster, &mut console);
     cluster.quit();
 }
 
 #[test]
 fn envfile_3node() {
-    all_nodes(&ENVFILE, |_, console| judge_envfile(console));
+    all_nodes(&ENVFILE, |_, console| check_envfile(console));
 }
 
 #[test]
 fn debian_3node() {
-    all_nodes(&DEBIAN, judge_debian);
+    all_nodes(&DEBIAN, check_debian);
 }
 
 fn all_nodes(walkthrough: &Walkthrough, judge: impl Fn(&Cluster, &mut Console)) {

@@ -1,4 +1,4 @@
-//! The recipes of docs/walkthroughs.md.
+//! Tests for the recipes in docs/walkthroughs.md.
 
 mod clusters;
 mod first_boot;

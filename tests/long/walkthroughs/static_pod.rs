@@ -1,15 +1,15 @@
-//! etcd as a static pod, and what a year brings to it.
+//! Runs etcd as a static pod, including routine maintenance.
 
 use crate::support::fixtures::inputs::reference;
 use crate::support::nodes::first_year::{Year, done};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::vm::static_pod::{POD, judge_pod};
+use crate::support::vm::static_pod::{POD, check_pod};
 use crate::support::{imgbuild, must, scratch};
 
-/// etcd in a container, which is there again after a reboot, with its data.
+/// The etcd container comes back with its data after a reboot.
 #[test]
-fn etcd_is_a_static_pod() {
+fn etcd_runs_as_a_static_pod() {
     let _turn = boot_slots::machine();
     reference();
     let (dir, out) = (scratch(), scratch());
@@ -17,8 +17,8 @@ fn etcd_is_a_static_pod() {
     let options = ["--memory", "256"];
     let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
     let mut console = POD.verify(&mut cluster);
-    judge_pod(&mut console);
-    // Nothing was pulled, and nothing was copied: the images are read where they came.
+    check_pod(&mut console);
+    // The images are used in place, without being pulled or copied.
     let images = console.run("podman images --format '{{.Repository}}:{{.Tag}} {{.ReadOnly}}'");
     let mut images: Vec<&str> = images.lines().collect();
     images.sort_unstable();
@@ -31,7 +31,7 @@ fn etcd_is_a_static_pod() {
     let unit = "systemd-analyze verify --man=no --recursive-errors=no \
                 /run/systemd/generator/etcd.service 2>&1";
     assert_eq!(console.run(unit), "");
-    // 256 MB are enough: a quarter of them is free.
+    // 256 MB of memory is enough, with a quarter to spare.
     let memory = console.run(
         "while read -r key value _; do if [ $key = MemAvailable: ]; then echo $value; fi; \
          done </proc/meminfo",
@@ -52,9 +52,9 @@ fn etcd_is_a_static_pod() {
     cluster.quit();
 }
 
-/// Newer certificates while it runs, and another setting, for which its node restarts.
+/// Renews certificates while the pod is running, then changes a setting, which reboots the node.
 #[test]
-fn a_pod_gets_new_certificates_and_settings() {
+fn pod_gets_new_certificates_and_settings() {
     let _turn = boot_slots::machine();
     reference();
     let (dir, out) = (scratch(), scratch());
@@ -66,7 +66,7 @@ fn a_pod_gets_new_certificates_and_settings() {
     let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
     let node = POD.nodes[0].0;
     let mut console = POD.verify(&mut cluster);
-    judge_pod(&mut console);
+    check_pod(&mut console);
 
     let year = Year::new(&recipe, out.path());
     let old = cluster.served_until(node);
@@ -76,12 +76,12 @@ fn a_pod_gets_new_certificates_and_settings() {
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = text.replacen("[etcd]\n", "[etcd]\nquota = \"1G\"\n", 1);
     fs_err::write(&recipe, &text).unwrap();
-    // The manifest is another one. podman plays it when the node starts.
+    // The manifest has changed, and podman only plays it at boot.
     let deployed = done(year.command("imgbuild deploy vm-3node").arg("--yes"));
     assert_eq!(deployed["effect"], "restart");
     drop(console);
     let mut console = POD.verify(&mut cluster);
-    judge_pod(&mut console);
+    check_pod(&mut console);
     let metrics = must(&mut cluster.curl(node, "/metrics"));
     assert!(metrics.contains("\netcd_server_quota_backend_bytes 1.073741824e+09\n"));
     let history = console.run(&POD.etcdctl("get outside --write-out=fields"));

@@ -1,5 +1,5 @@
-//! A node that runs becomes another one, and stays what it was where that does not serve. Another etcd on it
-//! is in `tests/long`.
+//! Deploys to a running node, which rolls back if the new generation is unhealthy. etcd upgrades
+//! are covered in `tests/long`.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::nodes::first_year::{Year, done, etcd_started};
@@ -20,14 +20,14 @@ fn host_key(cluster: &Cluster) -> String {
 }
 
 #[test]
-fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
+fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 1).to_owned();
     fs_err::write(&recipe, &text).unwrap();
-    // The disk has space for the member's data twice.
+    // Leave space for two copies of the member's data.
     let options = [
         "--memory",
         "256",
@@ -42,7 +42,7 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
 
     let year = Year::new(&recipe, out.path());
     let deploy = || year.command("imgbuild deploy vm-3node");
-    // Whoever only looks and presses Ctrl-C leaves nothing behind.
+    // Interrupting a dry run with Ctrl-C leaves nothing behind.
     let mut look = year.command("imgbuild deploy vm-3node --dry-run");
     Halted::when(&mut look, "looking at etcd-0", 500).end("INT");
     let nothing = done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
@@ -51,8 +51,8 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
         (&"nothing".into(), &0.into())
     );
 
-    // With Secure Boot, a kernel that is started in another way, and an etcd that never starts, which the
-    // node says. Nobody calls it well, and it is back by itself.
+    // Under Secure Boot, deploy new kernel arguments and an etcd that never starts. The node
+    // reports the failure and, as it is never confirmed as healthy, rolls back automatically.
     let broken = "\n[[unit]]\nname = \"etcd.service\"\ndrop_in = \"broken\"\ncontent = \"\"\"\n\
                   [Service]\nExecStart=\nExecStart=/usr/bin/systemctl --nonsense\n\"\"\"\n\
                   [kernel]\nargs = [\"probe=broken\"]\n";
@@ -74,7 +74,7 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
     cluster.wait_healthy(&[NODE], 300);
     fs_err::write(&recipe, &text).unwrap();
 
-    // New certificates: etcd goes on, and shows them.
+    // etcd serves renewed certificates without restarting.
     let before = etcd_started(&cluster, NODE);
     let old = cluster.served_until(NODE);
     let node = done(&mut year.command("imgbuild renew vm-3node"));
@@ -91,10 +91,11 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
     assert_ne!(host_key(&cluster), old);
     assert_eq!(etcd_started(&cluster, NODE), before);
 
-    // A setting of etcd's: it alone starts again.
+    // Changing an etcd setting restarts only etcd.
     let text = text.replacen("[etcd]\n", "[etcd]\nquota = \"1G\"\n", 1);
     fs_err::write(&recipe, &text).unwrap();
-    // Ctrl-C just as the node gets its new files, and kill -9 while somebody else tries, too.
+    // Send Ctrl-C just as the node gets its new files, then kill -9 a deploy while a second one is
+    // attempted.
     let begins = "restarting etcd on etcd-0";
     let said = Halted::when(deploy().arg("--yes"), begins, 300).end("INT");
     assert_says(
@@ -122,7 +123,7 @@ fn a_node_is_changed_while_it_runs_and_goes_back_from_what_does_not_serve() {
             .arg("--yes"),
     );
 
-    // All goes back to a snapshot.
+    // Restore the cluster from a snapshot.
     let key_file = dir.path().join("snapshots.key");
     must(Command::new("age-keygen").arg("-o").arg(&key_file));
     let key = must(Command::new("age-keygen").arg("-y").arg(&key_file));

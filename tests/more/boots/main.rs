@@ -1,4 +1,4 @@
-//! `make test-more`: single nodes boot in QEMU.
+//! `make test-more`: tests that boot single nodes in QEMU.
 #![allow(clippy::print_stderr, reason = "shown when a test fails")]
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 

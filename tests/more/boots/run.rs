@@ -1,4 +1,4 @@
-//! How `imgbuild run` begins and ends, whatever becomes of its machines.
+//! Startup and shutdown of `imgbuild run`, regardless of the state of its VMs.
 
 use crate::support::program::json_output::message;
 use crate::support::tools::browser::Browser;
@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 #[test]
-fn a_run_that_is_not_healthy_in_time_says_how_far_it_came() {
+fn timeout_reports_how_far_each_node_got() {
     let _turn = boot_slots::machine();
     let (out, temporary) = (scratch(), scratch());
     let said = must_fail(
@@ -29,9 +29,10 @@ fn a_run_that_is_not_healthy_in_time_says_how_far_it_came() {
     assert_empty(temporary.path());
 }
 
-/// A node that is off until somebody clicks costs an instant of a boot.
+/// The node stays off until it is started from the page, so the test only pays for a moment of
+/// booting.
 #[test]
-fn a_page_and_another_terminal_steer_the_nodes() {
+fn web_page_and_attached_terminal_control_the_nodes() {
     let _turn = boot_slots::machine();
     let (out, temporary, profile) = (scratch(), scratch(), scratch());
     let mut run = run_command(out.path(), temporary.path());
@@ -45,7 +46,7 @@ fn a_page_and_another_terminal_steer_the_nodes() {
     let mut said = said.map_while(Result::ok);
     let address = said.find_map(|line| Some(line.split_once("control it: ")?.1.to_owned()));
     let address = address.expect("the page's address is said");
-    // What else is said must not fill the pipe.
+    // Drain the remaining output so that the pipe doesn't fill up.
     std::thread::spawn(move || said.for_each(drop));
 
     let page = Browser::open(&address, profile.path());
@@ -76,7 +77,7 @@ fn a_page_and_another_terminal_steer_the_nodes() {
     assert!(must(&mut attach(&["status"])).contains("off"));
     assert_eq!(processes_naming(&text), [""; 0]);
 
-    // Nobody who does not know the whole address is answered, and the end takes the file with it.
+    // Requests without the full URL are rejected, and quitting removes the file used for attaching.
     let (host, _) = address.trim_end_matches('/').rsplit_once('/').unwrap();
     let mut guess = Command::new("curl");
     guess.args(["--silent", "--fail", "--noproxy", "*", "--data", "quit"]);
@@ -89,7 +90,7 @@ fn a_page_and_another_terminal_steer_the_nodes() {
 }
 
 #[test]
-fn ctrl_c_ends_every_process_and_leaves_no_file() {
+fn ctrl_c_stops_all_processes_and_leaves_no_files() {
     let _turn = boot_slots::machine();
     let (out, temporary) = (scratch(), scratch());
     let mut child = started(out.path(), temporary.path());
@@ -120,7 +121,7 @@ fn nothing_outlives_a_killed_run() {
     }
 }
 
-/// `imgbuild run vm-1node` with its temporary files in `temporary`.
+/// Returns an `imgbuild run vm-1node` command that keeps its temporary files in `temporary`.
 fn run_command(out: &Path, temporary: &Path) -> Command {
     let mut command = imgbuild();
     command
@@ -131,7 +132,7 @@ fn run_command(out: &Path, temporary: &Path) -> Command {
     command
 }
 
-/// A run whose node is there.
+/// Spawns `imgbuild run` and waits for the node's QEMU to start.
 #[track_caller]
 fn started(out: &Path, temporary: &Path) -> Child {
     let mut child = run_command(out, temporary)
@@ -141,7 +142,7 @@ fn started(out: &Path, temporary: &Path) -> Child {
         .unwrap();
     let deadline = Instant::now() + Duration::from_secs(600);
     let text = temporary.to_str().unwrap();
-    // The probe of the accelerator is a QEMU too: the node's is the one with a disk.
+    // The accelerator probe is also a QEMU process. Only the node's has a disk.
     while !processes_naming(text)
         .iter()
         .any(|line| line.contains("disk.img"))
@@ -154,7 +155,7 @@ fn started(out: &Path, temporary: &Path) -> Child {
     child
 }
 
-/// Sends a signal to a process, and to no other of its group.
+/// Sends a signal to a single process, not to its group.
 #[track_caller]
 fn signal(child: &Child, name: &str) {
     let id = child.id().to_string();
@@ -183,9 +184,9 @@ fn assert_empty(dir: &Path) {
 }
 
 #[test]
-fn firmware_is_not_given_what_it_cannot_start() {
+fn rejects_firmware_that_cannot_boot_the_image() {
     let out = scratch();
-    // The lock is older than images for every firmware.
+    // This lock predates images that support every firmware.
     let recipe = repository().join("tests/released/305cd8f/recipes/kubeadm-3node.toml");
     for (firmware, why) in [
         ("bios", "image.firmware = \"hybrid\""),

@@ -1,14 +1,14 @@
-//! What a person sees who has only a screen.
+//! Boot errors on a machine that only has a display.
 
 use crate::support::vm::boot_slots;
 use crate::support::vm::screen::{Pc, boot_error};
 use crate::support::{any_image, boot_offset, build, must, scratch};
 use std::process::Command;
 
-/// An image without a node's layer, as in a release, boots no node. Why is on the screen, and on the
-/// partition that a laptop can read.
+/// An image without a node layer, such as a release image, cannot boot. The reason is shown on the
+/// screen and written to the partition that a laptop can read.
 #[test]
-fn a_node_that_cannot_start_says_why_without_a_serial_port() {
+fn boot_failure_is_reported_without_a_serial_port() {
     let _turn = boot_slots::machine();
     let out = scratch();
     build("tests/recipes/hybrid.toml", out.path());

@@ -13,7 +13,7 @@ use imgbuild_base::Digest;
 const OWNER: &str = "11111111-2222-3333-4444-555555555555";
 
 #[test]
-fn a_node_enrols_its_keys_encrypts_its_disk_and_survives_a_new_tpm() {
+fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");

@@ -1,6 +1,6 @@
-//! What a recipe brings for the operating system arrives on a running node: files, units, kernel
-//! settings, packages, a login on the serial console. And what differs between nodes is all
-//! that their images do not share.
+//! Checks that a recipe's OS settings reach the running node: files, units, kernel settings,
+//! packages and the serial console login. Also checks that node images share every layer that
+//! doesn't differ.
 
 use crate::local_users::assert_no_way_to_keys;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
@@ -19,7 +19,7 @@ fn change(recipe: &Path, from: &str, to: &str) {
 }
 
 #[test]
-fn everything_that_a_recipe_brings_is_on_the_running_node() {
+fn recipe_settings_apply_to_the_running_node() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = own_recipe(dir.path(), "system");
@@ -31,7 +31,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     cluster.wait_healthy(&["alone"], 900);
     cluster.wait_clean(&["alone"], 300);
 
-    // etcd got the recipe's users: that is in the journal, for which nobody has to log in.
+    // Check that etcd has the recipe's users through the journal, which needs no login.
     let await_users = |text: &str| {
         let deadline = Instant::now() + Duration::from_secs(300);
         let mut logs = imgbuild();
@@ -50,7 +50,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     };
     await_users("etcdctl auth enable");
 
-    // root's password, and nothing else, opens the serial console.
+    // The serial console requires root's password.
     let mut console = Console::login(
         &cluster.console_socket("alone"),
         "root",
@@ -58,7 +58,8 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
         300,
     );
 
-    // The page for a screen, which the kernel keeps though this machine has none.
+    // The kernel keeps the status page in its virtual console even though this machine has no
+    // display.
     let page = "until grep -q 'etcd *healthy' /dev/vcs1; do sleep 1; done; fold -w 80 /dev/vcs1";
     let page = console.run(page);
     let shown = [
@@ -81,22 +82,22 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
         "tmpfs\ntmpfs"
     );
 
-    // An account of the recipe's own, for which a service runs.
+    // A service runs under an account defined in the recipe.
     assert_eq!(
         console.run("stat -c '%U %G' /opt/app/settings /var/lib/app/here"),
         "app root\napp app"
     );
-    // The network is there by the only card that a bond has left.
+    // The network works over the bond's only remaining NIC.
     assert_eq!(
         console.run("cat /sys/class/net/bond0/bonding/mode /sys/class/net/bond0/bonding/slaves"),
         "active-backup 1\neth0"
     );
-    // An address of the other family, a route by the gateway, and a bridge without a card.
+    // An IPv6 address, a route via the gateway, and a bridge without a NIC.
     console.run("grep '^fd440000000000000000000000000010 .* bond0$' /proc/net/if_inet6");
     console.run("grep -P '^bond0\\t0000630A\\t01002C0A\\t' /proc/net/route");
     console.run("test -d /sys/class/net/br0/bridge");
 
-    // A person of the recipe's.
+    // A login user defined in the recipe.
     assert_eq!(
         console.run("id -Gn anna; stat -c '%a %U %G' /var/home/anna; /usr/sbin/sshd -t"),
         "anna systemd-journal\n700 anna anna"
@@ -108,7 +109,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
         "755\n700"
     );
 
-    // Units: the timer started the service, whose drop-in is the node's.
+    // Units: the timer started the service, using the node's drop-in.
     assert_eq!(
         console.run("cat /run/hello-node /run/hello-wanted"),
         "hello node\nhello wanted"
@@ -124,7 +125,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     let memory = console.run("systemctl show --no-pager -P MemoryHigh etcd.service");
     assert_eq!(memory, (150 << 20).to_string());
 
-    // The kernel: its command line, settings, modules.
+    // Kernel command line, sysctls and modules.
     let line = console.run("cat /proc/cmdline");
     let line = line.trim_end_matches(" norandmaps");
     assert!(line.ends_with(" printk.time=1 imgbuild.wait=55"), "{line}");
@@ -137,7 +138,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     console.run("test -d /sys/module/vmxnet3");
     console.run("! modprobe 8021q && test ! -d /sys/module/8021q");
 
-    // Packages, and the ssh server that takes keys only.
+    // Packages, and the key-only ssh server.
     let less = console.run("less --version | head -n 1");
     assert!(less.starts_with("less "), "{less}");
     assert_eq!(console.run("systemctl is-active ssh.service"), "active");
@@ -146,7 +147,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
         "me"
     );
 
-    // Other users of etcd while it runs, as `imgbuild deploy` brings them.
+    // Change etcd's users at run time, as `imgbuild deploy` would.
     let users = "/usr/local/lib/imgbuild/etcd-users.txt";
     let other =
         format!("{{ cat {users}; echo role other; }} >{users}.new && mv {users}.new {users}");
@@ -154,7 +155,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
     await_users("etcdctl role add -- other");
     assert_eq!(console.run("etcdctl role list"), "app\nother\nroot");
 
-    // Snapshots that the node makes by itself; the oldest goes.
+    // The node takes snapshots automatically and prunes the oldest.
     let dir = "/var/lib/etcd-snapshots";
     let save = "systemctl start etcd-snapshot && sleep 1";
     console.run_within(&format!("{save} && {save} && {save}"), 300);
@@ -167,11 +168,12 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
 
     assert_no_way_to_keys(&mut console);
 
-    // Everything stayed as it was: the console's user changed nothing.
+    // The console session has not affected the system's state.
     assert_eq!(console.run("systemctl is-system-running"), "running");
 
-    // Single flipped bits in a layer: this kernel reports errors and reads nothing else. The node
-    // would repeat those errors on this console, in the middle of what the shell answers.
+    // With single bits flipped in a layer, the kernel must report errors rather than return wrong
+    // data. Stop the report service first, or it would interleave those errors with the shell's
+    // output.
     console.run("systemctl stop imgbuild-report.service");
     let at = bit_flips::ON_NODE;
     let command = format!(
@@ -184,7 +186,7 @@ fn everything_that_a_recipe_brings_is_on_the_running_node() {
 }
 
 #[test]
-fn nodes_share_what_does_not_differ() {
+fn nodes_share_identical_layers() {
     let (dir, out) = (scratch(), scratch());
     let recipe = own_recipe(dir.path(), "platforms");
     build(recipe.to_str().unwrap(), out.path());
@@ -216,7 +218,7 @@ fn nodes_share_what_does_not_differ() {
     };
     assert!(!tells("plain") && tells("other"));
 
-    // One node alone is built from the same steps.
+    // Building a single node yields the same image.
     let again = dir.path().join("again");
     must(
         imgbuild()
@@ -228,7 +230,7 @@ fn nodes_share_what_does_not_differ() {
     assert!(bytes(&again) == bytes(out.path()), "the image differs");
 }
 
-/// What a build of the changed recipe says; nothing may be left behind.
+/// Asserts that the build fails with the given messages and leaves no image behind.
 #[track_caller]
 fn refused(dir: &Path, recipe: &Path, says: &[&str]) {
     let out = dir.join("refused");
@@ -239,7 +241,7 @@ fn refused(dir: &Path, recipe: &Path, says: &[&str]) {
 }
 
 #[test]
-fn what_does_not_fit_the_base_is_refused_when_building() {
+fn build_rejects_settings_that_conflict_with_the_base() {
     let dir = scratch();
     let recipe = own_recipe(dir.path(), "system");
     let good = fs_err::read_to_string(&recipe).unwrap();
@@ -312,7 +314,7 @@ fn what_does_not_fit_the_base_is_refused_when_building() {
         change(&recipe, from, to);
         refused(dir.path(), &recipe, says);
     }
-    // A file of the recipe's that changed changes the image.
+    // Changing a file referenced by the recipe changes the image.
     fs_err::write(&recipe, &good).unwrap();
     let layer = || {
         let out = dir.path().join("out");
@@ -331,7 +333,7 @@ fn what_does_not_fit_the_base_is_refused_when_building() {
 }
 
 #[test]
-fn a_module_that_the_kernel_has_not_is_named() {
+fn reports_a_missing_kernel_module() {
     let dir = scratch();
     let recipe = own_recipe(dir.path(), "system");
     change(

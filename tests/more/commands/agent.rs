@@ -10,8 +10,8 @@ use crate::support::nodes::systems::Node;
 use imgbuild_base::Digest;
 use imgbuild_operate::node::NodeState;
 
-/// None of it leaves anything on the boot partition.
-pub(crate) fn takes_only_what_is_right(node: &Node<'_>) {
+/// Asserts that invalid requests are rejected and leave nothing on the boot partition.
+pub(crate) fn assert_rejects_invalid_requests(node: &Node<'_>) {
     let before = node.stored();
     let refused = |words: &str, input: &[u8], why: &str| {
         let said = node.agent(words, input).expect_err(words);
@@ -39,9 +39,9 @@ pub(crate) fn takes_only_what_is_right(node: &Node<'_>) {
     ] {
         refused(words, b"x", why);
     }
-    node.set_room(Some(1 << 19));
+    node.set_free_space(Some(1 << 19));
     refused(&put, &content, "cannot write new to the boot partition");
-    node.set_room(None);
+    node.set_free_space(None);
 
     node.agent(&put, &content).unwrap();
     assert_eq!(node.stored().len(), before.len() + 1);
@@ -49,9 +49,9 @@ pub(crate) fn takes_only_what_is_right(node: &Node<'_>) {
     assert_eq!(node.stored(), before);
 }
 
-/// Nodes keep the agent that they were built with: those of released versions say the same, and do what they
-/// are told.
-pub(crate) fn released_agents_are_understood(node: &Node<'_>) {
+/// Asserts that agents from released versions report the same state and execute commands. Nodes
+/// keep the agent that they were built with.
+pub(crate) fn assert_released_agents_work(node: &Node<'_>) {
     let today = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
     assert!(!today.files.is_empty() && !today.users.is_empty());
     for script in kept("node/agent") {
@@ -64,7 +64,7 @@ pub(crate) fn released_agents_are_understood(node: &Node<'_>) {
         assert_eq!(state.running, today.running);
         assert_eq!(state.loader, today.loader);
         assert_eq!(state.users, today.users);
-        // The first do not know loader/cmdline.txt, which their nodes do not have.
+        // The earliest agents don't list loader/cmdline.txt, which their nodes don't have.
         let unknown = usize::from(!script.contains("loader/cmdline.txt"));
         assert_eq!(state.files.len() + unknown, today.files.len());
         NodeState::parse(&ask("health", b"")).unwrap();

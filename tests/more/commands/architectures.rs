@@ -1,11 +1,10 @@
-//! Each recipe's etcd is for the machines that its images are for.
+//! Checks that each recipe's etcd is built for the architecture of its images.
 
 use crate::support::{build, extract_layer, must, scratch};
 use std::process::Command;
 
-/// The binaries are for the architecture their image is for.
 #[test]
-fn binaries_are_of_the_images_architecture() {
+fn binaries_match_the_image_architecture() {
     for (recipe, words) in [
         ("pi-2node", ["ELF 32-bit", "ARM, EABI5"]),
         ("pi-3node", ["ELF 64-bit", "ARM aarch64"]),

@@ -1,5 +1,5 @@
-//! A cluster's CA is replaced under clients that go on: a real etcd with the node's files of each step, and
-//! real clients with the files that were handed out in each.
+//! Rotates a cluster's CA while clients stay connected. Uses a real etcd with the node's files from
+//! each step, and real clients with the bundles issued in each step.
 
 use super::etcd_tls::{Etcd, identity, lay_out_with, ports, recipe, start_at, today, words};
 use crate::support::tools::kube_apiserver::ApiServer;
@@ -11,7 +11,8 @@ use std::process::Command;
 
 const SECRET: [u8; 32] = [7; 32];
 
-/// Asks for the member's health as Python's programs do, and with all that newer versions of it check.
+/// Python script that queries the member's health, with the strict verification of newer Python
+/// versions.
 const PYTHON: &str = "
 import http.client, ssl, sys
 ca, cert, key, port = sys.argv[1:]
@@ -23,7 +24,7 @@ member.request('GET', '/health')
 print(member.getresponse().read().decode())
 ";
 
-/// What is wrong for clients with the files in `admin`; nothing if all of them are served.
+/// Connects with each client using the files in `admin`, and returns the errors.
 fn refused(etcd: &Etcd, admin: &Path) -> Vec<String> {
     let file = |name: &str| admin.join(name);
     let port = etcd.client.to_string();
@@ -60,14 +61,14 @@ fn refused(etcd: &Etcd, admin: &Path) -> Vec<String> {
     wrong
 }
 
-/// Copies a bundle, as clients elsewhere have it.
+/// Copies a bundle, like one distributed to remote clients.
 fn copy(from: &Path, to: &Path) {
     tool("rm", &["-rf", to.to_str().unwrap()]);
     tool("cp", &["-r", from.to_str().unwrap(), to.to_str().unwrap()]);
 }
 
 #[test]
-fn clients_go_on_while_the_ca_is_replaced() {
+fn clients_keep_working_during_ca_rotation() {
     let dir = scratch();
     let recipe = recipe("", "");
     let admin = dir.path().join("admin");
@@ -86,7 +87,7 @@ fn clients_go_on_while_the_ca_is_replaced() {
     let mut api = ApiServer::start(Vec::new(), &endpoint, &admin);
     api.stores("before");
 
-    // Other certificates of the same CA: the API server reads them when it connects again.
+    // Reissue the certificates under the same CA. The API server loads them when it reconnects.
     issuance.keys = issuance.keys.with_new_leaves();
     lay_out_with(&recipe, SECRET, issuance, dir.path());
     api.copy(&admin);
@@ -94,14 +95,14 @@ fn clients_go_on_while_the_ca_is_replaced() {
     etcd = start_at(&recipe, dir.path(), ports);
     api.stores("renewed");
 
-    // Each time's files work from then on.
+    // The bundle from each step must keep working in all later steps.
     let mut bundles = vec![(Exchange::Settled, old.clone())];
     loop {
         issuance.keys = issuance.keys.next_authority();
         let step = issuance.keys.exchange();
         lay_out_with(&recipe, SECRET, issuance, dir.path());
         if matches!(step, Exchange::Introduced | Exchange::Withdrawn) {
-            // etcd reads whom it trusts when it starts.
+            // etcd only loads its trusted CAs at startup.
             drop(etcd);
             etcd = start_at(&recipe, dir.path(), ports);
         }
@@ -112,7 +113,7 @@ fn clients_go_on_while_the_ca_is_replaced() {
         let own = dir.path().join(format!("{step:?}"));
         copy(&admin, &own);
         etcd.wait_until_healthy(&words(&identity(&own.join("ca.crt"), &own, "client")));
-        // What a build writes after the first step is given to nobody yet.
+        // The bundle built after the first step is not distributed yet.
         if step != Exchange::Introduced {
             bundles.push((step, own));
         }
@@ -126,7 +127,7 @@ fn clients_go_on_while_the_ca_is_replaced() {
         }
         api.stores(&format!("{step:?}").to_lowercase());
         if step == Exchange::Switched {
-            // Connections from before go on: it makes new ones when a member restarts.
+            // Existing connections stay open, so restart the member to force new ones.
             drop(etcd);
             etcd = start_at(&recipe, dir.path(), ports);
             api.stores("reconnected");

@@ -1,7 +1,7 @@
-//! The base and modules layers hold what the packages hold: files, owners, modes, sizes and link targets as
-//! `dpkg-deb -c` lists them, as unsquashfs sees the layers. Which files `overlays/base/prune.txt`
-//! leaves out is told by bash, whose patterns the list uses. Nothing that is expected comes from
-//! the builder's own code; whatever differs is named here, with its reason.
+//! Checks that the base and modules layers match their packages, by comparing files, owners, modes,
+//! sizes and link targets between `dpkg-deb -c` and unsquashfs. The patterns in
+//! `overlays/base/prune.txt` are expanded by bash, whose syntax they use. No expected value comes
+//! from the builder's own code, and every allowed difference is listed here with its reason.
 
 use crate::support::fixtures::inputs::{files_below, object, packages, recipe_copy};
 use crate::support::{extract_layer, imgbuild, must, repository, run, scratch, shared_store, tool};
@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-/// An entry of a listing.
+/// An entry in a file listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
-    /// As `ls` writes kind and permissions.
+    /// File type and permissions in `ls` format.
     mode: String,
-    /// User and group as numbers.
+    /// Numeric user and group IDs.
     owner: (u32, u32),
-    /// In bytes, of files.
+    /// In bytes. Zero for anything but regular files.
     size: u64,
     target: String,
 }
@@ -27,7 +27,7 @@ impl Entry {
     }
 }
 
-/// Where files of packages are taken out of the tree, because the node finds them elsewhere.
+/// Package paths that are removed from the tree because the node gets them elsewhere.
 const TAKEN_OUT: [(&str, &str); 7] = [
     (
         "boot/",
@@ -56,7 +56,8 @@ const TAKEN_OUT: [(&str, &str); 7] = [
     ("usr/bin/busybox", "busybox is in the initramfs"),
 ];
 
-/// What packages hold and maintainer scripts or a running system would make otherwise.
+/// Package paths that are replaced to match what maintainer scripts or a running system would
+/// create.
 const REPLACED: [(&str, &str); 5] = [
     ("etc/nsswitch.conf", "as libc-bin's script would copy it"),
     ("etc/mtab", "a link, as systemd-tmpfiles would make it"),
@@ -71,8 +72,8 @@ const REPLACED: [(&str, &str); 5] = [
     ("boot", "a link to the mounted boot partition"),
 ];
 
-/// Modes that maintainer scripts set by dpkg-statoverride and systemd-tmpfiles, and mount points that are covered by
-/// file systems of the kernel's whose root is 0555.
+/// Paths whose modes maintainer scripts set with dpkg-statoverride or systemd-tmpfiles, and mount
+/// points of kernel file systems whose root is 0555.
 const OVERRIDDEN: [&str; 6] = [
     "etc/credstore",
     "etc/credstore.encrypted",
@@ -82,7 +83,8 @@ const OVERRIDDEN: [&str; 6] = [
     "sys",
 ];
 
-/// What the layer has and no package: what maintainer scripts, systemd's tools and depmod make.
+/// Paths that are in the layer but in no package, because maintainer scripts, systemd's tools or
+/// depmod create them.
 const ADDED: [(&str, &str); 23] = [
     ("etc/alternatives/", "made by update-alternatives"),
     ("usr/bin/pager", "the same"),
@@ -124,7 +126,7 @@ const ADDED: [(&str, &str); 23] = [
     ("var/lib/wtmpdb/wtmp.db", "made by systemd-tmpfiles"),
 ];
 
-/// The lines of `ls`-like listings: tar's of packages and unsquashfs's of layers.
+/// Parses a line of an `ls`-style listing, from tar (packages) or unsquashfs (layers).
 fn parse(line: &str, root: &str) -> Option<(String, String, String, u64, String)> {
     let mut rest = line;
     let mut word = || {
@@ -148,7 +150,7 @@ fn parse(line: &str, root: &str) -> Option<(String, String, String, u64, String)
     Some((path, mode, owner, size.parse().ok()?, target.to_owned()))
 }
 
-/// The listing of a layer by unsquashfs.
+/// Lists a layer with unsquashfs.
 fn layer(file: &Path) -> BTreeMap<String, Entry> {
     tool("unsquashfs", &["-lln", file.to_str().unwrap()])
         .lines()
@@ -170,7 +172,7 @@ fn layer(file: &Path) -> BTreeMap<String, Entry> {
         .collect()
 }
 
-/// Names and ids of passwd or group of a layer.
+/// Reads the names and IDs from a layer's passwd or group file.
 fn ids(layer: &Path, path: &str) -> BTreeMap<String, u32> {
     let cat = run(Command::new("unsquashfs").args(["-cat", layer.to_str().unwrap(), path]));
     String::from_utf8(cat.stdout)
@@ -183,7 +185,7 @@ fn ids(layer: &Path, path: &str) -> BTreeMap<String, u32> {
         .collect()
 }
 
-/// Debian is merged-/usr: what packages ship below /lib and its kin is below /usr.
+/// Maps paths under /lib, /bin and the like to /usr, since Debian uses merged-/usr.
 fn merged(path: &str) -> String {
     for dir in ["bin", "sbin", "lib", "lib64"] {
         if path.starts_with(&format!("{dir}/")) {
@@ -193,7 +195,7 @@ fn merged(path: &str) -> String {
     path.to_owned()
 }
 
-/// All that a package says of a path, by path.
+/// For each path, the packages that ship it and their entries.
 type Shipped = BTreeMap<String, Vec<(String, Entry)>>;
 
 fn shipped(lock: &Path, users: &BTreeMap<String, u32>, groups: &BTreeMap<String, u32>) -> Shipped {
@@ -207,7 +209,7 @@ fn shipped(lock: &Path, users: &BTreeMap<String, u32>, groups: &BTreeMap<String,
                 parse(line, ".").unwrap_or_else(|| panic!("{}: {line}", package.name));
             let (user, group) = owner.split_once('/').unwrap();
             if mode.starts_with('h') {
-                // An additional name of a file: as that.
+                // A hard link takes on the attributes of its target.
                 let first = &sizes[&merged(target.trim_start_matches("./"))];
                 (mode, size, target) = (first.mode.clone(), first.size, String::new());
             }
@@ -236,9 +238,9 @@ fn shipped(lock: &Path, users: &BTreeMap<String, u32>, groups: &BTreeMap<String,
     shipped
 }
 
-/// Of these paths, those that prune.txt and documentation.txt drop, be it once the scripts have run:
-/// bash expands their patterns among empty files of these names, and the last line that matches a
-/// path decides.
+/// Returns the paths that prune.txt and documentation.txt drop, including those dropped after the
+/// scripts have run. bash expands the patterns over empty files with these names, and the last
+/// matching line wins.
 fn pruned<'a>(paths: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
     let names = scratch();
     for path in paths {
@@ -329,9 +331,9 @@ fn compare(recipe: &str) {
         let module = path.starts_with("usr/lib/modules/");
         let expected = match dir {
             _ if is_any(&TAKEN_OUT, path) => false,
-            // Directories stay where something is in them, or where a node needs them.
+            // Directories are kept if they are non-empty or a node needs them.
             true => layer.contains_key(path),
-            // Of modules, those that modules.txt names and what they need.
+            // Only the modules listed in modules.txt and their dependencies are kept.
             false if module => !pruned.contains(path) && layer.contains_key(path),
             false => !pruned.contains(path),
         };
@@ -345,7 +347,7 @@ fn compare(recipe: &str) {
                 let excused = overlay.contains(path)
                     || is_any(&REPLACED, path)
                     || OVERRIDDEN.contains(&path.as_str())
-                    // depmod's indexes are made again for the modules that stay.
+                    // depmod's indexes are regenerated for the remaining modules.
                     || (module && path.rsplit('/').next().unwrap().starts_with("modules."));
                 if said.iter().any(fits) {
                     same += 1;
@@ -386,11 +388,11 @@ fn compare(recipe: &str) {
 }
 
 #[test]
-fn of_a_vm() {
+fn vm_layers_match_their_packages() {
     compare("vm-3node");
 }
 
 #[test]
-fn of_a_raspberry_pi() {
+fn raspberry_pi_layers_match_their_packages() {
     compare("pi-2node");
 }

@@ -1,11 +1,12 @@
-//! openssl judges the certificates that images have, and how those who use them are told apart.
+//! Verifies the certificates in images with openssl, including the identities and purposes they are
+//! issued for.
 
-use super::judges::{Built, assert_has, take_out, text};
+use super::judges::{Built, assert_has, extract_files, text};
 use crate::support::{must, must_fail, run, scratch, tool};
 use std::path::Path;
 use std::process::Command;
 
-/// openssl's verdict on a certificate for a purpose.
+/// Returns an `openssl verify` command that checks a certificate for `purpose`.
 fn verify(ca: &Path, purpose: &str, certificate: &Path) -> Command {
     let mut command = Command::new("openssl");
     command.args([
@@ -30,7 +31,7 @@ fn assert_pair(certificate: &Path, key: &Path) {
 }
 
 #[test]
-fn certificates_in_kubeadms_layout() {
+fn kubeadm_layout_has_valid_certificates() {
     let built = Built::vm();
     let admin = built.out.join("admin");
     let dir = scratch();
@@ -49,7 +50,7 @@ fn certificates_in_kubeadms_layout() {
     ]
     .map(|path| format!("{pki}{path}"));
     let layer = built.layer("20-etcd-0-");
-    take_out(
+    extract_files(
         &layer,
         &inside.iter().map(String::as_str).collect::<Vec<_>>(),
         dir.path(),
@@ -99,7 +100,7 @@ fn certificates_in_kubeadms_layout() {
         must_fail(&mut verify(&ca, "sslserver", &certificate), 2);
         assert_pair(&certificate, &key);
     }
-    // Keys that etcd uses are etcd's, the others root's; nobody else reads any.
+    // etcd owns the keys it uses and root owns the rest. Only the owner can read a key.
     let listing = tool("unsquashfs", &["-lln", text(&layer)]);
     let passwd = run(Command::new("unsquashfs").args([
         "-cat",
@@ -126,7 +127,7 @@ fn certificates_in_kubeadms_layout() {
 }
 
 #[test]
-fn certificates_in_the_shared_layout() {
+fn shared_layout_has_valid_certificates() {
     let built = Built::pi();
     let dir = scratch();
     let at = |name: &str| dir.path().join(name);
@@ -135,7 +136,7 @@ fn certificates_in_the_shared_layout() {
         "etc/etcd/kubernetes.pem",
         "etc/etcd/kubernetes-key.pem",
     ];
-    take_out(&built.layer("20-controller-0-"), &inside, dir.path());
+    extract_files(&built.layer("20-controller-0-"), &inside, dir.path());
     let (ca, certificate) = (at("ca.pem"), at("kubernetes.pem"));
     must(&mut verify(&ca, "sslserver", &certificate));
     must(&mut verify(&ca, "sslclient", &certificate));

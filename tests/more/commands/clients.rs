@@ -1,4 +1,4 @@
-//! Clients of running nodes go on while certificates and the CA change.
+//! Clients of running nodes keep working while certificates are renewed and the CA is rotated.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
@@ -8,7 +8,7 @@ use crate::support::{build, must, run, scratch, tool};
 use std::path::{Path, PathBuf};
 
 #[test]
-fn a_kubernetes_goes_on_while_its_etcd_changes() {
+fn kubernetes_keeps_working_during_renewal_and_ca_rotation() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
@@ -37,7 +37,7 @@ fn a_kubernetes_goes_on_while_its_etcd_changes() {
         &status,
         &["the CA is being replaced", "kubeadm/pki/etcd/ca.crt"],
     );
-    // Nobody has the new files yet.
+    // No client has the new files yet.
     assert!(is_served(&nodes, &old));
     kubernetes.stores("introduced");
 
@@ -53,7 +53,7 @@ fn a_kubernetes_goes_on_while_its_etcd_changes() {
     assert!(is_served(&nodes, &new) && is_served(&nodes, &admin));
 }
 
-/// The admin bundle as clients have it that got their files now.
+/// Copies the admin bundle, as if distributing it to clients at this point.
 fn copy(admin: &Path, name: &str) -> PathBuf {
     let to = admin.with_file_name(name);
     let paths = [admin, &to].map(|path| path.to_str().unwrap());
@@ -61,7 +61,7 @@ fn copy(admin: &Path, name: &str) -> PathBuf {
     to
 }
 
-/// Whether a client with the files in `admin` is served.
+/// Whether a client using the files in `admin` gets a healthy response.
 fn is_served(nodes: &Machines, admin: &Path) -> bool {
     let output = run(&mut nodes.curl(0, admin, "/health"));
     String::from_utf8_lossy(&output.stdout).contains(r#""health":"true""#)

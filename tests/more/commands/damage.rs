@@ -1,5 +1,5 @@
-//! What a failing disk does to the store: a build notices every damaged object when it reads it,
-//! makes it again, says so, and gives the same images.
+//! Store corruption, as caused by a failing disk. A build detects each corrupt object when reading
+//! it, warns, recreates it, and produces the same images.
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
@@ -12,8 +12,8 @@ use crate::support::{imgbuild, must, must_fail, run};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A kind of damage, and how it is done. The file may be another name of the shared store's, and
-/// must not be written to.
+/// A kind of corruption and a function that applies it. The file may be hard-linked to the shared
+/// store, so it must not be modified in place.
 type Damage = (&'static str, fn(&Path));
 
 const DAMAGES: [Damage; 5] = [
@@ -44,8 +44,8 @@ fn replace(path: &Path, bytes: &[u8]) {
     fs_err::write(path, bytes).unwrap();
 }
 
-/// A recipe with etcd from a release, so that nothing is compiled, with places from which
-/// packages and the archive can be fetched again.
+/// A recipe that uses an etcd release, so that nothing is compiled, with mirrors for refetching the
+/// packages and the archive.
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -82,7 +82,7 @@ impl Case {
         self.dir.path().join("out")
     }
 
-    /// A build into a directory where nothing is yet: everything shared is read.
+    /// Returns a command that builds into an empty directory, so that every shared object is read.
     fn build(&self) -> Command {
         let _ = fs_err::remove_dir_all(self.out());
         let mut command = imgbuild();
@@ -97,13 +97,13 @@ impl Case {
         command
     }
 
-    /// The file of an object that the last build used.
+    /// Returns the path of an object that the last build used.
     fn output(&self, step: &str, name: &str) -> PathBuf {
         let digest = output(&self.store, &key(&self.out(), step), step, name);
         object(&self.store, &digest)
     }
 
-    /// The file of an input, from the digest that its step is described by.
+    /// Returns the path of a step's input, looked up by the digest recorded for that step.
     fn input(&self, step: &str) -> PathBuf {
         let built = built(&self.out());
         let digest = built["steps"][step]["decided_by"]["sha256"].as_str();
@@ -111,19 +111,19 @@ impl Case {
     }
 }
 
-/// What a build says of itself.
+/// Parses the `build.json` in `out`.
 fn built(out: &Path) -> serde_json::Value {
     let text = fs_err::read_to_string(out.join("build.json")).unwrap();
     serde_json::from_str(&text).unwrap()
 }
 
-/// The key of a step of the last build.
+/// Returns the key of a step in the last build.
 fn key(out: &Path, step: &str) -> String {
     let key = built(out)["steps"][step]["key"].as_str().map(str::to_owned);
     key.unwrap_or_else(|| panic!("there is no {step}"))
 }
 
-/// The digest of an object that a step gave.
+/// Returns the digest of a step's output.
 fn output(store: &Path, key: &str, step: &str, name: &str) -> String {
     let (kind, _) = step.split_once(':').unwrap();
     let text = fs_err::read_to_string(store.join("results").join(kind).join(key)).unwrap();
@@ -135,16 +135,16 @@ fn output(store: &Path, key: &str, step: &str, name: &str) -> String {
 }
 
 #[test]
-fn every_damaged_object_is_made_anew_and_the_images_stay_the_same() {
+fn recreates_corrupt_objects_and_builds_identical_images() {
     let case = Case::new();
     must(&mut case.build());
     let good = sums(&case.out());
     let archive = "fetch:etcd-v3.6.16-linux-amd64.tar.gz";
-    // That the store sees each damage of each object is shown next to its code. Here every object
-    // is damaged twice, each time in another way than its neighbours.
+    // The store's own tests cover every kind of corruption for every object. Here each object is
+    // corrupted twice, each time differently from its neighbours.
     for round in 0..2 {
-        // Layers and boot files lead to the base, that to a package, and that to its file; the
-        // etcd layer leads to its programs, and those to the archive.
+        // Layers and boot files depend on the base, which depends on an unpacked package and its
+        // download. The etcd layer depends on its binaries, and those on the archive.
         let objects = [
             ("base-layer:amd64", case.output("base-layer:amd64", "layer")),
             (
@@ -182,7 +182,7 @@ fn every_damaged_object_is_made_anew_and_the_images_stay_the_same() {
             assert_eq!(&fs_err::read(path).unwrap(), bytes, "{damage}, {step}");
         }
     }
-    // Nothing is said any more, and nothing is done.
+    // After the repair, a build no longer warns.
     let done = run(&mut case.build());
     let said = String::from_utf8_lossy(&done.stderr).into_owned();
     assert!(done.status.success() && !said.contains("damaged"), "{said}");
@@ -190,7 +190,7 @@ fn every_damaged_object_is_made_anew_and_the_images_stay_the_same() {
 }
 
 #[test]
-fn a_damaged_toolchain_is_no_silent_compilation() {
+fn corrupt_toolchain_is_reported_before_compiling() {
     reference();
     for (damage, inflict) in DAMAGES {
         let dir = scratch_beside_store();

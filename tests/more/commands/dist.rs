@@ -1,7 +1,7 @@
-//! The program alone, outside its repository: what it needs is in it.
+//! Checks that the binary is self-contained and works outside its repository.
 //!
-//! The binary is the one that the tests drive, copied elsewhere; `make dist-test` has these tests
-//! drive the static one of `make dist`, which would take many minutes to compile here.
+//! By default this uses a copy of the binary under test. `make dist-test` runs the same tests on
+//! the static binary from `make dist`, which would take many minutes to compile here.
 
 use crate::support::fixtures::fresh_host::{Distribution, NewMachine, archive, program};
 use crate::support::fixtures::inputs::{assert_says, reference, sha256};
@@ -9,7 +9,8 @@ use crate::support::{must, must_fail, repository, scratch, shared_store};
 use std::path::Path;
 use std::process::Command;
 
-/// The program in its own directory, with an empty home and nothing of the caller's.
+/// Returns a command for a copy of the binary in a separate directory, with an empty home and a
+/// cleared environment.
 fn alone(dir: &Path) -> Command {
     let program = dir.join("bin/imgbuild");
     if !program.exists() {
@@ -27,8 +28,8 @@ fn alone(dir: &Path) -> Command {
 }
 
 #[test]
-fn the_program_needs_no_repository() {
-    // The shared store then has what the build below needs.
+fn runs_without_the_repository() {
+    // Populate the shared store for the build below.
     reference();
     let dir = scratch();
     let listed = must(alone(dir.path()).arg("recipes"));
@@ -42,7 +43,7 @@ fn the_program_needs_no_repository() {
     let shown = must(alone(dir.path()).args(["show", "pi-2node"]));
     assert_says(&shown, &["controller-0", "armhf", "steps to run"]);
 
-    // Overlays are built in too: a build offline, all of whose inputs are in the store.
+    // Overlays are embedded too, so an offline build works when the store has all inputs.
     let mut build = alone(dir.path());
     build.args(["--recipe", "vm-1node", "--offline", "--store"]);
     must(build.arg(shared_store()));
@@ -50,14 +51,14 @@ fn the_program_needs_no_repository() {
     assert!(image.exists());
     must(Command::new("sfdisk").arg("--verify").arg(&image));
 
-    // What is built in has its lock built in; a new one is the user's.
+    // A built-in recipe has a built-in lock. Relocking requires a copy of the recipe.
     let error = must_fail(alone(dir.path()).args(["lock", "vm-1node"]), 4);
     assert_says(&error, &["built into imgbuild", "recipes/vm-1node.toml"]);
 }
 
-/// `make install` as the README has it, into another directory.
+/// Runs `make install` as in the README, but with a different prefix.
 #[test]
-fn make_install_brings_the_program_with_its_manual_pages_and_completions() {
+fn make_install_installs_binary_man_pages_and_completions() {
     let dir = scratch();
     let mut make = Command::new("make");
     make.current_dir(repository()).arg("install");
@@ -83,9 +84,9 @@ fn make_install_brings_the_program_with_its_manual_pages_and_completions() {
     }
 }
 
-/// The same program gives the same archive, and that is all that a new machine needs.
+/// The archive is reproducible, and a fresh machine needs nothing else.
 #[test]
-fn an_archive_is_all_that_a_new_machine_needs() {
+fn archive_is_sufficient_on_a_fresh_machine() {
     let dir = scratch();
     let machine = NewMachine::install(&Distribution::DEBIAN_13, &[]);
     assert_eq!(sha256(&archive(dir.path())), sha256(&machine.archive()));
@@ -94,13 +95,13 @@ fn an_archive_is_all_that_a_new_machine_needs() {
     machine.build();
 }
 
-/// Without a compiler for other targets, `make dist` says which would do and how to get it.
+/// Without a cross compiler, `make dist` suggests suitable ones and how to install them.
 #[test]
-fn make_dist_says_what_is_missing() {
+fn make_dist_reports_a_missing_cross_compiler() {
     let dir = scratch();
     let bin = dir.path().join("bin");
     fs_err::create_dir(&bin).unwrap();
-    // A machine with a shell, and neither cross nor zigbuild.
+    // Simulate a machine that has a shell, but neither cross nor zigbuild.
     for tool in ["bash", "dirname", "env"] {
         let found = must(Command::new("sh").args(["-c", &format!("command -v {tool}")]));
         std::os::unix::fs::symlink(found.trim(), bin.join(tool)).unwrap();

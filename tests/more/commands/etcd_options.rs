@@ -1,6 +1,6 @@
-//! `[etcd.options]` against etcd's own judgement: what etcd refuses when it starts, a recipe refuses
-//! too, and what a recipe takes starts. Asked are the compiled etcd, and the older one that Debian
-//! has. What 3.7 takes was found out once, since nothing else here compiles it.
+//! Compares the validation of `[etcd.options]` with etcd's own: a recipe must be accepted exactly
+//! when etcd starts with its options. Runs the compiled etcd and Debian's older one. The results
+//! for 3.7 were recorded once, since nothing else here compiles it.
 
 use crate::support::{build, etcd_binaries, extract_layer, scratch, unsquash};
 use std::io::{BufRead as _, BufReader};
@@ -10,10 +10,10 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// A start takes a fraction of a second, or fails.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Generous timeout. etcd either starts or fails within a fraction of a second.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Lines of `[etcd.options]`, as far as possible each wrong one next to a right one.
+/// `[etcd.options]` snippets. Where possible, each invalid one is paired with a valid one.
 const CASES: [&str; 38] = [
     "auth-token = \"jwt\"",
     "auth-token = \"jwt,sign-method=RS256\"",
@@ -55,12 +55,12 @@ const CASES: [&str; 38] = [
     "v2-deprecation = \"write-only\"",
 ];
 
-/// Those of [`CASES`], counted from 0, with which etcd 3.7.2 started on 2026-12-22, as `etcd_starts` asks
-/// it; it refused the others.
+/// Zero-based indexes of the [`CASES`] with which etcd 3.7.2 started on 2026-12-22, according to
+/// `etcd_starts`. It rejected the rest.
 const STARTS_37: [usize; 14] = [3, 5, 8, 10, 12, 17, 25, 27, 30, 31, 32, 33, 34, 37];
 
-/// Whether a recipe with these options is right for the etcd that `etcd` says, lines of `[etcd]`.
-fn recipe_takes(etcd: &str, options: &str) -> bool {
+/// Whether a recipe with these options is valid. `etcd` is the body of its `[etcd]` table.
+fn recipe_accepts(etcd: &str, options: &str) -> bool {
     let text = format!(
         "[cluster]\nname = \"options\"\n[image]\nboard = \"vm\"\n[etcd]\n{etcd}\n\
          [etcd.options]\n{options}\n[network]\nsubnet = \"10.0.0.0/24\"\n[[node]]\nname = \"a\"\n\
@@ -87,7 +87,7 @@ fn flags(options: &str) -> Vec<String> {
     table.iter().map(flag).collect()
 }
 
-/// Whether etcd comes as far as serving clients with these flags, and what it said last.
+/// Returns whether etcd starts serving clients with these flags, and its last log line.
 fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
     let dir = scratch();
     let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -121,7 +121,7 @@ fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
     });
     let mut last = String::new();
     let ended = loop {
-        match said.recv_timeout(PATIENCE) {
+        match said.recv_timeout(START_TIMEOUT) {
             Ok(line) => last = line,
             Err(why) => break Some(why),
         }
@@ -136,13 +136,13 @@ fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
     (ended.is_none(), last)
 }
 
-/// Holds recipes against a program of etcd's.
+/// Compares recipe validation with the behaviour of an etcd binary.
 fn compare(source: &str, etcd: &Path) {
     let mut refused = 0;
     let mut different = Vec::new();
     for options in CASES {
         let (starts, said) = etcd_starts(etcd, &flags(options));
-        if recipe_takes(&format!("source = \"{source}\""), options) != starts {
+        if recipe_accepts(&format!("source = \"{source}\""), options) != starts {
             different.push(format!(
                 "{options}\n  etcd starts: {starts}; it said: {said}"
             ));
@@ -154,12 +154,12 @@ fn compare(source: &str, etcd: &Path) {
 }
 
 #[test]
-fn recipes_refuse_what_etcd_refuses() {
+fn validation_matches_the_compiled_etcd() {
     compare("build", &etcd_binaries().join("etcd"));
 }
 
 #[test]
-fn recipes_refuse_what_debians_older_etcd_refuses() {
+fn validation_matches_debians_older_etcd() {
     let dir = scratch();
     let out = build("debian-3node", &dir.path().join("out"));
     let to = dir.path().join("etcd");
@@ -168,9 +168,9 @@ fn recipes_refuse_what_debians_older_etcd_refuses() {
 }
 
 #[test]
-fn recipes_refuse_what_etcd_37_refuses() {
+fn validation_matches_etcd_37() {
     for (at, options) in CASES.iter().enumerate() {
-        let takes = recipe_takes("version = \"3.7.2\"", options);
+        let takes = recipe_accepts("version = \"3.7.2\"", options);
         assert_eq!(takes, STARTS_37.contains(&at), "{options}");
     }
 }

@@ -1,5 +1,5 @@
-//! etcd itself judges the certificates and the options: the compiled etcd runs on this machine,
-//! on loopback, with what `imgbuild` puts on a node.
+//! Checks certificates and options against a real etcd. The compiled etcd runs on the host's
+//! loopback interface, with the files that `imgbuild` puts on a node.
 
 use crate::support::servers::debian_archive::now;
 use crate::support::{etcd_binaries, run, scratch};
@@ -25,17 +25,17 @@ pub(super) fn recipe(etcd: &str, pki: &str) -> Recipe {
     imgbuild_recipe::load(&text, "tls.toml").unwrap()
 }
 
-/// The node's layer and the admin bundle of a recipe at `epoch`, written below `dir`.
+/// Writes a recipe's node layer and admin bundle, issued at `epoch`, under `dir`.
 pub(super) fn lay_out(recipe: &Recipe, secret: [u8; 32], epoch: u32, dir: &Path) {
     lay_out_with(recipe, secret, Epoch::from_u32(epoch).into(), dir);
 }
 
-/// The same with keys other than the first ones.
+/// Like `lay_out`, but can use later key generations.
 pub(super) fn lay_out_with(recipe: &Recipe, secret: [u8; 32], issuance: Issuance, dir: &Path) {
     let secret = ClusterSecret::from_bytes(secret);
     let sources = RecipeFiles::default();
     let composer = Composer::new(recipe, &secret, issuance, &sources).unwrap();
-    // A base layer in which etcd is root, as it is to be here.
+    // Use a base layer in which the etcd user is root, as this test requires.
     let mut base = Tree::new();
     for (path, text) in [
         ("etc/passwd", "etcd:x:0:0::/:/bin/sh\n"),
@@ -63,7 +63,7 @@ pub(super) fn today() -> u32 {
     u32::try_from(now()).unwrap()
 }
 
-/// A running etcd; it ends with the test.
+/// A running etcd process, killed on drop.
 pub(super) struct Etcd {
     child: Child,
     log: PathBuf,
@@ -77,20 +77,19 @@ impl Drop for Etcd {
     }
 }
 
-/// Ports that are free now: for clients, members and metrics.
+/// Returns currently free ports for clients, peers and metrics.
 pub(super) fn ports() -> (u16, u16, u16) {
     let sockets = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [a, b, c] = sockets.map(|socket| socket.local_addr().unwrap().port());
     (a, b, c)
 }
 
-/// Starts etcd as the node's unit does, with the paths below `dir` and the addresses on
-/// loopback.
+/// Starts etcd as the node's unit does, but with paths under `dir` and loopback addresses.
 pub(super) fn start(recipe: &Recipe, dir: &Path) -> Etcd {
     start_at(recipe, dir, ports())
 }
 
-/// The same with ports that were its own before.
+/// Like `start`, but on the given ports, so that a restart can reuse them.
 pub(super) fn start_at(recipe: &Recipe, dir: &Path, ports: (u16, u16, u16)) -> Etcd {
     start_program(&etcd_binaries().join("etcd"), recipe, dir, ports)
 }
@@ -117,7 +116,7 @@ pub(super) fn start_program(
     let unit = fs_err::read_to_string(node.join("etc/systemd/system/etcd.service")).unwrap();
     let log = dir.join("etcd.log");
     let mut command = Command::new("setpriv");
-    // What root cannot write without its rights, etcd's user cannot either.
+    // Drop root's capabilities so that file permissions apply, as they do for etcd's user.
     if rustix::process::geteuid().is_root() {
         command.args(["--bounding-set=-all", "--inh-caps=-all"]);
     }
@@ -153,7 +152,7 @@ pub(super) fn start_program(
 }
 
 impl Etcd {
-    /// What etcdctl says, as the holder of a certificate.
+    /// Runs etcdctl with the given certificate flags. Returns whether it succeeded, and its output.
     pub(super) fn ctl(&self, identity: &[&str], words: &[&str]) -> (bool, String) {
         let endpoint = format!("--endpoints=https://127.0.0.1:{}", self.client);
         let output = run(Command::new(etcd_binaries().join("etcdctl"))
@@ -182,7 +181,7 @@ impl Etcd {
     }
 }
 
-/// etcdctl's flags for `NAME.crt` and `NAME.key` in `dir`, and the authority in `ca`.
+/// Returns etcdctl's flags for `NAME.crt` and `NAME.key` in `dir`, and the CA certificate `ca`.
 pub(super) fn identity(ca: &Path, dir: &Path, name: &str) -> [String; 3] {
     [
         format!("--cacert={}", ca.display()),
@@ -195,11 +194,11 @@ pub(super) fn words(flags: &[String; 3]) -> [&str; 3] {
     flags.each_ref().map(String::as_str)
 }
 
-/// For every kind of key and in each style of configuration: healthy with the admin's and with
-/// the recipe's client; refused without a certificate, with one of another authority, and with
-/// one that has ended. rsa-4096 is left out: it is rsa-2048, longer, and its keys take a minute here.
+/// Covers every key type and configuration style. etcd must accept the admin's and the recipe's
+/// client certificates, and reject missing, foreign and expired ones. rsa-4096 is skipped because
+/// it differs from rsa-2048 only in length, and its keys take a minute to generate.
 #[test]
-fn etcd_takes_every_kind_of_key_and_refuses_strangers() {
+fn etcd_accepts_every_key_type_and_rejects_untrusted_clients() {
     for (kind, style, layout) in [
         ("p256", "file", "kubeadm"),
         ("rsa-2048", "environment", "kubeadm"),
@@ -233,7 +232,7 @@ fn etcd_takes_every_kind_of_key_and_refuses_strangers() {
         let (taken, said) = etcd.ctl(&words(&stranger), &["get", "k"]);
         assert!(!taken, "{kind}: of another authority: {said}");
 
-        // The same authority signs for services, which are no clients.
+        // Service certificates come from the same CA, but are not valid for clients.
         let service = identity(&ca, &dir.path().join("node/etc/web"), "web");
         let (taken, said) = etcd.ctl(&words(&service), &["get", "k"]);
         assert!(!taken, "{kind}: of a service: {said}");
@@ -251,9 +250,9 @@ fn etcd_takes_every_kind_of_key_and_refuses_strangers() {
     }
 }
 
-/// Options in each style reach etcd, which says what it runs with.
+/// Checks etcd's log to confirm that options reach it in every configuration style.
 #[test]
-fn etcd_takes_the_options() {
+fn etcd_receives_the_configured_options() {
     for style in ["file", "environment", "flags"] {
         let dir = scratch();
         let recipe = recipe(
@@ -269,7 +268,7 @@ fn etcd_takes_the_options() {
             "",
         );
         lay_out(&recipe, [7; 32], today(), dir.path());
-        // As on the node, etcd can write to its own directories, and not to the one that holds them.
+        // As on a node, etcd can write to its own directories but not to their parent.
         let own = imgbuild_cluster::directories(recipe.nodes[0].member().unwrap().etcd);
         own.for_each(|own| fs_err::create_dir(dir.path().join(own.name())).unwrap());
         fs_err::write(dir.path().join("etcd.log"), "").unwrap();
@@ -295,7 +294,7 @@ fn etcd_takes_the_options() {
                 "{style}: {expected} is not in {log}"
             );
         }
-        // A client that knows none of the two suites, and no newer TLS, is refused.
+        // A client that supports neither of the two suites, nor a newer TLS version, is rejected.
         let client = format!("127.0.0.1:{}", etcd.client);
         let speak = |suite: &str| {
             let output = run(Command::new("openssl")
@@ -315,9 +314,9 @@ fn etcd_takes_the_options() {
     }
 }
 
-/// The table of options is the help text of the etcd that is built.
+/// Compares the option table with the help text of the compiled etcd.
 #[test]
-fn the_table_is_etcd_s_own() {
+fn option_table_matches_etcd_help() {
     let output = run(Command::new(etcd_binaries().join("etcd")).arg("--help"));
     let help = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let mut named: Vec<&str> = help
@@ -338,7 +337,7 @@ fn the_table_is_etcd_s_own() {
         unknown.is_empty(),
         "etcd has {unknown:?}, the table has not"
     );
-    // Of what help does not name, etcd itself must know every one.
+    // etcd must also recognize every option that its help omits.
     for name in known.iter().filter(|name| !named.contains(name)) {
         let output = run(Command::new(etcd_binaries().join("etcd"))
             .args([&format!("--{name}=\u{1}"), "--no-such-option"]));

@@ -1,6 +1,5 @@
-//! Power that fails while etcd starts for the first time, at every instant at which etcd waits
-//! for the disk: what the unit runs before etcd makes the next start a healthy one, and leaves a
-//! member that has lived as it is.
+//! Simulates a power cut at every fsync of etcd's first start. The guard that the unit runs before
+//! etcd must make the next start succeed, and must not touch an initialized member.
 
 use crate::support::{etcd_binaries, must, repository, run, scratch};
 use std::net::TcpListener;
@@ -9,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A member that is a whole cluster, in a directory.
+/// A single-member cluster in a directory.
 struct Member<'a> {
     dir: &'a Path,
     client: u16,
@@ -23,7 +22,8 @@ impl<'a> Member<'a> {
         Self { dir, client, peer }
     }
 
-    /// Whatever runs etcd, with its arguments and its output in a file.
+    /// Adds etcd's arguments to `program`, which is etcd or a wrapper, and redirects its log to a
+    /// file.
     fn etcd(&self, mut program: Command) -> Command {
         let (client, peer) = (
             format!("http://127.0.0.1:{}", self.client),
@@ -44,8 +44,8 @@ impl<'a> Member<'a> {
         program
     }
 
-    /// The first start, ended in the middle of the `nth` time that it waits for the disk; false
-    /// when it did not wait so often within some seconds.
+    /// Runs the first start and kills etcd during its `nth` fsync. Returns false if etcd became
+    /// healthy before that.
     fn first_start(&self, nth: u32) -> bool {
         let mut traced = Command::new("strace");
         traced
@@ -59,14 +59,14 @@ impl<'a> Member<'a> {
             if child.try_wait().unwrap().is_some() {
                 break true;
             }
-            // It lives: later instants are not of its first start.
+            // Once etcd is healthy, further syncs are not part of the first start.
             if Instant::now() > deadline || self.is_healthy() {
                 break false;
             }
             std::thread::sleep(Duration::from_millis(20));
         };
         if !ended {
-            // The tracer alone would leave etcd behind.
+            // Killing only the tracer would leave etcd running.
             must(Command::new("kill").args(["-KILL", "--", &format!("-{}", child.id())]));
             child.wait().unwrap();
         }
@@ -74,7 +74,7 @@ impl<'a> Member<'a> {
         ended
     }
 
-    /// What the unit runs before etcd.
+    /// Runs the script that the unit runs before etcd, and returns its output.
     fn guard(&self) -> String {
         let guard = repository().join("overlays/etcd/unborn");
         must(Command::new("sh").arg(guard).arg(self.dir.join("data")))
@@ -114,7 +114,7 @@ impl<'a> Member<'a> {
     }
 }
 
-/// A running etcd; the power fails at its end.
+/// A running etcd. Dropping it simulates a power cut.
 struct Running(Child);
 
 impl Drop for Running {
@@ -125,7 +125,7 @@ impl Drop for Running {
 }
 
 #[test]
-fn a_first_start_that_power_cut_off_is_completed_by_the_next() {
+fn recovers_from_a_power_cut_during_the_first_start() {
     let mut anew = Vec::new();
     for nth in 1.. {
         assert!(nth < 40, "etcd waits for the disk all the time");
@@ -139,12 +139,12 @@ fn a_first_start_that_power_cut_off_is_completed_by_the_next() {
         }
         drop(member.start());
     }
-    // The series met the state that the guard is for, and others.
+    // The runs must include both states that need the guard and states that don't.
     assert!(!anew.is_empty() && !anew.contains(&1), "{anew:?}");
 }
 
 #[test]
-fn a_member_that_has_lived_is_left_as_it_is() {
+fn guard_leaves_an_initialized_member_alone() {
     let dir = scratch();
     let member = Member::new(dir.path());
     assert_eq!(member.guard(), "", "there is nothing yet");
@@ -157,7 +157,7 @@ fn a_member_that_has_lived_is_left_as_it_is() {
     assert_eq!(value.trim(), "kept");
     drop(running);
 
-    // Where the log cannot be understood, the guard keeps away from it.
+    // The guard doesn't touch a log that it cannot parse.
     let log = dir
         .path()
         .join("data/member/wal/0000000000000000-0000000000000000.wal");

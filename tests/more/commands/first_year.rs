@@ -1,4 +1,4 @@
-//! docs/first-year.md on three nodes: what `machines::deploy` does with one.
+//! Follows docs/first-year.md on three nodes. `machines::deploy` does the same with one.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
@@ -7,13 +7,13 @@ use crate::support::program::json_output::message;
 use crate::support::{build, must, must_fail, run, scratch, tool};
 
 #[test]
-fn three_nodes_go_back_get_another_ca_and_another_kernel() {
+fn three_nodes_restore_rotate_the_ca_and_change_kernel_args() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
     let nodes = Machines::start(&recipe, &out, 3);
 
-    // All go back to a snapshot.
+    // Restore the cluster from a snapshot.
     must(&mut nodes.imgbuild("etcdctl put third three"));
     must(&mut nodes.imgbuild("snapshot first-day.db"));
     must(&mut nodes.imgbuild("etcdctl put fourth four"));
@@ -23,7 +23,7 @@ fn three_nodes_go_back_get_another_ca_and_another_kernel() {
 
     replace_authority(&nodes);
 
-    // Another kernel's command line for the leader, while somebody writes.
+    // Change the leader's kernel command line while a client is writing.
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = format!("{text}\n[kernel]\nargs = [\"printk.time=1\"]\n");
     fs_err::write(&recipe, text).unwrap();
@@ -39,7 +39,7 @@ fn three_nodes_go_back_get_another_ca_and_another_kernel() {
     nodes.wait();
 }
 
-/// Another CA for all members, while somebody writes.
+/// Rotates the CA on all members while a client is writing.
 fn replace_authority(nodes: &Machines) {
     let (admin, before) = (nodes.admin(), nodes.admin().with_file_name("before"));
     let paths = [&admin, &before].map(|path| path.to_str().unwrap());
@@ -47,7 +47,8 @@ fn replace_authority(nodes: &Machines) {
     let is_served = |admin| run(&mut nodes.curl(0, admin, "/health")).status.success();
     let writer = Writer::start(nodes, &[0, 1], "authority/");
 
-    // One member is off. The others get what does not need it, and wait for it with the rest.
+    // With one member off, the others complete the steps that don't need it, and the rest has to
+    // wait.
     nodes.switch_off("etcd-2");
     let error = must_fail(&mut nodes.imgbuild("renew --keys --ca"), 9);
     assert_says(
@@ -58,7 +59,7 @@ fn replace_authority(nodes: &Machines) {
     nodes.wait();
     let said = must(&mut nodes.imgbuild("renew --keys --ca"));
     assert_says(&said, &["client.crt", "--ca --switch"]);
-    // Nobody has the new files yet, and everybody is served.
+    // No client has the new files yet, and the old ones still work.
     assert!(is_served(&before));
     must(&mut nodes.imgbuild("renew --ca --switch"));
     must(&mut nodes.imgbuild("renew --ca --finish"));

@@ -1,5 +1,6 @@
-//! Every format holds the very disks that the raw images are, as the tools see it that people
-//! use; what is read by QEMU boots; who builds with how many threads makes no difference.
+//! Checks with the usual external tools that every output format contains the same disk as the raw
+//! image, that disks read by QEMU are bootable, and that the output doesn't depend on the thread
+//! count.
 
 use crate::support::fixtures::inputs::sums;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, shared_scratch, tool};
@@ -8,16 +9,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// Two nodes show what nodes share and what they do not.
+/// Two nodes are enough to tell shared data from per-node data.
 const NODES: [&str; 2] = ["etcd-0", "etcd-1"];
-/// All formats that a VM has, but those of another test.
+/// All VM formats, except those covered by another test.
 const FORMATS: &str = "img,img.zst,qcow2,qcow2-thin,vhd,vhdx,layers,libvirt";
-/// Those that take long to pack, of which one node's show enough.
+/// Formats that are slow to compress, and are therefore built for one node only.
 const PACKED: &str = "img,img.xz,vmdk,ova,gcp,vagrant-libvirt";
 const PACKED_NODE: &str = "etcd-1";
 
-/// What follows a node's name in the names of files that QEMU reads, and what QEMU calls their
-/// formats.
+/// File name suffixes of the disks that QEMU reads, with QEMU's name for each format.
 const DISKS: [(&str, &str); 4] = [
     (".qcow2", "qcow2"),
     (".thin.qcow2", "qcow2"),
@@ -25,12 +25,12 @@ const DISKS: [(&str, &str); 4] = [
     (".vhdx", "vhdx"),
 ];
 
-/// A recipe as a user has it, with its own secret.
+/// Copies a recipe and gives it its own secret, as a user would have it.
 fn recipe(dir: &Path, name: &str) -> PathBuf {
     crate::support::fixtures::inputs::recipe_copy(dir, name)
 }
 
-/// The same without its third node, whose files would show nothing new.
+/// Copies a three-node recipe without its third node, which would add no coverage.
 fn two_of_three(dir: &Path, name: &str) -> PathBuf {
     let recipe = recipe(dir, name);
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -40,16 +40,16 @@ fn two_of_three(dir: &Path, name: &str) -> PathBuf {
     recipe
 }
 
-/// A cluster's files in all formats.
+/// A cluster's build outputs in all formats.
 struct Files {
     recipe: PathBuf,
     out: PathBuf,
-    /// One node's, in the formats that take long.
+    /// Output directory for the slow formats, with a single node.
     packed: PathBuf,
 }
 
 impl Files {
-    /// Built once for all tests here.
+    /// Returns the outputs, which are built once for all tests in this file.
     fn get() -> &'static Self {
         static FILES: OnceLock<Files> = OnceLock::new();
         FILES.get_or_init(|| {
@@ -82,7 +82,7 @@ fn build(recipe: &Path, out: &Path, formats: &str) -> Command {
     build
 }
 
-/// The names of a directory's files, sorted.
+/// Returns the sorted file names in a directory.
 fn names(dir: &Path) -> Vec<String> {
     let entries = fs_err::read_dir(dir).unwrap();
     let name = |entry: std::io::Result<fs_err::DirEntry>| entry.unwrap().file_name();
@@ -107,7 +107,7 @@ fn same(one: &Path, two: &Path) {
     must(Command::new("cmp").arg(one).arg(two));
 }
 
-/// The shared file of the thin images.
+/// Returns the backing file shared by the thin images.
 fn shared(out: &Path) -> PathBuf {
     let mut shared = names(out)
         .into_iter()
@@ -118,7 +118,7 @@ fn shared(out: &Path) -> PathBuf {
 }
 
 #[test]
-fn decompressed_they_are_the_raw_images() {
+fn compressed_images_decompress_to_the_raw_images() {
     let files = Files::get();
     let zstd = NODES.map(|node| ("zstd", files.path(node, ".img.zst"), node));
     let xz = ("xz", files.packed(".img.xz"), PACKED_NODE);
@@ -134,7 +134,7 @@ fn decompressed_they_are_the_raw_images() {
 }
 
 #[test]
-fn bmaptool_copies_every_image_by_the_map_beside_it() {
+fn bmaptool_copies_each_image_using_its_bmap() {
     let files = Files::get();
     let dir = scratch();
     for image in [
@@ -158,7 +158,7 @@ fn bmaptool_copies_every_image_by_the_map_beside_it() {
         );
         same(&copy, &files.path(PACKED_NODE, ".img"));
     }
-    // A map of another node's image is found out.
+    // The bmap of a different node's image is rejected.
     let image = files.path(PACKED_NODE, ".img.zst");
     let failed = Command::new("bmaptool")
         .args(["copy", "--bmap"])
@@ -171,14 +171,14 @@ fn bmaptool_copies_every_image_by_the_map_beside_it() {
 }
 
 #[test]
-fn qemu_sees_the_raw_images_in_every_format() {
+fn every_qemu_format_matches_the_raw_image() {
     let files = Files::get();
     let disks = NODES
         .into_iter()
         .flat_map(|node| DISKS.map(|(suffix, format)| (node, files.path(node, suffix), format)));
     let vmdk = (PACKED_NODE, files.packed(".vmdk"), "vmdk");
     for (node, path, format) in disks.chain([vmdk]) {
-        // A fixed VHD has nothing that could be inconsistent: QEMU has no check for it.
+        // QEMU has no check for a fixed VHD, which has no metadata that could be inconsistent.
         if format != "vpc" {
             must(
                 Command::new("qemu-img")
@@ -196,7 +196,7 @@ fn qemu_sees_the_raw_images_in_every_format() {
 }
 
 #[test]
-fn an_appliance_holds_the_disk_and_true_checksums() {
+fn ova_contains_the_disk_and_correct_checksums() {
     let files = Files::get();
     let dir = scratch();
     unpack(&files.packed(".ova"), dir.path());
@@ -221,11 +221,11 @@ fn an_appliance_holds_the_disk_and_true_checksums() {
 }
 
 #[test]
-fn google_cloud_gets_one_disk_of_whole_gib() {
+fn gcp_archive_contains_one_disk_rounded_to_whole_gib() {
     let files = Files::get();
     let dir = scratch();
     let packed = files.packed(".gcp.tar.gz");
-    // Old GNU headers have this magic; POSIX' end with a zero and a version.
+    // This is the magic of old GNU tar headers. The POSIX one ends with a NUL and a version.
     let head = must(
         Command::new("sh")
             .args(["-c", "gzip -dc \"$1\" | head -c 265 | tail -c 8", "sh"])
@@ -236,7 +236,7 @@ fn google_cloud_gets_one_disk_of_whole_gib() {
     assert_eq!(names(dir.path()), ["disk.raw"]);
     let disk = dir.path().join("disk.raw");
     assert_eq!(fs_err::metadata(&disk).unwrap().len(), 1 << 30);
-    // The table of partitions and its copy at the disk's end are whole.
+    // The partition table and its backup at the end of the disk are intact.
     let checked = must(Command::new("sfdisk").arg("--verify").arg(&disk));
     assert!(checked.contains("No errors detected"), "{checked}");
     let boot = |image: &Path, name: &str| {
@@ -253,7 +253,7 @@ fn google_cloud_gets_one_disk_of_whole_gib() {
 }
 
 #[test]
-fn a_box_has_what_vagrant_looks_for() {
+fn vagrant_box_has_the_expected_contents() {
     let files = Files::get();
     let dir = scratch();
     unpack(&files.packed(".box"), dir.path());
@@ -276,7 +276,7 @@ fn a_box_has_what_vagrant_looks_for() {
 }
 
 #[test]
-fn thin_images_are_small_and_what_they_share_is_no_secret() {
+fn thin_images_are_small_and_share_no_secrets() {
     let files = Files::get();
     let shared = shared(&files.out);
     for node in NODES {
@@ -316,7 +316,7 @@ fn thin_images_are_small_and_what_they_share_is_no_secret() {
 }
 
 #[test]
-fn the_layers_are_those_of_the_images() {
+fn exported_layers_match_the_images() {
     let files = Files::get();
     let dir = scratch();
     for node in NODES {
@@ -336,7 +336,7 @@ fn the_layers_are_those_of_the_images() {
 }
 
 #[test]
-fn libvirt_accepts_what_is_written_for_it() {
+fn libvirt_accepts_the_generated_files() {
     let files = Files::get();
     let dir = files.out.join("libvirt");
     tool(
@@ -360,11 +360,11 @@ fn libvirt_accepts_what_is_written_for_it() {
 }
 
 #[test]
-fn threads_make_no_difference_and_a_second_build_writes_nothing() {
+fn output_is_independent_of_jobs_and_a_rebuild_writes_nothing() {
     let files = Files::get();
     let dir = scratch();
-    // xz takes as long as all others together; that its bytes do not depend on threads is shown
-    // next to its code.
+    // Skip xz, which takes as long as all other formats combined. Its unit tests check that its
+    // output doesn't depend on the thread count.
     let packed = PACKED.replace("img.xz,", "");
     for (built, formats, nodes) in [
         (&files.out, FORMATS, &[][..]),
@@ -392,13 +392,13 @@ fn threads_make_no_difference_and_a_second_build_writes_nothing() {
 }
 
 #[test]
-fn files_of_earlier_builds_go_when_nothing_needs_them() {
+fn removes_stale_files_from_earlier_builds() {
     let dir = scratch();
     let recipe = recipe(dir.path(), "vm-1node");
     let out = dir.path().join("out");
     must(&mut build(&recipe, &out, "qcow2-thin,layers"));
     let before = shared(&out);
-    // Other certificates are other nodes' layers, and nothing else.
+    // Renewing the certificates changes only the node layers.
     let layers = names(&out.join("layers"));
     let lock = recipe.with_extension("lock");
     let text = fs_err::read_to_string(&lock).unwrap();
@@ -414,7 +414,7 @@ fn files_of_earlier_builds_go_when_nothing_needs_them() {
         matches!(changed[..], [own] if own.starts_with("20-")),
         "{changed:?}"
     );
-    // With another time everything has another content, and so another name.
+    // A different timestamp changes the contents of every file, and therefore its name.
     let mut later = build(&recipe, &out, "qcow2-thin");
     must(later.env("SOURCE_DATE_EPOCH", "1800000000"));
     assert_ne!(shared(&out), before);
@@ -429,11 +429,11 @@ fn files_of_earlier_builds_go_when_nothing_needs_them() {
 }
 
 #[test]
-fn raspberry_pi_imager_gets_a_list_that_is_true() {
+fn os_list_for_raspberry_pi_imager_is_accurate() {
     let dir = scratch();
     let recipe = recipe(dir.path(), "pi-3node");
     let out = dir.path().join("out");
-    // One node is enough: xz takes its time.
+    // xz is slow, so build only one node.
     let mut list = build(&recipe, &out, "os-list");
     list.args(["--node", "pi-1"]);
     must(list.args(["--base-url", "https://images.example.org/home"]));
@@ -442,7 +442,7 @@ fn raspberry_pi_imager_gets_a_list_that_is_true() {
     let items = list["os_list"].as_array().unwrap();
     assert_eq!(items.len(), 1);
     for item in items {
-        // What Imager's schema wants, with its types.
+        // Check the fields and types that Imager's schema requires.
         let text = |key: &str| {
             let text = item[key]
                 .as_str()
@@ -475,7 +475,7 @@ fn raspberry_pi_imager_gets_a_list_that_is_true() {
 }
 
 #[test]
-fn what_cannot_be_is_refused_before_anything_is_built() {
+fn rejects_invalid_format_options_before_building() {
     let dir = scratch();
     let pi = recipe(dir.path(), "pi-3node");
     let out = dir.path().join("out");

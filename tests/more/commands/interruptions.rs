@@ -1,11 +1,11 @@
-//! Whatever comes in between (a full disk, a store or an output that cannot be written, another
-//! build of the same thing, Ctrl-C, kill -9), nothing is left half-written and the next run
-//! gives what an undisturbed one gives.
+//! Disrupted builds: a full disk, a read-only store or output directory, a concurrent build, Ctrl-C
+//! and kill -9. None of them may leave partial files, and the next run must match an undisturbed
+//! build.
 
 use crate::support::fixtures::inputs::{
     assert_nothing_written, assert_says, cloned_store, files_below, isolated_build, mirror,
     packages, recipe_copy, reference, scratch_beside_store, store_with_etcd, sums, what,
-    where_one_may_mount,
+    shell_with_mount_access,
 };
 use crate::support::{imgbuild, must, run, shared_store};
 use serde_json::Value;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_imgbuild");
 
-/// A recipe, an output directory and an empty store, with all packages in a directory.
+/// A recipe, an output directory and an empty store, plus a local mirror of all packages.
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -41,7 +41,7 @@ impl Case {
         }
     }
 
-    /// With etcd compiled and nothing else in the store.
+    /// Creates a case whose store contains only the compiled etcd.
     fn with_etcd() -> Self {
         let case = Self::new();
         store_with_etcd(&case.store);
@@ -61,7 +61,8 @@ impl Case {
             .unwrap()
     }
 
-    /// The store has no damaged object, and a build from it gives the right images.
+    /// Asserts that the store has no corrupt objects and that a build from it produces the
+    /// reference images.
     #[track_caller]
     fn assert_sound(&self) {
         must(
@@ -74,10 +75,10 @@ impl Case {
         assert_nothing_partial(&self.out);
     }
 
-    /// Runs a script as somebody who may mount, with the store, the output directory and the
-    /// build's command line as `$1`, `$2` and the rest.
+    /// Runs a script with permission to mount. `$1` is the store, `$2` the output directory, and
+    /// the remaining arguments are the build command.
     fn script(&self, script: &str) -> String {
-        let mut command = where_one_may_mount(script);
+        let mut command = shell_with_mount_access(script);
         command.arg(&self.store).arg(&self.out);
         let build = self.build();
         command.arg(BINARY).args(build.get_args());
@@ -106,7 +107,7 @@ fn assert_nothing_partial(out: &Path) {
 }
 
 #[test]
-fn a_full_disk_under_the_store_damages_nothing() {
+fn full_store_disk_causes_no_corruption() {
     let case = Case::with_etcd();
     let said = case.script(
         r#"store=$1 out=$2; shift 2
@@ -131,7 +132,7 @@ fn a_full_disk_under_the_store_damages_nothing() {
 }
 
 #[test]
-fn a_full_disk_under_the_images_leaves_none() {
+fn full_output_disk_leaves_no_images() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
     let said = case.script(
@@ -164,7 +165,7 @@ fn a_full_disk_under_the_images_leaves_none() {
 }
 
 #[test]
-fn a_read_only_store_serves_what_it_has() {
+fn read_only_store_serves_existing_results() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
     let read_only = r#"store=$1 out=$2; shift 2
@@ -184,7 +185,7 @@ fn a_read_only_store_serves_what_it_has() {
 }
 
 #[test]
-fn an_output_directory_that_cannot_be_written_is_named() {
+fn reports_a_read_only_output_directory() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
     let said = case.script(
@@ -201,7 +202,7 @@ fn an_output_directory_that_cannot_be_written_is_named() {
 }
 
 #[test]
-fn two_builds_at_once_share_store_and_output() {
+fn concurrent_builds_share_store_and_output() {
     let case = Case::with_etcd();
     let builds = [case.spawn(), case.spawn()];
     for mut build in builds {
@@ -211,7 +212,8 @@ fn two_builds_at_once_share_store_and_output() {
     case.assert_sound();
 }
 
-/// Holds the locks of steps as an imgbuild that builds them does, until its standard input ends.
+/// Spawns a process that holds the given step locks, like a running build, until its stdin is
+/// closed.
 fn hold(locks: &[PathBuf]) -> Child {
     let script = "for lock; do exec {file}>>\"$lock\"; flock $file; done; echo held; cat";
     let mut holder = Command::new("bash")
@@ -229,17 +231,18 @@ fn hold(locks: &[PathBuf]) -> Child {
     holder
 }
 
-/// Two builds that wait for each other's steps must not do so forever: whatever does not need such
-/// a step is built, with a single job, too.
+/// Two builds waiting on each other's steps must not deadlock. Steps that don't depend on a locked
+/// one still run, even with a single job.
 #[test]
-fn a_step_of_another_build_is_waited_for_without_holding_anything_up() {
+fn waiting_for_a_locked_step_does_not_block_other_steps() {
     let case = Case::new();
     cloned_store(&case.store, |what| {
         ["unpack:", "base-layer:", "boot:"]
             .iter()
             .any(|kind| what.starts_with(kind))
     });
-    // The dearest package (the kernel itself, whose name has a number), which is begun first.
+    // Lock the most expensive package, which is scheduled first. That is the kernel itself, whose
+    // name includes a version number.
     let is_kernel = |result: &PathBuf| {
         let what = what(result);
         let kernel = what.strip_prefix("unpack:linux-image-");
@@ -280,8 +283,8 @@ fn a_step_of_another_build_is_waited_for_without_holding_anything_up() {
     assert_eq!(sums(&case.out), reference());
 }
 
-/// What a build into an empty store does, in this order, as its events call it. Fetching has a test
-/// of its own (downloads that break off), and etcd is available here.
+/// Event names of the phases of a build into an empty store, in order. Fetching is covered by the
+/// test for interrupted downloads, and etcd is already compiled here.
 const PHASES: [&str; 4] = [
     "unpacking packages",
     "writing the base layer",
@@ -289,17 +292,16 @@ const PHASES: [&str; 4] = [
     "writing images",
 ];
 
-/// How a build ended that was sent a signal in the middle of a phase.
+/// The outcome of a build that was signalled during a phase.
 struct Interrupted {
     status: ExitStatus,
-    /// Whether it said that the phase was over, before or after the signal reached it.
+    /// Whether the build reported the phase as finished, either before or after the signal arrived.
     over: bool,
 }
 
 impl Case {
-    /// Starts a build, waits until its events say that a phase has begun, lets that many
-    /// milliseconds pass and sends the signal. A build that never comes to the phase, or has ended
-    /// by then, fails the test.
+    /// Starts a build and sends it a signal `after` milliseconds into `phase`. Panics if the build
+    /// never reaches that phase or has already exited.
     #[track_caller]
     fn interrupt(&self, phase: &str, after: u64, signal_name: &str) -> Interrupted {
         let mut command = self.build();
@@ -322,8 +324,8 @@ impl Case {
         }
     }
 
-    /// What has an image's name is a whole image, and the list of sums, which is written last,
-    /// is not there.
+    /// Asserts that every `.img` file is complete, and that the checksum file, which is written
+    /// last, doesn't exist.
     #[track_caller]
     fn assert_nothing_half_written(&self) {
         for image in files_below(&self.out) {
@@ -355,9 +357,9 @@ fn ctrl_c_leaves_nothing_half_written() {
     case.assert_sound();
 }
 
-/// Each kill hits a phase that had begun and was not over.
+/// Each kill must arrive while its phase is in progress.
 #[test]
-fn kill_9_in_every_phase_leaves_a_sound_store() {
+fn kill_9_in_any_phase_leaves_a_consistent_store() {
     let case = Case::with_etcd();
     let temporary = case.store.join("tmp");
     let mut left_something = Vec::new();
@@ -379,9 +381,9 @@ fn kill_9_in_every_phase_leaves_a_sound_store() {
     assert!(left.is_empty(), "the dead left {left:?}");
 }
 
-/// Kills in the middle of an image, which takes the shortest time of all.
+/// Kills the build while it writes an image, which is the shortest phase.
 #[test]
-fn kill_9_while_images_are_written() {
+fn recovers_from_kill_9_while_writing_images() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
     let mut under_way = 0;
@@ -397,16 +399,15 @@ fn kill_9_while_images_are_written() {
         fs_err::remove_dir_all(&case.out).unwrap();
     }
     assert!(under_way >= 2, "only {under_way} kills hit an image");
-    // The last one is left as it is for the next build.
+    // Leave the remains of the last kill for the next build.
     case.interrupt("writing images", 10, "KILL");
     case.assert_sound();
 }
 
-/// What is found after a power cut follows from the order: an image has reached the disk before it
-/// gets its name, the list of sums comes after all images, and the notes by which the next build
-/// trusts them come last.
+/// Crash safety depends on ordering. An image is synced before it is renamed, the checksum file
+/// follows all images, and the metadata that lets the next build trust them comes last.
 #[test]
-fn names_are_given_last() {
+fn outputs_are_synced_and_renamed_in_order() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
     let trace = case.dir.path().join("trace");
@@ -446,13 +447,13 @@ fn names_are_given_last() {
 }
 
 fn signal(child: &Child, name: &str) {
-    // The child may have ended: then there is nobody to be told.
+    // Ignore errors, since the child may already have exited.
     let kill = format!("kill -{name} {}", child.id());
     let _ = run(Command::new("sh").args(["-c", &kill]));
 }
 
 #[test]
-fn the_shared_store_is_sound_after_all_this() {
+fn shared_store_is_intact() {
     reference();
     must(
         imgbuild()

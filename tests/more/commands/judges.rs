@@ -1,5 +1,5 @@
-//! Foreign tools look at what was built: partition tables, file systems, layers, initramfs,
-//! and boot files of a VM's and a Raspberry Pi's images.
+//! Checks VM and Raspberry Pi images with external tools: partition tables, file systems, layers,
+//! initramfs and boot files.
 
 use crate::support::fixtures::inputs::{files_below, recipe_copy, sums};
 use crate::support::tools::loop_device::Loop;
@@ -80,7 +80,7 @@ pub(super) fn assert_has(text: &str, words: &[&str]) {
 }
 
 #[test]
-fn partition_tables() {
+fn partition_tables_are_valid() {
     let vm = Built::vm().images();
     assert_eq!(vm.len(), 3);
     for image in &vm {
@@ -94,7 +94,7 @@ fn partition_tables() {
         .map(|image| tool("sfdisk", &["--disk-id", text(image)]))
         .collect();
     assert_eq!(guids.len(), 1, "the GUID is the cluster's");
-    // What all nodes share comes first, and is hashed once; their own follows at 118 MiB.
+    // Shared data comes first, so it is only hashed once. Per-node data starts at 118 MiB.
     tool("cmp", &["--bytes=100M", text(&vm[0]), text(&vm[1])]);
     must_fail(Command::new("cmp").arg("--quiet").args([&vm[0], &vm[1]]), 1);
     let pi = Built::pi().images();
@@ -106,7 +106,7 @@ fn partition_tables() {
         assert_has(&table, &["label: dos", "type=c", "bootable"]);
     }
     for image in vm.iter().chain(&pi).chain(&pi64) {
-        // It says what is wrong on either stream.
+        // sfdisk may report problems on either stream.
         let verdict = tool("sh", &["-c", "sfdisk --verify \"$0\" 2>&1", text(image)]);
         assert_has(&verdict, &["No errors detected"]);
         let info = tool("qemu-img", &["info", "--output=json", text(image)]);
@@ -117,9 +117,9 @@ fn partition_tables() {
         assert!(used <= whole, "{info}");
         assert_eq!(whole.unwrap() % (1 << 20), 0, "whole mebibytes");
     }
-    // A size the recipe asks for, most of which is a hole.
+    // The image has the size set in the recipe, but is mostly sparse.
     assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 384 << 20);
-    // What is not a hole, in millions of bytes.
+    // Limits on the allocated size, in MB.
     for (images, most) in [(&vm, 75), (&pi, 120), (&pi64, 150)] {
         for image in images {
             let used = tool("du", &["--block-size=1", text(image)]);
@@ -131,7 +131,7 @@ fn partition_tables() {
 }
 
 #[test]
-fn boot_volumes() {
+fn boot_volumes_are_valid() {
     for built in [Built::vm(), Built::pi(), Built::pi64()] {
         for image in built.images() {
             let dir = scratch();
@@ -172,7 +172,7 @@ fn boot_volumes() {
 }
 
 #[test]
-fn layers() {
+fn layers_are_valid_squashfs() {
     for built in [Built::vm(), Built::pi(), Built::pi64()] {
         for begins in ["00-base-", "05-modules-", "10-etcd-", "20-"] {
             let layer = built.layer(begins);
@@ -186,7 +186,7 @@ fn layers() {
                 &kind,
                 &["Squashfs filesystem, little endian, version 4.0, zstd"],
             );
-            // Every block of every file is read and decompressed.
+            // Unpacking reads and decompresses every block of every file.
             let dir = scratch();
             let to = dir.path().join("out");
             let mut unpack = Command::new("unsquashfs");
@@ -207,7 +207,7 @@ fn layers() {
 }
 
 #[test]
-fn programs_are_for_their_machine() {
+fn binaries_match_the_target_architecture() {
     for (built, machine) in [
         (Built::vm(), "x86-64"),
         (Built::pi(), "ARM, EABI5"),
@@ -231,7 +231,7 @@ fn programs_are_for_their_machine() {
     }
 }
 
-/// Lists a compressed initramfs as cpio sees it.
+/// Lists a compressed initramfs with cpio.
 #[track_caller]
 fn initramfs(path: &Path) -> String {
     let list = "zstd -dcq \"$0\" | cpio -itv --quiet 2>&1";
@@ -246,16 +246,16 @@ fn initramfs(path: &Path) -> String {
     listing
 }
 
-/// Who has signed an EFI program.
+/// Returns osslsigncode's report on the signer of an EFI binary.
 fn signer(program: &Path) -> String {
-    // Nothing that is installed here vouches for that, which makes it end with an error.
+    // Ignore the exit code. Verification fails because the host doesn't trust the signing CA.
     let words = ["verify", "-in", text(program)];
     let output = Command::new("osslsigncode").args(words).output().unwrap();
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 #[test]
-fn a_vm_finds_what_it_starts_from_with_secure_boot() {
+fn vm_image_has_the_files_needed_for_secure_boot() {
     let boot = &Built::vm().boot;
     for program in ["BOOTX64.EFI", "grubx64.efi"] {
         let kind = tool(
@@ -264,7 +264,7 @@ fn a_vm_finds_what_it_starts_from_with_secure_boot() {
         );
         assert_has(&kind, &["PE32+", "EFI application", "x86-64"]);
     }
-    // Machines may have either of Microsoft's keys.
+    // Machines may trust either of Microsoft's keys.
     let shim = fs_err::read(boot.join("EFI/BOOT/BOOTX64.EFI")).unwrap();
     for key in [
         "Microsoft Corporation UEFI CA 2011",
@@ -290,7 +290,7 @@ fn a_vm_finds_what_it_starts_from_with_secure_boot() {
 }
 
 #[test]
-fn a_raspberry_pi_finds_what_it_starts_from() {
+fn raspberry_pi_image_has_its_boot_files() {
     let pis: [(&Built, &str, &[&str], &[&str]); 2] = [
         (
             Built::pi(),
@@ -339,8 +339,8 @@ fn a_raspberry_pi_finds_what_it_starts_from() {
     }
 }
 
-/// Writes files of a layer out, as unsquashfs reads them.
-pub(super) fn take_out(layer: &Path, paths: &[&str], to: &Path) {
+/// Extracts files from a layer with unsquashfs.
+pub(super) fn extract_files(layer: &Path, paths: &[&str], to: &Path) {
     for path in paths {
         let output =
             crate::support::run(Command::new("unsquashfs").args(["-cat", text(layer), path]));
@@ -349,8 +349,8 @@ pub(super) fn take_out(layer: &Path, paths: &[&str], to: &Path) {
     }
 }
 
-/// Linux cannot read a block whose checksum a page boundary cuts off (formats' `placement`), and
-/// one in a thousand would lie so.
+/// Linux cannot read a block whose checksum straddles a page boundary (see `placement` in the
+/// formats crate). That would otherwise affect about one block in a thousand.
 #[test]
 fn linux_reads_every_block_of_a_layer_on_a_loop_device() {
     let dir = scratch();

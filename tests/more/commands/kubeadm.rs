@@ -1,4 +1,4 @@
-//! What is handed over to a Kubernetes, as kubeadm reads it.
+//! Validates the generated Kubernetes configuration with kubeadm.
 
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::tools::conda;
@@ -7,8 +7,8 @@ use crate::support::{must, repository, run};
 use std::path::Path;
 use std::process::Command;
 
-/// kubeadm asks the internet for the newest version of Kubernetes: in a network of its own it learns at
-/// once that there is none.
+/// Returns a `kubeadm config validate` command. It runs in an empty network namespace so that
+/// kubeadm's online lookup of the latest Kubernetes version fails immediately.
 fn validate(config: &Path) -> Command {
     let mut command = Command::new("unshare");
     command
@@ -19,12 +19,12 @@ fn validate(config: &Path) -> Command {
 }
 
 #[test]
-fn kubeadm_takes_the_configuration() {
+fn kubeadm_accepts_the_configuration() {
     let small = Small::new();
     must(&mut small.build());
     let config = small.join("images/home/admin/kubeadm/kubeadm.yaml");
     assert_eq!(must(&mut validate(&config)), "ok\n");
-    // With what the documents add for more control planes.
+    // Append the documented settings for multiple control planes.
     let text = fs_err::read_to_string(&config).unwrap();
     let page = fs_err::read_to_string(repository().join("docs/kubernetes.md")).unwrap();
     let (_, further) = page.split_once("```yaml\n").unwrap();
@@ -32,7 +32,7 @@ fn kubeadm_takes_the_configuration() {
     assert!(further.starts_with("controlPlaneEndpoint: "));
     fs_err::write(&config, format!("{text}{further}")).unwrap();
     assert_eq!(must(&mut validate(&config)), "ok\n");
-    // It would see a mistake.
+    // Make sure that kubeadm would catch an error.
     fs_err::write(&config, text.replace("endpoints:", "endpoint:")).unwrap();
     assert!(!run(&mut validate(&config)).status.success());
 }

@@ -27,17 +27,18 @@ fn deploy(nodes: &Machines, options: &str) -> Value {
 }
 
 #[test]
-fn one_more_package_sends_only_the_base_layer() {
+fn adding_a_package_sends_only_the_base_layer() {
     let dir = scratch();
     let recipe = one_node(dir.path());
-    // A recipe with a file or package has all modules. Its first one would change the modules layer.
+    // A recipe with any file or package gets all kernel modules, so adding the first one would
+    // change the modules layer.
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = format!("{text}\n[[file]]\npath = \"/etc/motd\"\ncontent = \"Hello\"\n");
     fs_err::write(&recipe, &text).unwrap();
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
     let nodes = Machines::start(&recipe, &out, 1);
 
-    // The new package is newer than all others, so it changes the time of generated files.
+    // The added package is the newest one, so it changes the timestamp of generated files.
     let lock = recipe.with_extension("lock");
     let archive = Archive::of_lock(&dir.path().join("archive"), &lock, "amd64");
     archive.put_new("tcpdump");
@@ -65,8 +66,9 @@ fn one_more_package_sends_only_the_base_layer() {
     assert!(node["size"].as_u64().unwrap() <= 30_000_000, "{node}");
 }
 
-/// Makes the image resemble one of a released version: it has that agent, and no modules layer. Nodes in
-/// namespaces do not load modules. `tests/long/upgrades` boots what released versions really built.
+/// Makes the image resemble one from a released version, with that version's agent and no modules
+/// layer. Nodes in namespaces don't load modules. `tests/long/upgrades` boots images that released
+/// versions actually built.
 fn make_released(out: &Path, agent: &Path, work: &Path) {
     let layer = extract_layer(out, "20-", work);
     let mut tree = squashfs::read(&fs_err::read(&layer).unwrap()).unwrap();
@@ -85,7 +87,7 @@ fn make_released(out: &Path, agent: &Path, work: &Path) {
 }
 
 #[test]
-fn released_agents_take_an_additional_layer_and_roll_back() {
+fn released_agents_accept_an_additional_layer_and_roll_back() {
     for agent in kept("node/agent") {
         eprintln!("{}", agent.display());
         let dir = scratch();
@@ -106,7 +108,8 @@ fn released_agents_take_an_additional_layer_and_roll_back() {
     }
 }
 
-/// A release needs a trial even if the node has all its layers already. `node` runs generation 0.
+/// A release needs a trial boot even if the node already has all of its layers. `node` must be
+/// running generation 0.
 pub(crate) fn stages_a_release_that_removes_or_reorders_layers(node: &Node<'_>) {
     let state = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
     let stage = |prefixes: &[&str]| {

@@ -1,4 +1,5 @@
-//! `make test-more`: tests of the built program that take longer or need more tools. Nothing boots here.
+//! `make test-more`: tests of the imgbuild binary that are slower or need more tools. None of them
+//! boots a VM.
 #![allow(clippy::print_stderr, reason = "shown when a test fails")]
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 

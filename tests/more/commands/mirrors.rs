@@ -1,4 +1,4 @@
-//! Locking and building on hosts with any apt sources, or none.
+//! Locking and building on hosts with arbitrary apt sources, or none at all.
 
 use crate::support::fixtures::apt_sources::AptSources;
 use crate::support::fixtures::inputs::{
@@ -21,7 +21,7 @@ node = [{ name = "n1", address = "10.40.0.11" }]
 
 const NOTE: &str = "using the snapshot archive";
 
-/// A recipe without a lock, and Debian's archive on a mirror and in the snapshot archive.
+/// An unlocked recipe, with a local Debian mirror and a local snapshot archive.
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -67,7 +67,7 @@ impl Case {
         command
     }
 
-    /// A store that lacks the smallest packages of a lock.
+    /// Creates a store that lacks the `count` smallest packages of a lock.
     fn store_without(&self, count: usize, lock: &Path) -> PathBuf {
         let mut missing = packages(lock);
         missing.sort_by_key(|package| package.size);
@@ -118,7 +118,7 @@ fn locks_from_the_snapshot_archive_without_a_mirror() {
 }
 
 #[test]
-fn known_mirrors_keep_the_snapshot_archive_unused() {
+fn snapshot_archive_is_unused_when_a_mirror_is_configured() {
     let case = Case::new();
     let url = case.mirror.url("debian");
     let log = stderr(&mut case.lock(&AptSources::cloud_image(&case.path("cloud"), &url)));
@@ -138,7 +138,7 @@ fn known_mirrors_keep_the_snapshot_archive_unused() {
 }
 
 #[test]
-fn the_snapshot_archive_supplies_what_a_mirror_lacks() {
+fn snapshot_archive_supplies_files_missing_from_the_mirror() {
     let case = Case::new();
     let apt = AptSources::none(&case.path("none"));
     std::os::unix::fs::symlink("debian", case.path("site/apt-proxy")).unwrap();
@@ -167,11 +167,11 @@ fn the_snapshot_archive_supplies_what_a_mirror_lacks() {
 }
 
 #[test]
-fn a_build_waits_for_the_snapshot_archive() {
+fn build_waits_out_the_snapshot_archives_rate_limit() {
     let case = Case::new();
     let recipe = case.path("vm-1node.toml");
     let store = case.store_without(12, &recipe.with_extension("lock"));
-    // The archive has imported the packages within a day after the lock's time.
+    // The archive imported the packages within a day of the lock's timestamp.
     let lock: toml::Table = fs_err::read_to_string(recipe.with_extension("lock"))
         .unwrap()
         .parse()
@@ -206,9 +206,9 @@ fn a_build_waits_for_the_snapshot_archive() {
     assert_eq!(sums(&case.path("out")), reference());
 }
 
-/// The only test of the real address, in a namespace without a network.
+/// This is the only test that uses the real URL, so it runs in a namespace without a network.
 #[test]
-fn locking_without_a_network_names_the_snapshot_archive() {
+fn network_error_mentions_the_snapshot_archive() {
     let case = Case::new();
     let mut lock = AptSources::none(&case.path("none")).command("unshare");
     lock.args(["--net", env!("CARGO_BIN_EXE_imgbuild"), "lock"]);

@@ -1,4 +1,5 @@
-//! The data of a cluster that somebody else set up moves onto running nodes, as docs/moving-clusters.md says.
+//! Migrates the data of an externally managed cluster onto running nodes, following
+//! docs/moving-clusters.md.
 
 use crate::support::fixtures::inputs::{object, packages, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
@@ -8,7 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-/// Debian's etcd, which listens on loopback alone.
+/// Debian's etcd, listening only on loopback.
 struct Old {
     child: Child,
     endpoint: String,
@@ -16,7 +17,7 @@ struct Old {
 
 impl Old {
     fn start(dir: &Path) -> Self {
-        // The store then has Debian's packages.
+        // Build once so that Debian's packages are in the store.
         let recipe = recipe_copy(&dir.join("debian"), "debian-3node");
         build(recipe.to_str().unwrap(), &dir.join("images"));
         let lock = recipe.with_extension("lock");
@@ -68,7 +69,7 @@ impl Drop for Old {
 }
 
 #[test]
-fn a_cluster_of_another_make_moves_onto_these_images() {
+fn migrates_data_from_an_external_cluster() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));

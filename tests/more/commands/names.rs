@@ -1,4 +1,4 @@
-//! Nodes' files may be called otherwise than the nodes, and everything finds them all the same.
+//! Output files can be named by a template, and every command still finds them.
 
 use crate::support::fixtures::inputs::{assert_says, isolate, recipe_copy, sums};
 use crate::support::{imgbuild, must, must_fail, scratch};
@@ -15,7 +15,7 @@ fn build(recipe: &Path, out: &Path, words: &[&str]) -> Command {
     build
 }
 
-/// The names of the files with checksums in an output directory, which are true.
+/// Verifies the checksums in an output directory and returns the listed file names.
 fn names(out: &Path) -> Vec<String> {
     let sums = sums(out);
     let names = sums.lines().map(|line| line.split_once("  ").unwrap().1);
@@ -23,10 +23,10 @@ fn names(out: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_build_keeps_to_the_names_that_were_asked_for() {
+fn build_follows_the_name_template() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
-    // Where builds and cards look for images when nothing is said.
+    // Use the default directory, where `build` and `flash` look for images.
     let out = dir.path().join("images/vm-1node");
     let formats = ["--format", "img,vmdk"];
     must(build(&recipe, &out, &formats).args(["--name-template", TEMPLATE]));
@@ -34,7 +34,7 @@ fn a_build_keeps_to_the_names_that_were_asked_for() {
     let files = [".img", ".img.bmap", ".vmdk"].map(|end| format!("{stem}{end}"));
     assert_eq!(names(&out), files);
 
-    // The map beside an image is found by the image's name.
+    // bmaptool finds the bmap from the image's name.
     let copied = Command::new("bmaptool")
         .arg("copy")
         .arg(out.join(&files[0]))
@@ -44,7 +44,7 @@ fn a_build_keeps_to_the_names_that_were_asked_for() {
     let log = String::from_utf8_lossy(&copied.stderr);
     assert!(copied.status.success() && log.contains(&files[1]), "{log}");
 
-    // Who does not say it again means the same files.
+    // The template is remembered when the option is omitted.
     let again = must(build(&recipe, &out, &formats).arg("--json"));
     let again: Value = serde_json::from_str(again.lines().last().unwrap()).unwrap();
     let images = again["data"]["images"].as_array().unwrap();
@@ -53,7 +53,7 @@ fn a_build_keeps_to_the_names_that_were_asked_for() {
         assert_eq!(image["unchanged"], true, "{image}");
     }
 
-    // A card is written from them where the store has lost what they were made of.
+    // `flash` falls back to these files when the store no longer has their parts.
     let card = dir.path().join("card");
     fs_err::File::create(&card)
         .unwrap()
@@ -68,7 +68,7 @@ fn a_build_keeps_to_the_names_that_were_asked_for() {
     assert!(flashed.status.success(), "{said}");
     assert_says(&said, &[&files[0], "the store no longer has"]);
 
-    // Another name replaces the old one; what was not asked for stays.
+    // A new template replaces the old files. Formats that weren't requested are left alone.
     must(
         build(
             &recipe,
@@ -82,7 +82,7 @@ fn a_build_keeps_to_the_names_that_were_asked_for() {
 }
 
 #[test]
-fn names_that_cannot_be_are_refused_before_anything_is_built() {
+fn rejects_invalid_templates_before_building() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let out = dir.path().join("out");
@@ -101,7 +101,7 @@ fn names_that_cannot_be_are_refused_before_anything_is_built() {
 }
 
 #[test]
-fn raspberry_pi_imager_is_led_to_the_names() {
+fn os_list_uses_the_templated_names() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "pi-2node");
     let out = dir.path().join("out");
@@ -122,7 +122,7 @@ fn raspberry_pi_imager_is_led_to_the_names() {
 }
 
 #[test]
-fn a_release_has_them_and_comes_out_again() {
+fn release_uses_the_templated_names_and_is_reproducible() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let release: PathBuf = dir.path().join("release");

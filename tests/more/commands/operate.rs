@@ -1,5 +1,5 @@
-//! Running clusters, asked and looked after: real members on loopback with the certificates that
-//! their images would have.
+//! Monitoring and maintenance of running clusters, using real members on loopback with the
+//! certificates that their images would contain.
 
 use crate::support::nodes::loopback::{Cluster, QUOTA};
 use crate::support::program::json_output::message;
@@ -17,9 +17,10 @@ use std::time::{Duration, Instant};
 use yaml_rust2::YamlLoader;
 
 impl Cluster {
-    /// Prometheus takes the admin bundle's configuration as it is, and with it sees all members.
+    /// Asserts that Prometheus accepts the admin bundle's configuration unmodified and scrapes all
+    /// members.
     #[track_caller]
-    fn is_watched_by_prometheus(&self) {
+    fn assert_prometheus_scrapes_members(&self) {
         let dir = self.dir.path().join("admin/prometheus");
         let mut file = dir.join("prometheus.yml");
         must(
@@ -66,9 +67,10 @@ impl Cluster {
         assert!(all, "Prometheus does not see three members");
     }
 
-    /// `imgbuild etcdctl` needs neither addresses nor certificates from its caller.
+    /// Asserts that `imgbuild etcdctl` works without the caller supplying addresses or
+    /// certificates.
     #[track_caller]
-    fn answers_its_own_client(&self) {
+    fn assert_etcdctl_works(&self) {
         let first = format!("https://127.0.0.1:{}", self.members[0].client);
         let etcdctl = |words: &[&str]| {
             let mut command = imgbuild();
@@ -85,7 +87,8 @@ impl Cluster {
         assert!(error.contains("unknown command \"nonsense\""), "{error}");
     }
 
-    /// What kubeadm gives the API server opens etcd, from where its configuration says.
+    /// Asserts that etcd accepts the API server's credentials, read from the paths in the kubeadm
+    /// configuration.
     #[track_caller]
     fn serves_kubernetes(&self) {
         let dir = self.dir.path().join("admin/kubeadm");
@@ -109,9 +112,10 @@ impl Cluster {
         must(ctl.args(["--key", &file("keyFile"), "put", "/registry/a", "b"]));
     }
 
-    /// What makes space for data takes the maintenance lock, too.
+    /// Asserts that the maintenance lock works on a full database, since the commands that free
+    /// space need it too.
     #[track_caller]
-    fn is_locked_though_it_is_full(&self) {
+    fn assert_lock_works_when_full(&self) {
         let credentials = Credentials::read(&self.dir.path().join("admin")).unwrap();
         let client = EtcdClient::new(&credentials).unwrap();
         let members = self.members[..3].iter();
@@ -130,17 +134,18 @@ impl Cluster {
         let begun = Instant::now();
         drop(take("another").unwrap());
         assert!(begun.elapsed() < Duration::from_secs(15));
-        // One that was killed leaves its lock behind. Nothing else is left.
+        // A killed process leaves a stale lock. Nothing remains once that has been taken over and
+        // released.
         let role = "imgbuild/updates/turn";
         must(&mut self.ctl(&["role", "add", role]));
         drop(take("another").unwrap());
         assert_eq!(must(&mut self.ctl(&["role", "list"])), "");
     }
 
-    /// Where etcd cannot tell whose data are wrong, it has an alarm of the member 0. Nobody knows that it
-    /// is over.
+    /// When etcd cannot determine which member is corrupt, it raises an alarm for member 0. Asserts
+    /// that this alarm is kept, since there is no way to tell that it is resolved.
     #[track_caller]
-    fn keeps_an_alarm_of_nobody(&self) {
+    fn assert_keeps_alarm_for_member_zero(&self) {
         let file = |name: &str| self.dir.path().join("admin").join(name);
         let leader = self.members[0].client;
         let mut curl = Command::new("curl");
@@ -166,9 +171,9 @@ impl Cluster {
         must(&mut self.ctl(&["alarm", "disarm"]));
     }
 
-    /// Ansible reads the inventory, and would find the nodes' host keys.
+    /// Asserts that Ansible parses the inventory and would find the nodes' host keys.
     #[track_caller]
-    fn is_known_to_ansible(&self) {
+    fn assert_ansible_reads_inventory(&self) {
         let file = self.dir.path().join("admin/inventory.yml");
         let mut inventory = Command::new("ansible-inventory");
         let said = must(inventory.arg("-i").arg(file).args(["--host", "etcd-1"]));
@@ -179,7 +184,7 @@ impl Cluster {
     }
 }
 
-/// The finding and remedy of everything that is to be done.
+/// Returns the findings and remedies of all to-do items as one string.
 fn to_do(status: &Value) -> String {
     status["to_do"].to_string()
 }
@@ -191,7 +196,7 @@ fn utl(words: &[&str], file: &Path) -> Command {
 }
 
 #[test]
-fn a_cluster_is_watched_saved_and_kept_slim() {
+fn monitors_snapshots_and_defragments_a_cluster() {
     let mut cluster = Cluster::start();
     let (status, _) = cluster.wait(3, |status| status["may_fail"] == 1);
     let (_, well) = cluster.status(3);
@@ -212,11 +217,11 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
         "{shown}"
     );
 
-    cluster.is_watched_by_prometheus();
-    cluster.answers_its_own_client();
-    cluster.is_known_to_ansible();
+    cluster.assert_prometheus_scrapes_members();
+    cluster.assert_etcdctl_works();
+    cluster.assert_ansible_reads_inventory();
 
-    // A snapshot, judged by etcd's own tool.
+    // Take a snapshot and verify it with etcdutl.
     must(&mut cluster.ctl(&["put", "before", "it"]));
     let file = cluster.dir.path().join("data.db");
     let path = file.to_str().unwrap();
@@ -232,7 +237,7 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
     let mode =
         std::os::unix::fs::PermissionsExt::mode(&fs_err::metadata(&file).unwrap().permissions());
     assert_eq!(mode & 0o777, 0o600);
-    // The same for the eyes of whoever has a key.
+    // Take an encrypted snapshot.
     let (key, sealed) = (
         cluster.dir.path().join("key"),
         cluster.dir.path().join("sealed"),
@@ -251,7 +256,7 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
     let error = must_fail(&mut cluster.imgbuild(&["snapshot", path], 3), 7);
     assert!(error.contains("already exists"), "{error}");
 
-    // A database that is full: the cause goes, and so does the alarm.
+    // Fill the database. Removing the cause also clears the alarm.
     let large = "x".repeat(100_000);
     let full = (0..400).any(|at| {
         let key = format!("large/{at}");
@@ -269,7 +274,7 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
         to_do(&status).contains("has reached its quota"),
         "{status:#}"
     );
-    cluster.is_locked_though_it_is_full();
+    cluster.assert_lock_works_when_full();
     must(&mut cluster.ctl(&["del", "--prefix", "large/"]));
     let leader = status["leader"].as_str().unwrap().to_owned();
     let done = must(&mut cluster.imgbuild(&["defrag", "--compact", "--json"], 3));
@@ -286,9 +291,9 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
     assert!(well && status["leader"] != *leader, "{status:#}");
 
     cluster.serves_kubernetes();
-    cluster.keeps_an_alarm_of_nobody();
+    cluster.assert_keeps_alarm_for_member_zero();
 
-    // A learner is not a member to count on.
+    // A learner doesn't count towards fault tolerance.
     let peer = format!("--peer-urls=https://127.0.0.1:{}", cluster.members[3].peer);
     must(&mut cluster.ctl(&["member", "add", "more", "--learner", &peer]));
     cluster.boot(3, "existing", 4);
@@ -296,7 +301,7 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
     assert!(well && status["may_fail"] == 1, "{status:#}");
     assert!(to_do(&status).contains("member promote"), "{status:#}");
 
-    // One dies: the others go on, and none of them is taken out of service.
+    // With one member dead, the others keep running and none of them is taken out of service.
     cluster.members[0].kill();
     let dead = cluster.members[0].name.clone();
     let (status, well) = cluster.wait(4, |status| status["may_fail"] == 0);
@@ -308,7 +313,7 @@ fn a_cluster_is_watched_saved_and_kept_slim() {
     let error = must_fail(&mut cluster.imgbuild(&["defrag"], 4), 9);
     assert!(error.contains("--yes"), "{error}");
 
-    // Another: what is left can still be saved.
+    // With a second one dead, a snapshot can still be taken.
     cluster.members[1].kill();
     let (status, _) = cluster.wait(4, |status| status["may_fail"].is_null());
     assert!(to_do(&status).contains("no quorum"), "{status:#}");

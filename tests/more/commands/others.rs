@@ -1,4 +1,4 @@
-//! Nodes that only use the cluster, and nodes without etcd, are changed while they run.
+//! Deploys to running nodes that are only clients of the cluster, and to nodes without etcd.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, without_etcd};
 use crate::support::nodes::namespaces::Machines;
@@ -7,7 +7,7 @@ use crate::support::{build, extract_boot, must, must_fail, run, scratch};
 use serde_json::json;
 
 #[test]
-fn a_node_that_only_uses_the_cluster_goes_before_the_members() {
+fn client_node_is_deployed_before_the_members() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "backup-4node");
     let third = "[[node]]\nname = \"etcd-2\"\naddress = \"10.40.0.12\"\n\n";
@@ -38,7 +38,7 @@ fn a_node_that_only_uses_the_cluster_goes_before_the_members() {
     assert!(at("backup") < at("etcd-0").min(at("etcd-1")), "{said}");
     must(&mut nodes.imgbuild("renew"));
 
-    // Its data would be forgotten, and the other would wait for it.
+    // Turning a member into a non-member would abandon its data and leave its peer waiting for it.
     let second = "name = \"etcd-1\"\n";
     let text = text.replacen(second, &format!("{second}member = false\n"), 1);
     fs_err::write(&recipe, text).unwrap();
@@ -47,7 +47,7 @@ fn a_node_that_only_uses_the_cluster_goes_before_the_members() {
 }
 
 #[test]
-fn nodes_without_etcd_are_built_and_changed() {
+fn builds_and_deploys_nodes_without_etcd() {
     let dir = scratch();
     let recipe = without_etcd(&dir.path().join("recipe"));
     let text = fs_err::read_to_string(&recipe).unwrap();

@@ -1,5 +1,5 @@
-//! Nodes that differ from the rest of their cluster: each has the disk, the layers and the etcd
-//! that it asks for, and the others have what they had.
+//! Per-node overrides. A node gets the disk, layers and etcd that it specifies, and the other nodes
+//! are unaffected.
 
 use crate::support::fixtures::etcd_archive::{add_release, lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
@@ -11,14 +11,14 @@ use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, shared_st
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Adds a second node with these lines to a recipe of one.
+/// Appends a second node with `lines` to a single-node recipe.
 fn second_node(recipe: &Path, lines: &str) {
     let text = fs_err::read_to_string(recipe).unwrap();
     let node = format!("\n[[node]]\nname = \"etcd-1\"\naddress = \"10.41.0.11\"\n{lines}\n");
     fs_err::write(recipe, text + &node).unwrap();
 }
 
-/// The names of the layers on an image's boot partition.
+/// Returns the names of the layers on an image's boot partition.
 fn layers(image: &Path, scratch: &Path) -> Vec<String> {
     let to = scratch.join(image.file_stem().unwrap());
     extract_boot(image, &to);
@@ -37,7 +37,7 @@ fn build(recipe: &Path, out: &Path, formats: &str) -> Command {
 }
 
 #[test]
-fn a_node_has_a_disk_and_an_etcd_layer_of_its_own() {
+fn node_can_override_its_disk_and_etcd_layer() {
     reference();
     let dir = scratch();
     let plain = recipe_copy(&dir.path().join("plain"), "vm-1node");
@@ -51,7 +51,7 @@ fn a_node_has_a_disk_and_an_etcd_layer_of_its_own() {
     must(&mut build(&plain, &before, "img,qcow2-thin"));
     must(&mut build(&own, &after, "img,qcow2-thin"));
 
-    // The node that says nothing for itself is the same to the bit.
+    // The node without overrides is bit-for-bit identical.
     must(
         Command::new("cmp")
             .arg(before.join("etcd-0.img"))
@@ -75,7 +75,7 @@ fn a_node_has_a_disk_and_an_etcd_layer_of_its_own() {
     assert!(second[2].starts_with("10-etcd-amd64-"), "{second:?}");
     assert_ne!(first[2], second[2], "etcd lies elsewhere");
 
-    // Thin disks: one that both share before, one for each of the two kinds after.
+    // Thin disks share one backing file without the overrides, and need two with them.
     let shared = |out: &Path| -> Vec<PathBuf> {
         let files = files_below(out).into_iter();
         files
@@ -91,7 +91,7 @@ fn a_node_has_a_disk_and_an_etcd_layer_of_its_own() {
 }
 
 #[test]
-fn another_release_of_etcd_is_locked_and_built_for_the_node_that_asks_for_it() {
+fn node_can_override_the_etcd_release() {
     reference();
     let dir = scratch_beside_store();
     let recipe = release_recipe(dir.path());
@@ -107,11 +107,11 @@ fn another_release_of_etcd_is_locked_and_built_for_the_node_that_asks_for_it() {
     assert!(changes.contains("3.6.15 release"), "{changes}");
     let locked = fs_err::read_to_string(&file).unwrap();
     assert!(locked.contains("[[further-etcd]]"), "{locked}");
-    // What is pinned is kept.
+    // Relocking keeps the existing pins.
     must(&mut lock(&recipe, &archive, &[]));
     assert_eq!(fs_err::read_to_string(&file).unwrap(), locked);
 
-    // Archives need no Debian package, so this is quick.
+    // Overlay archives need no Debian packages, so this is fast.
     let out = dir.path().join("out");
     let mirror = archive.mirror();
     let build = || {
@@ -133,7 +133,7 @@ fn another_release_of_etcd_is_locked_and_built_for_the_node_that_asks_for_it() {
     assert!(note("etcd-0").contains("3.6.16"), "{}", note("etcd-0"));
     assert!(note("etcd-1").contains("3.6.15"), "{}", note("etcd-1"));
 
-    // A lock that lacks one of them says so, and names the node.
+    // If the lock lacks a node's version, the error identifies that node.
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, text.replace("3.6.15", "3.6.14")).unwrap();
     let error = must_fail(&mut build(), 4);

@@ -1,9 +1,9 @@
-//! What a node's screen says of the other members, by its connections with them.
+//! The peer status on a node's screen, which is derived from its connections to the other members.
 
 use crate::support::nodes::systems::Node;
 
-/// A node whose peers are on or off sees which.
-pub(crate) fn names_the_members_that_do_not_answer(nodes: &mut [Node<'_>; 5]) {
+/// Asserts that the status page distinguishes connected peers from missing ones.
+pub(crate) fn assert_page_lists_missing_members(nodes: &mut [Node<'_>; 5]) {
     let script = ". /usr/lib/imgbuild/network; find_missing \"$(other_members etcd-0)\"; \
                   echo \"$total:$(join_with_and $connected):$(join_with_and $missing):$(addresses)\"";
     let await_page = |node: &Node<'_>, expected: &str| {

@@ -1,4 +1,4 @@
-//! Pictures of a build: its steps as a drawing, and a page on how long they took.
+//! Build visualizations: the step graph and the timings page.
 
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, files_below, isolate, isolated_build, recipe_copy, reference,
@@ -19,7 +19,7 @@ fn graph(recipe: &Path, store: &Path, words: &[&str]) -> Command {
 }
 
 #[test]
-fn a_drawing_has_every_kind_of_step_with_its_number() {
+fn svg_graph_shows_each_step_kind_with_its_count() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let store = dir.path().join("store");
@@ -42,7 +42,7 @@ fn a_drawing_has_every_kind_of_step_with_its_number() {
     let file = dir.path().join("steps.svg");
     fs_err::write(&file, &drawing).unwrap();
     tool("xmllint", &["--noout", file.to_str().unwrap()]);
-    // The texts of boxes come in the order of the boxes: number, kind, what it does.
+    // Text elements appear in box order, as count, kind and description.
     let texts: Vec<&str> = drawing
         .split("</text>")
         .filter_map(|text| Some(text.rsplit_once('>')?.1))
@@ -55,7 +55,7 @@ fn a_drawing_has_every_kind_of_step_with_its_number() {
     assert_eq!(drawing.matches("class=\"box\"").count(), counts.len());
     assert!(!drawing.contains(" s</text>") && !drawing.contains("last build"));
 
-    // What the store remembers is in it.
+    // Durations recorded in the store are included.
     fs_err::create_dir_all(&store).unwrap();
     fs_err::write(
         store.join("durations.json"),
@@ -72,7 +72,7 @@ fn a_drawing_has_every_kind_of_step_with_its_number() {
 }
 
 #[test]
-fn a_page_shows_what_a_build_spent_its_time_on() {
+fn timings_page_shows_where_the_build_spent_its_time() {
     reference();
     let dir = scratch_beside_store();
     let store = dir.path().join("store");
@@ -85,7 +85,7 @@ fn a_page_shows_what_a_build_spent_its_time_on() {
     let page = out.join("timings.html");
     assert_eq!(built["data"]["timings"].as_str(), page.to_str());
 
-    // It loads nothing, and runs nothing.
+    // The page has no external resources or scripts.
     let source = fs_err::read_to_string(&page).unwrap();
     assert!(
         !source.contains("://") && !source.contains("<script"),
@@ -102,7 +102,8 @@ fn a_page_shows_what_a_build_spent_its_time_on() {
             "etcd-layer: 1",
         ],
     );
-    // The layer was written before the disk that holds it: its bar ends where the other begins, or earlier.
+    // The layer is written before the disk that contains it, so its bar ends no later than the
+    // disk's begins.
     let bar = |step: &str| {
         let (bar, _) = source.split_once(&format!("<title>{step}, ")).unwrap();
         let (_, bar) = bar.rsplit_once("<rect").unwrap();
@@ -114,7 +115,7 @@ fn a_page_shows_what_a_build_spent_its_time_on() {
     };
     assert!(bar("base-layer:amd64").1 <= bar("disk:etcd-0.img").0 + 0.2);
 
-    // It is none of the results, and goes where one says.
+    // The page is not in the checksums, and its path is configurable.
     assert!(!sums(&out).contains("timings"));
     let elsewhere = dir.path().join("other.html");
     let mut again = isolated_build(&recipe, &out, &store, None);

@@ -1,6 +1,6 @@
-//! What pipelines rely on: every command's `--json` is as `docs/output.schema.json` says, exit
-//! codes are those documented, nothing waits for an answer that nobody gives, and colours and
-//! silence are as asked for.
+//! Guarantees for pipelines: every command's `--json` output matches `docs/output.schema.json`,
+//! exit codes are as documented, nothing blocks on a prompt, and colour and quiet options are
+//! respected.
 
 use crate::support::fixtures::etcd_archive::lock;
 use crate::support::fixtures::inputs::recipe_copy;
@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// Every line is right, and the kinds of results are returned; standard error holds events only.
+/// Validates every output line against the schema and returns the message types on stdout. Asserts
+/// that stderr contains only events.
 #[track_caller]
 fn kinds(output: &Output) -> Vec<String> {
     let schema = output_schema();
@@ -34,7 +35,7 @@ fn kinds(output: &Output) -> Vec<String> {
     lines(&output.stdout)
 }
 
-/// A build that finds all inputs in the store.
+/// Returns an offline build command, which takes all inputs from the store.
 fn offline(args: &[&str], recipe: &Path, out: &Path) -> Command {
     let mut command = imgbuild();
     command.args(args).arg(recipe).arg("--out").arg(out);
@@ -42,7 +43,7 @@ fn offline(args: &[&str], recipe: &Path, out: &Path) -> Command {
     command
 }
 
-/// All types of the schema, but that of events.
+/// Returns all message types in the schema, except `event`.
 fn types() -> BTreeSet<String> {
     let schema = must(imgbuild().args(["reference", "--output", "--schema"]));
     let schema: Value = serde_json::from_str(&schema).unwrap();
@@ -57,11 +58,12 @@ fn types() -> BTreeSet<String> {
     types
 }
 
-/// Commands about running clusters are looked at where there are members (`operate`, `machines::deploy`), `node`,
-/// `answer` and `healthy` where clusters boot: `support::cluster` holds every line of
-/// `imgbuild run` against the schema; `reproduce` where there is a release to reproduce.
+/// Some message types are covered elsewhere. Commands for running clusters are tested in `operate`
+/// and `machines::deploy`. `node`, `answer` and `healthy` are checked by `support::cluster`, which
+/// validates every line of `imgbuild run`. `reproduce` is checked by the tests that reproduce a
+/// release.
 #[test]
-fn every_command_prints_what_the_schema_says() {
+fn json_output_of_every_command_matches_the_schema() {
     crate::support::fixtures::inputs::reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
@@ -203,7 +205,7 @@ fn every_command_prints_what_the_schema_says() {
         }
         seen.insert(kind.to_owned());
     }
-    // Without a device and a terminal, flash says which there are, and ends.
+    // Without a device or a terminal, `flash` lists the available devices and exits.
     let output = run(&mut of_recipe(&["flash"], &["etcd-0"]));
     assert_eq!(output.status.code(), Some(10));
     assert_eq!(kinds(&output), ["devices", "error"]);
@@ -221,7 +223,7 @@ fn every_command_prints_what_the_schema_says() {
 }
 
 #[test]
-fn colours_are_as_asked_for() {
+fn respects_the_color_option() {
     let wrong_recipe = ["build", "no-such-recipe"];
     let wrong_line = ["no-such-command"];
     for (words, code) in [(&wrong_recipe[..], 3), (&wrong_line[..], 2)] {
@@ -238,9 +240,9 @@ fn colours_are_as_asked_for() {
     }
 }
 
-/// Warnings are for whoever reads the log, whatever else is silent.
+/// Warnings belong in the log even when other output is suppressed.
 #[test]
-fn silence_leaves_results_and_warnings() {
+fn quiet_keeps_results_and_warnings() {
     let show = |more: &[&str]| run(imgbuild().args(["show", "pi-2node"]).args(more));
     let output = show(&["--quiet"]);
     let said = String::from_utf8(output.stderr).unwrap();

@@ -1,4 +1,4 @@
-//! `imgbuild pki`: what it shows, what it issues, and a CA of the user's own.
+//! `imgbuild pki`: listing certificates, issuing them, and using a custom CA.
 
 use crate::etcd_tls::{DAY, today};
 use crate::support::fixtures::inputs::write_secret;
@@ -9,9 +9,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-/// `imgbuild pki` shows what a build made and issues what etcd takes.
+/// `imgbuild pki` lists a build's certificates and issues client certificates that etcd accepts.
 #[test]
-fn the_pki_command() {
+fn lists_and_issues_certificates() {
     let dir = scratch();
     let path = variant(dir.path(), "vm-1node", "mine", |text| {
         format!("{text}\n[[pki.client]]\nname = \"backup\"\ndays = 30\n")
@@ -88,7 +88,7 @@ fn the_pki_command() {
     };
     assert!(verify(&clients.join("prometheus.crt")));
 
-    // What has ended is issued with a warning.
+    // An already expired certificate is issued with a warning.
     let late = run(pki(&["client", "late", "--days", "1", "--out"])
         .arg(&clients)
         .env("SOURCE_DATE_EPOCH", epoch.to_string()));
@@ -103,9 +103,9 @@ fn the_pki_command() {
     must_fail(&mut pki(&["client", "x", "--days", "0"]), 2);
 }
 
-/// A CA of the user's own, which another has signed, signs everything; its key is copied nowhere.
+/// A user-supplied intermediate CA signs every certificate, and its key is not copied anywhere.
 #[test]
-fn an_own_authority() {
+fn signs_with_a_custom_ca() {
     let dir = scratch();
     let openssl = |line: &str| {
         must(
@@ -146,13 +146,13 @@ fn an_own_authority() {
             .arg(out.join("admin/ca.crt"))
             .arg(out.join("admin/client.crt")),
     );
-    // The key's second line is a piece of it that occurs nowhere by chance.
+    // Search for the key's second line, which cannot occur by chance.
     let key = read(&dir.path().join("our.key"));
     let piece = key.lines().nth(2).unwrap();
     let layer = extract_layer(&out, "20-", dir.path());
     let to = dir.path().join("node");
     unsquash(&layer, &to);
-    // Members trust what this CA signs, and not all that its root does.
+    // Members trust only this CA, not everything that its root signs.
     assert_eq!(
         read(&to.join("etc/kubernetes/pki/etcd/ca.crt")),
         read(&dir.path().join("own.crt"))
@@ -170,7 +170,7 @@ fn an_own_authority() {
     let table = must(&mut pki(&[]));
     assert!(table.contains("O=Ours, CN=Our-CA"), "{table}");
 
-    // Flags count more than the recipe; what does not fit is refused.
+    // Flags override the recipe, and unusable keys are rejected.
     openssl("genpkey -algorithm ED25519 -out other.key");
     let other = dir.path().join("other.key");
     let said = must_fail(&mut pki(&["--ca-key", other.to_str().unwrap()]), 3);

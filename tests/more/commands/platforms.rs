@@ -1,25 +1,26 @@
-//! Whatever disk, network card, keyboard and screen a platform gives a machine, its image has the driver. The
-//! programs that load drivers on a node say which they would load.
+//! Checks that images have a driver for every disk, NIC, keyboard and display that a platform
+//! provides, by querying the same module loaders that run on a node.
 
 use crate::support::fixtures::inputs::{own_recipe, recipe_copy};
 use crate::support::{any_image, extract_boot, imgbuild, must, scratch, tool};
 use std::path::Path;
 use std::process::Command;
 
-/// What a device is for.
+/// The role of a device.
 #[derive(Clone, Copy, PartialEq)]
 enum For {
-    /// The disk that the machine starts from: its driver is in the initramfs.
+    /// The boot disk, whose driver must be in the initramfs.
     Disk,
-    /// A screen on which the initramfs may have to say something.
+    /// A display that the initramfs may need for messages.
     Screen,
-    /// All else, whose drivers the running system loads.
+    /// Any other device, whose driver is loaded by the running system.
     System,
 }
 use For::{Disk, Screen, System};
 
-/// Devices as Linux names them to modprobe: PCI ids from the PCI ID Repository, Hyper-V's from the kernel's
-/// include/linux/hyperv.h, virtio's from its specification, 5. The class of disk controllers counts too.
+/// Devices by their modalias. PCI IDs come from the PCI ID Repository, Hyper-V IDs from the
+/// kernel's include/linux/hyperv.h, and virtio IDs from section 5 of its specification. For disk
+/// controllers, the class also matters.
 const PLATFORMS: [(&str, For, &str, &str); 46] = [
     (
         "QEMU: virtio-blk",
@@ -279,7 +280,7 @@ const PLATFORMS: [(&str, For, &str, &str); 46] = [
     ),
 ];
 
-/// What a Raspberry Pi starts from next to its card.
+/// Devices that a Raspberry Pi can boot from, other than its SD card.
 const RASPBERRY_PI: [(&str, For, &str, &str); 5] = [
     (
         "NVMe",
@@ -308,7 +309,7 @@ const RASPBERRY_PI: [(&str, For, &str, &str); 5] = [
     ),
 ];
 
-/// The drivers that modprobe would load for a device, with what they need.
+/// Returns the modules that modprobe would load for a device, including dependencies.
 fn loaded(modprobe: &mut Command) -> Vec<String> {
     let output = modprobe.output().unwrap();
     let said = String::from_utf8(output.stdout).unwrap();
@@ -317,7 +318,7 @@ fn loaded(modprobe: &mut Command) -> Vec<String> {
     names.map(|name| name.replace('-', "_")).collect()
 }
 
-/// The initramfs and the running system of the recipe's first node, unpacked next to the recipe.
+/// Builds the recipe and unpacks its first node's initramfs and modules next to it.
 fn unpack(file: &Path) {
     let to = file.parent().unwrap();
     let mut build = imgbuild();
@@ -339,7 +340,7 @@ fn unpack(file: &Path) {
 }
 
 #[track_caller]
-fn judge(dir: &Path, devices: &[(&str, For, &str, &str)]) {
+fn assert_has_drivers(dir: &Path, devices: &[(&str, For, &str, &str)]) {
     let version = tool("ls", &[dir.join("system/lib/modules").to_str().unwrap()]);
     let mut without = Vec::new();
     for (device, what_for, alias, driver) in devices {
@@ -352,7 +353,7 @@ fn judge(dir: &Path, devices: &[(&str, For, &str, &str)]) {
         if *what_for == System {
             continue;
         }
-        // Also what every machine loads at once counts.
+        // Modules that every machine loads early count too.
         let early = fs_err::read_to_string(dir.join("initramfs/modules/order")).unwrap();
         let mut modprobe = Command::new("unshare");
         modprobe.arg("-rm").arg("chroot").arg(dir.join("initramfs"));
@@ -367,13 +368,13 @@ fn judge(dir: &Path, devices: &[(&str, For, &str, &str)]) {
 }
 
 #[test]
-fn every_device_that_platforms_give_has_its_driver() {
+fn every_platform_device_has_a_driver() {
     let (vm, pi) = (scratch(), scratch());
     unpack(&own_recipe(vm.path(), "drivers"));
-    judge(vm.path(), &PLATFORMS);
+    assert_has_drivers(vm.path(), &PLATFORMS);
     unpack(&recipe_copy(pi.path(), "pi-3node"));
-    // This machine's processor does not run a Raspberry Pi's.
+    // The host cannot run the Raspberry Pi's busybox.
     let busybox = |dir: &Path| dir.join("initramfs/bin/busybox");
     fs_err::copy(busybox(vm.path()), busybox(pi.path())).unwrap();
-    judge(pi.path(), &RASPBERRY_PI);
+    assert_has_drivers(pi.path(), &RASPBERRY_PI);
 }

@@ -1,6 +1,6 @@
-//! Nothing wrong gets through: mistakes in recipes and locks, wrong bytes, lying and stalling
-//! mirrors, releases nobody signed. Each is a clear error with its exit code, nothing is left
-//! half-written, and the next run works.
+//! Rejection of bad input: errors in recipes and locks, corrupt downloads, dishonest or stalling
+//! mirrors, and unsigned releases. Each gives a clear error and exit code, leaves no partial files,
+//! and doesn't affect the next run.
 
 use crate::support::fixtures::inputs::{
     Package, assert_nothing_written, assert_says, cloned_store, files_below, isolated_build,
@@ -12,7 +12,7 @@ use imgbuild_base::Digest;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A recipe, an output directory and a store in which some packages are missing.
+/// A recipe, an output directory and a store that lacks some packages.
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -23,7 +23,8 @@ struct Case {
 }
 
 impl Case {
-    /// A store without `count` packages and what was made of them, and a mirror with all.
+    /// Creates a store without `count` packages or anything derived from them, and a complete
+    /// mirror.
     fn without(count: usize) -> Self {
         reference();
         let dir = scratch_beside_store();
@@ -66,8 +67,8 @@ impl Case {
         isolated_build(&self.recipe, &self.out, &self.store, Some(&mirror))
     }
 
-    /// The build must fail so, saying all of this and leaving nothing; the next one, from a
-    /// mirror that behaves, gives what an undisturbed build gives.
+    /// Asserts that the build fails with `code` and the given messages, leaving no output. The next
+    /// build, from a well-behaved mirror, must match the reference.
     #[track_caller]
     fn must_fail_and_recover(&self, code: i32, says: &[&str]) {
         let error = must_fail(&mut self.build(), code);
@@ -80,7 +81,7 @@ impl Case {
 }
 
 #[test]
-fn all_mistakes_of_a_recipe_are_underlined_at_once() {
+fn reports_all_recipe_errors_at_once() {
     let dir = scratch();
     let recipe = dir.path().join("wrong.toml");
     let text = r#"[cluster]
@@ -131,7 +132,7 @@ address = "10.0.0.14"
     for word in &wrong[..5] {
         assert!(error.contains(word), "{word} is not in:\n{error}");
     }
-    // Each mistake is shown at its place in the file, with a line under it.
+    // Each error is underlined at its location in the file.
     let underlines = error
         .lines()
         .filter(|line| line.contains('┬') || line.contains('▲'))
@@ -154,7 +155,7 @@ address = "10.0.0.14"
 }
 
 #[test]
-fn a_build_needs_its_own_lock() {
+fn build_requires_a_valid_matching_lock() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let lock = recipe.with_extension("lock");
@@ -198,9 +199,9 @@ fn a_build_needs_its_own_lock() {
     assert_eq!(sums(&out), reference);
 }
 
-/// The lock is right that something is wrong: no mirror has bytes of that hash.
+/// No mirror has a file with the locked hash, so the build must fail.
 #[test]
-fn a_wrong_hash_in_the_lock_lets_nothing_through() {
+fn wrong_hash_in_the_lock_fails_the_build() {
     let case = Case::without(1);
     let lock = case.recipe.with_extension("lock");
     let good = fs_err::read_to_string(&lock).unwrap();
@@ -220,7 +221,7 @@ fn a_wrong_hash_in_the_lock_lets_nothing_through() {
 }
 
 #[test]
-fn a_mirror_that_serves_other_bytes_is_refused() {
+fn rejects_corrupt_bytes_from_a_mirror() {
     let case = Case::without(2);
     let mut bytes = fs_err::read(case.dir.path().join("mirror").join(case.path(0))).unwrap();
     let middle = bytes.len() / 2;
@@ -235,11 +236,12 @@ fn a_mirror_that_serves_other_bytes_is_refused() {
 }
 
 #[test]
-fn a_mirror_that_serves_another_file_is_refused() {
+fn rejects_the_wrong_file_from_a_mirror() {
     let case = Case::without(2);
     let other = fs_err::read(case.dir.path().join("mirror").join(case.path(1))).unwrap();
     let name = case.missing[0].name.clone();
-    // One of another length is not even read; of one that is as long, the hash is wrong.
+    // A file of the wrong length is rejected without being read. One of the right length fails the
+    // hash check.
     case.server
         .always(&case.path(0), Manner::Other(other.clone()));
     let error = must_fail(&mut case.build(), 6);
@@ -253,20 +255,20 @@ fn a_mirror_that_serves_another_file_is_refused() {
 }
 
 #[test]
-fn a_mirror_without_the_file_is_named() {
+fn reports_files_missing_from_the_mirror() {
     let case = Case::without(3);
     case.server.always(&case.path(0), Manner::Missing);
     case.server.always(&case.path(2), Manner::Missing);
     let (one, two) = (case.missing[0].name.clone(), case.missing[2].name.clone());
-    // Both in one go, and what could be fetched is kept.
+    // Both are reported at once, and the successful download is kept.
     case.must_fail_and_recover(5, &[&one, &two, "404", &case.server.url(&case.path(0))]);
     assert_eq!(case.server.times(&case.path(1)), 1, "fetched a second time");
 }
 
-/// A mirror that is not there is told once, however many packages are wanted; when there is no
-/// other, so is why.
+/// An unreachable mirror is reported once, regardless of the number of packages. If it is the only
+/// mirror, the error includes the cause.
 #[test]
-fn a_dead_mirror_is_one_line() {
+fn unreachable_mirror_is_reported_once() {
     let case = Case::without(8);
     let dead = "http://127.0.0.1:9";
     let lines = |said: &str| {
@@ -290,7 +292,7 @@ fn a_dead_mirror_is_one_line() {
 }
 
 #[test]
-fn downloads_that_always_break_off_are_an_error() {
+fn fails_when_a_download_is_always_truncated() {
     let case = Case::without(1);
     case.server.always(&case.path(0), Manner::Cut(0));
     let name = case.missing[0].name.clone();
@@ -298,10 +300,11 @@ fn downloads_that_always_break_off_are_an_error() {
 }
 
 #[test]
-fn downloads_that_break_off_or_stall_are_taken_up_again() {
+fn resumes_truncated_and_stalled_downloads() {
     let case = Case::without(4);
-    // Cut twice; cut and then sent whole again; stalled for as long as nobody waits; absent
-    // where the user says, present where the environment says.
+    // One download is cut twice, one is cut and then resent in full, and one stalls until the
+    // timeout. The last is missing from the user's mirror, but available from the one in the
+    // environment.
     case.server
         .once(&case.path(0), [Manner::Cut(5000), Manner::Cut(7000)]);
     case.server
@@ -316,7 +319,7 @@ fn downloads_that_break_off_or_stall_are_taken_up_again() {
 }
 
 #[test]
-fn offline_uses_what_is_there_and_nothing_else() {
+fn offline_uses_only_the_store() {
     let case = Case::without(1);
     let error = must_fail(case.build().arg("--offline"), 5);
     assert_says(&error, &[&case.missing[0].name, "offline"]);
@@ -328,7 +331,7 @@ fn offline_uses_what_is_there_and_nothing_else() {
 }
 
 #[test]
-fn even_clusters_are_built_with_a_plain_warning() {
+fn warns_about_an_even_number_of_members() {
     reference();
     let dir = scratch_beside_store();
     for (count, tolerates) in [(2, "tolerates no failure"), (4, "tolerates one failure")] {
@@ -353,9 +356,9 @@ fn even_clusters_are_built_with_a_plain_warning() {
     }
 }
 
-/// A store that somebody put other things into, or that another imgbuild made, is left alone.
+/// A directory with unrelated files, or a store from a different imgbuild version, is not modified.
 #[test]
-fn a_directory_that_is_no_store_is_left_alone() {
+fn does_not_touch_a_directory_that_is_not_a_store() {
     let case = Case::without(1);
     let strange = case.dir.path().join("strange");
     fs_err::create_dir(&strange).unwrap();
@@ -379,9 +382,9 @@ fn a_directory_that_is_no_store_is_left_alone() {
     assert_eq!(sums(&case.out), reference());
 }
 
-/// Whatever is named as a recipe is read only as far as a recipe can go.
+/// A file passed as a recipe is only read up to the recipe size limit.
 #[test]
-fn what_is_no_recipe_is_told_at_once() {
+fn rejects_files_that_cannot_be_recipes() {
     let dir = scratch();
     let binary = dir.path().join("a.toml");
     fs_err::write(&binary, [0xFF, 0xFE, b'[', 0]).unwrap();

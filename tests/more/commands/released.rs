@@ -1,5 +1,5 @@
-//! What released versions have left on people's disks, in their scripts and on their nodes still works.
-//! `tests/released/make` keeps it of each version.
+//! Backward compatibility with the files, scripts and nodes that users have from released versions.
+//! `tests/released/make` records the fixtures for each version.
 
 use crate::support::program::json_output::message;
 use crate::support::{imgbuild, must, repository, scratch, tool};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What there is of a kind, of each version.
+/// Returns the path of the fixture `what` for each released version that has it.
 pub(crate) fn kept(what: &str) -> Vec<PathBuf> {
     let versions = fs_err::read_dir(repository().join("tests/released")).unwrap();
     let files = versions.map(|version| version.unwrap().path().join(what));
@@ -17,7 +17,7 @@ pub(crate) fn kept(what: &str) -> Vec<PathBuf> {
     files
 }
 
-/// What a schema says of a field.
+/// A field's constraints in a schema.
 #[derive(Debug, Default)]
 struct Field {
     types: BTreeSet<String>,
@@ -25,7 +25,7 @@ struct Field {
     is_required: bool,
 }
 
-/// The fields of a schema by their paths, whatever its types are called.
+/// The fields of a schema, keyed by path so that type names don't matter.
 struct Fields<'s> {
     root: &'s Value,
     all: BTreeMap<String, Field>,
@@ -59,7 +59,7 @@ impl<'s> Fields<'s> {
             self.add(one, path);
         }
         for one in list("oneOf") {
-            // Of several objects a word tells which one it is.
+            // Variants are distinguished by their constant tag.
             let fields = self.resolved(one)["properties"].as_object();
             let word = fields.into_iter().flatten();
             let mut word = word.filter_map(|(_, field)| field["const"].as_str());
@@ -80,12 +80,12 @@ impl<'s> Fields<'s> {
     }
 }
 
-/// Fields of which `is_broken` says so, given the old and the new one.
+/// Returns the released fields that were removed, or for which `is_broken(old, new)` is true.
 fn broken(schema: &str, is_broken: impl Fn(&Field, &Field) -> bool) -> Vec<String> {
     let read = |path: &Path| -> Value {
         serde_json::from_str(&fs_err::read_to_string(path).unwrap()).unwrap()
     };
-    // Another test compares this file with what the program prints.
+    // A separate test checks that this file is up to date.
     let new = read(&repository().join("docs").join(schema));
     let new = Fields::of(&new);
     let mut broken = Vec::new();
@@ -109,7 +109,7 @@ fn broken(schema: &str, is_broken: impl Fn(&Field, &Field) -> bool) -> Vec<Strin
 }
 
 #[test]
-fn what_json_had_it_still_has() {
+fn json_output_is_backward_compatible() {
     let found = broken("output.schema.json", |old, new| {
         !new.types.is_subset(&old.types) || (old.is_required && !new.is_required)
     });
@@ -117,7 +117,7 @@ fn what_json_had_it_still_has() {
 }
 
 #[test]
-fn what_recipes_could_say_they_still_can() {
+fn recipe_schema_is_backward_compatible() {
     let found = broken("recipe.schema.json", |old, new| {
         let fewer_words = !new.words.is_empty() && !old.words.is_subset(&new.words);
         let any_word = old.words.is_empty() && !new.words.is_empty();
@@ -128,7 +128,7 @@ fn what_recipes_could_say_they_still_can() {
 }
 
 #[test]
-fn recipes_with_their_locks_can_be_built() {
+fn released_recipes_and_locks_can_be_built() {
     for dir in kept("recipes") {
         let files = fs_err::read_dir(dir).unwrap();
         let files = files.map(|file| file.unwrap().path());
@@ -146,9 +146,9 @@ fn recipes_with_their_locks_can_be_built() {
     }
 }
 
-/// The programs of that etcd are nowhere but in the store and in the cache.
+/// The etcd binaries for this fixture exist only in its store and its cache.
 #[test]
-fn secrets_stores_and_caches_are_used() {
+fn released_secrets_stores_and_caches_still_work() {
     for archive in kept("home.tar.xz") {
         let dir = scratch();
         let (from, to) = (archive.to_str().unwrap(), dir.path().to_str().unwrap());
@@ -167,7 +167,7 @@ fn secrets_stores_and_caches_are_used() {
             program(&[&build[..], words].concat())
         };
         must(&mut build(&["--store", "store", "--offline"]));
-        // Clients that have the CA of that time trust what is signed now.
+        // Clients with the old CA certificate trust newly issued certificates.
         let verify = ["verify", "-attime", "1790100000", "-CAfile"];
         let mut openssl = Command::new("openssl");
         openssl.current_dir(&home).args(verify);

@@ -1,5 +1,5 @@
-//! `imgbuild lock` believes only what is signed, fresh and whole; etcd's upstream release is
-//! used where it can be had, and its absence is explained where it cannot.
+//! `imgbuild lock` only trusts signed, fresh and intact metadata. It uses etcd's upstream release
+//! when available, and otherwise explains the alternatives.
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
@@ -12,7 +12,7 @@ use crate::support::{imgbuild, must, must_fail, run, scratch, shared_store};
 use std::process::Command;
 
 #[test]
-fn only_a_fresh_and_untouched_release_is_locked() {
+fn lock_rejects_stale_or_tampered_release_files() {
     reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
@@ -56,7 +56,7 @@ fn only_a_fresh_and_untouched_release_is_locked() {
     spoilt[packages.len() / 2] ^= 1;
     fs_err::write(&index, spoilt).unwrap();
     refused(&["index of trixie", "wrong bytes"]);
-    // Debian's own keys did not sign this archive.
+    // This archive is not signed by Debian's keys.
     fs_err::write(&index, packages).unwrap();
     let mut own = imgbuild();
     own.arg("lock").arg(&recipe);
@@ -69,7 +69,7 @@ fn only_a_fresh_and_untouched_release_is_locked() {
 }
 
 #[test]
-fn upstreams_release_is_used_and_its_absence_explained() {
+fn uses_the_upstream_release_or_explains_its_absence() {
     reference();
     let dir = scratch_beside_store();
     let recipe = release_recipe(dir.path());
@@ -77,7 +77,7 @@ fn upstreams_release_is_used_and_its_absence_explained() {
     let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
     fs_err::remove_file(&file).unwrap();
 
-    // Upstream cannot be reached: the error names the other two sources, no lock is written.
+    // If upstream is unreachable, the error suggests the other two sources and no lock is written.
     let nowhere = ["--etcd-mirror", "http://127.0.0.1:1"];
     let error = must_fail(&mut lock(&recipe, &archive, &nowhere), 5);
     assert_says(&error, &["etcd", "\"build\"", "\"debian\"", "127.0.0.1:1"]);
@@ -91,7 +91,7 @@ fn upstreams_release_is_used_and_its_absence_explained() {
     let out = dir.path().join("out");
     let store = dir.path().join("store");
     cloned_store(&store, |what| what.starts_with("etcd"));
-    // Another test may have had the same archive.
+    // Another test may have already fetched the same archive.
     let served = files_below(&upstream);
     for digest in served.iter().map(|file| sha256(file)) {
         let _ = fs_err::remove_file(object(&store, &digest));
@@ -131,13 +131,14 @@ fn upstreams_release_is_used_and_its_absence_explained() {
     }
 }
 
-/// What becomes newer, and when: nothing by itself, what is named, everything, certificates alone.
+/// Relocking updates nothing by default. Options update named packages, everything, or only the
+/// certificates.
 #[test]
-fn options_choose_what_is_taken() {
+fn lock_options_control_what_is_updated() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "debian-3node");
     let file = recipe.with_extension("lock");
-    // The shared store has the packages from now on.
+    // Build once so that the packages are in the shared store.
     let out = dir.path().join("out");
     must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(out));
     let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
@@ -161,7 +162,7 @@ fn options_choose_what_is_taken() {
 
     must(&mut lock(&recipe, &archive, &["--update", "zlib1g"]));
     assert_eq!(locked(), [newer[0].clone(), old[1].clone()]);
-    // It says what it does meanwhile.
+    // Progress is reported while locking.
     let output = run(&mut lock(&recipe, &archive, &["--all", "--json"]));
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
@@ -176,8 +177,8 @@ fn options_choose_what_is_taken() {
     let error = must_fail(&mut lock(&recipe, &archive, &["--update", "zlib"]), 1);
     assert_says(&error, &["--update zlib", "no package of that name"]);
 
-    // With nothing newer to be had only --renew changes anything, and that only the time from
-    // which certificates hold.
+    // With no updates available, only --renew changes the lock, and it only changes the
+    // certificates' start time.
     let pinned = text();
     must(&mut lock(&recipe, &archive, &["--all"]));
     assert_eq!(text(), pinned);
@@ -196,7 +197,7 @@ fn options_choose_what_is_taken() {
     };
     assert_eq!(rest(&text()), rest(&pinned));
 
-    // A CA that may not sign for the nodes is known here already.
+    // Locking already detects a CA that is not permitted to sign for the nodes.
     constrained_ca(dir.path());
     let written = fs_err::read_to_string(&recipe).unwrap();
     let own = "[pki]\nca_cert = \"ca.crt\"\nca_key = \"ca.key\"\n";
@@ -205,8 +206,8 @@ fn options_choose_what_is_taken() {
     assert_says(&error, &["may not sign for"]);
     fs_err::write(&recipe, written).unwrap();
 
-    // The mirror promises names by hash, and has none. One that has no others will do, too, and so will one
-    // that has indexes in another form only.
+    // So far the mirror has advertised by-hash indexes without having any. A mirror with only
+    // by-hash indexes must work too, as must one with only a different compression.
     let index = archive
         .suite("trixie")
         .join("main/binary-amd64/Packages.xz");
@@ -218,7 +219,7 @@ fn options_choose_what_is_taken() {
     must(&mut lock(&recipe, &archive, &["--all"]));
     assert_eq!(locked(), newer);
 
-    // A suite without its index stops everything, or is left out by name.
+    // A suite without an index is an error unless it is explicitly skipped.
     fs_err::remove_file(updates.join("Packages.gz")).unwrap();
     let error = must_fail(&mut lock(&recipe, &archive, &["--all"]), 5);
     assert_says(&error, &["trixie-updates", "--skip-suite trixie-updates"]);
@@ -229,9 +230,9 @@ fn options_choose_what_is_taken() {
     assert!(text().contains(suites), "{}", text());
 }
 
-/// A script that calls a compiled program is told when its package is locked, with what to do.
+/// A maintainer script that calls a compiled program is reported at lock time, with a hint.
 #[test]
-fn scripts_that_cannot_be_interpreted_are_told_by_the_lock() {
+fn lock_reports_scripts_that_cannot_be_interpreted() {
     reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
@@ -265,13 +266,13 @@ fn scripts_that_cannot_be_interpreted_are_told_by_the_lock() {
 }
 
 #[test]
-fn a_package_next_to_the_recipe_is_locked() {
+fn locks_a_local_package() {
     reference();
     let dir = scratch_beside_store();
     let recipe = release_recipe(dir.path());
     let file = recipe.with_extension("lock");
     let archive = Archive::of_lock(&dir.path().join("archive"), &file, "amd64");
-    // Debian has one of this name as well.
+    // Debian has a package of the same name.
     archive.put_new("sensord");
     archive.sign(now() - 3600, now() + 86_400);
     let deb = recipe.with_file_name("sensord_1_amd64.deb");
@@ -314,16 +315,16 @@ fn a_package_next_to_the_recipe_is_locked() {
     );
 }
 
-/// One of a lock's times, in seconds since 1970.
+/// Returns the timestamp `key` from a lock, in seconds since the Unix epoch.
 fn time(lock: &str, key: &str) -> Option<u64> {
     let mut lines = lock.lines().filter_map(|line| line.split_once(" = "));
     let (_, seconds) = lines.find(|(name, _)| *name == key)?;
     Some(seconds.parse().unwrap())
 }
 
-/// What a recipe says of its nodes is held against the packages before a lock is written.
+/// Node settings are validated against the packages before the lock is written.
 #[test]
-fn what_a_build_would_refuse_is_not_locked() {
+fn lock_rejects_recipes_that_would_fail_to_build() {
     reference();
     let dir = scratch_beside_store();
     let recipe = release_recipe(dir.path());

@@ -1,4 +1,4 @@
-//! Packages of other makers' repositories are locked, with every byte verified, and built.
+//! Locking and building packages from third-party repositories, with every byte verified.
 
 use crate::support::fixtures::etcd_archive::lock;
 use crate::support::fixtures::inputs::{
@@ -40,7 +40,7 @@ address = "10.40.0.11"
 
 const SUITE: &str = "suite = \"stable\"";
 
-/// As makers build their packages: with a service that its script enables.
+/// A typical vendor package, whose postinst enables a service.
 const AGENT: Made<'_> = Made {
     name: "acme-agent",
     version: "2.1",
@@ -67,7 +67,7 @@ const COMMON: Made<'_> = Made {
     files: &[("etc/acme/settings", "level=info\n")],
 };
 
-/// Debian's package of this name is older.
+/// A package that Debian also has, in an older version.
 const BASE: Made<'_> = Made {
     name: "gcc-14-base",
     version: "9:9",
@@ -140,7 +140,7 @@ fn pair(suite: &str, version: &str) -> (String, String) {
 }
 
 #[test]
-fn packages_of_another_maker_are_locked_and_built() {
+fn locks_and_builds_third_party_packages() {
     let case = Case::new();
     let said = run(&mut lock(&case.recipe, &case.archive, &[]));
     let said = String::from_utf8_lossy(&said.stderr).into_owned();
@@ -172,7 +172,7 @@ fn packages_of_another_maker_are_locked_and_built() {
         assert!(list.contains(path), "{path}");
     }
 
-    // The maker has deleted what is locked, and no store has it.
+    // The vendor has deleted the locked package, and it is not in the store.
     let agent = package(&case.file(), "acme-agent");
     fs_err::remove_file(object(&store, &agent.sha256)).unwrap();
     fs_err::rename(case.repository.file(ALL[0]), case.dir.path().join("kept")).unwrap();
@@ -182,7 +182,7 @@ fn packages_of_another_maker_are_locked_and_built() {
         &["repository acme no longer has acme-agent", "imgbuild lock"],
     );
 
-    // By name, another package than Debian's.
+    // A `[[package]]` section can override Debian's package of the same name.
     fs_err::rename(case.dir.path().join("kept"), case.repository.file(ALL[0])).unwrap();
     case.write(|text| text + "[[package]]\nname = \"gcc-14-base\"\nrepository = \"acme\"\n");
     must(&mut lock(&case.recipe, &case.archive, &[]));
@@ -190,7 +190,7 @@ fn packages_of_another_maker_are_locked_and_built() {
 }
 
 #[test]
-fn repositories_without_suites_are_read() {
+fn reads_flat_repositories() {
     let case = Case::new();
     case.repository
         .save_key(&case.recipe.with_file_name("acme.gpg"));
@@ -205,7 +205,7 @@ fn repositories_without_suites_are_read() {
 }
 
 #[test]
-fn what_another_maker_has_not_signed_is_refused() {
+fn rejects_content_not_signed_by_the_vendor() {
     let case = Case::new();
     let key = case.recipe.with_file_name("acme.asc");
     let good = fs_err::read(&key).unwrap();
@@ -254,11 +254,11 @@ impl Case {
 }
 
 #[test]
-fn dates_and_indexes_are_accepted_as_by_apt() {
+fn accepts_the_same_dates_and_indexes_as_apt() {
     let case = Case::new();
     let index = case.repository.index(&ALL, "");
     for (path, fields, is_dated) in [
-        // As `createrelease_debian` in open-build-service's src/backend/bs_publish writes it.
+        // The date format of `createrelease_debian` in open-build-service's src/backend/bs_publish.
         (
             "main/binary-amd64/Packages.bz2",
             "Date: Wed Apr  9 20:44:23 2025\n",
@@ -297,7 +297,7 @@ fn unreadable_stanzas_are_skipped_with_a_warning() {
         other
             .replace("Description:", "no colon\nDescription:")
             .as_bytes(),
-        // Readable: Latin-1, and names in a different case.
+        // Latin-1 text and field names in a different case are accepted.
         b"Homepage: caf\xe9\n",
         case.repository
             .index(&ALL, "")
@@ -318,12 +318,12 @@ fn unreadable_stanzas_are_skipped_with_a_warning() {
 }
 
 #[test]
-fn a_plus_in_a_file_name_reaches_s3() {
+fn fetches_a_file_name_with_a_plus_from_s3() {
     let mut case = Case::new();
     case.server = Server::s3(&case.repository.file(""));
     case.write(|text| text);
     let path = "pool/acme-common_2.0+ent~1_all.deb";
-    // Unique, so that the shared store cannot have it.
+    // Make the contents unique so that the shared store cannot already have the package.
     let files = [("etc/acme/origin", case.dir.path().to_str().unwrap())];
     case.repository.make(
         path,
@@ -341,7 +341,7 @@ fn a_plus_in_a_file_name_reaches_s3() {
 }
 
 #[test]
-fn refusals_name_the_repository_and_the_cause() {
+fn errors_name_the_repository_and_the_cause() {
     let case = Case::new();
     let index = case.repository.index(&ALL, "");
     case.repository
@@ -359,7 +359,7 @@ fn refusals_name_the_repository_and_the_cause() {
 }
 
 #[test]
-fn an_expired_or_revoked_key_is_named_as_such() {
+fn reports_an_expired_or_revoked_key() {
     let case = Case::new();
     let script = r#"
         export GNUPGHOME=$PWD/gnupg; mkdir -m 700 gnupg
@@ -392,14 +392,15 @@ fn an_expired_or_revoked_key_is_named_as_such() {
     case.refused(6, &["repository acme", "key was revoked"]);
 }
 
-/// A DNS server from its own makers, with the service and user of its scripts; Debian has none here.
+/// Installs a DNS server from a vendor repository, including the service and user that its scripts
+/// set up. The Debian archive in this test lacks the package.
 #[test]
-fn a_real_package_of_a_repository_is_installed() {
+fn installs_a_real_package_from_a_repository() {
     let dir = scratch_beside_store();
     let recipe = recipe_copy(&dir.path().join("recipe"), "dns-2node");
     let file = recipe.with_extension("lock");
     let out = dir.path().join("out");
-    // The shared store has its packages then.
+    // Build once so that the packages are in the shared store.
     must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
     let unbound = package(&file, "unbound");
     let text = fs_err::read_to_string(&file).unwrap();

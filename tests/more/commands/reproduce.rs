@@ -1,5 +1,5 @@
-//! `imgbuild reproduce` against a release that is made here as upstream makes its own. etcd itself takes
-//! long to compile: it is in `tests/long`.
+//! Runs `imgbuild reproduce` against a release built locally with upstream's process. The real etcd
+//! is slow to compile, so it is covered in `tests/long`.
 
 use crate::support::fixtures::inputs::{assert_says, reference, scratch_beside_store};
 use crate::support::fixtures::toy_etcd::Toy;
@@ -8,7 +8,7 @@ use crate::support::{imgbuild, must_fail, run, tool};
 use serde_json::Value;
 use std::path::Path;
 
-/// Modules as those of an older series, whose repository has some that later ones do not have.
+/// The module layout of an older etcd series, which includes modules that later ones dropped.
 const OLDER: Toy = Toy {
     recipe: "tests/recipes/older-arm64.toml",
     version: ("5.35", "5.99"),
@@ -25,7 +25,7 @@ const OLDER: Toy = Toy {
     ],
 };
 
-/// Where a section begins in a file, as readelf sees it.
+/// Returns the file offset of an ELF section, according to readelf.
 fn section(program: &Path, name: &str) -> usize {
     let table = tool(
         "readelf",
@@ -41,9 +41,9 @@ fn section(program: &Path, name: &str) -> usize {
     usize::from_str_radix(words.nth(3).unwrap(), 16).unwrap()
 }
 
-/// A toy in the layout of an older series, for a machine of another architecture.
+/// Cross-compiles a toy project with the layout of an older series.
 #[test]
-fn an_older_layout_is_reproduced_and_what_differs_is_named() {
+fn reproduces_an_older_layout_and_reports_differences() {
     reference();
     let dir = scratch_beside_store();
     let toy = OLDER.write(dir.path());
@@ -62,7 +62,7 @@ fn an_older_layout_is_reproduced_and_what_differs_is_named() {
     );
     assert_says(&header, &["AArch64"]);
 
-    // One byte that is not upstream's.
+    // Make one byte differ from upstream's build.
     let etcdctl = maker.program("etcdctl");
     let good = fs_err::read(&etcdctl).unwrap();
     let at = section(&etcdctl, ".rodata") + 4096;
@@ -82,7 +82,7 @@ fn an_older_layout_is_reproduced_and_what_differs_is_named() {
     assert_says(&error, &["etcdctl of etcd-v3.5.99-linux-arm64.tar.gz"]);
     fs_err::write(&etcdctl, good).unwrap();
 
-    // Another flag than upstream's scripts have.
+    // Build with a flag that upstream's scripts don't use.
     maker.build("etcdutl", &["-tags=elsewhere"]);
     let server = maker.publish();
     let (told, well) = maker.told(&server);
@@ -97,7 +97,7 @@ fn an_older_layout_is_reproduced_and_what_differs_is_named() {
 }
 
 #[test]
-fn what_upstream_does_not_build_is_refused() {
+fn rejects_recipes_without_an_upstream_release() {
     for (recipe, code, says) in [
         ("pi-2node", 3, "upstream releases no etcd for armhf"),
         ("debian-3node", 3, "source = \"build\""),

@@ -1,5 +1,5 @@
-//! Equal recipe, lock and secret give equal bytes, whoever builds, where, and with what around;
-//! and a build needs no privilege. `--check` finds what is not so.
+//! The same recipe, lock and secret produce identical bytes regardless of user, location and
+//! environment, and builds need no privileges. `--check` detects any difference.
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
@@ -13,10 +13,10 @@ use imgbuild_formats::squashfs;
 use std::io::Cursor;
 use std::path::Path;
 
-/// And a first build stays within its bounds: 500 MB of memory, and hardly more written than what
-/// is kept, which is the new objects of the store and the images without their holes.
+/// Also checks the resource limits of a first build: at most 500 MB of memory, and little more data
+/// written than is kept (new store objects plus the allocated parts of the images).
 #[test]
-fn a_virtual_machines_images_are_the_same_too() {
+fn vm_images_are_reproducible() {
     let (_dir, own) = own_build("vm-3node");
     let stranger = Stranger::new("vm-3node", |store, _| store_with_etcd(store));
     let objects = stranger.store.join("objects");
@@ -48,7 +48,7 @@ fn a_virtual_machines_images_are_the_same_too() {
     );
 }
 
-/// The bytes that the files below a directory take.
+/// Returns the disk usage of a directory in bytes.
 fn on_disk(dir: &Path) -> u64 {
     let sizes = tool(
         "du",
@@ -57,10 +57,10 @@ fn on_disk(dir: &Path) -> u64 {
     sizes.split_whitespace().next().unwrap().parse().unwrap()
 }
 
-/// Apart from the compiler's sandbox a build starts no other program, mounts nothing and enters
-/// no namespace: strace sees every attempt.
+/// Uses strace to check that, apart from the compiler sandbox, a build spawns no programs, mounts
+/// nothing and enters no namespaces.
 #[test]
-fn a_build_asks_the_kernel_for_nothing_special() {
+fn build_makes_no_privileged_system_calls() {
     drop(own_build("vm-1node"));
     let stranger = Stranger::new("vm-1node", |store, _| store_with_etcd(store));
     let trace = stranger.dir.path().join("home/trace");
@@ -91,7 +91,7 @@ fn a_build_asks_the_kernel_for_nothing_special() {
 }
 
 #[test]
-fn check_passes_and_finds_an_injected_difference() {
+fn check_detects_an_injected_difference() {
     drop(own_build("vm-1node"));
     let dir = crate::support::fixtures::inputs::scratch_beside_store();
     let recipe = release_recipe(dir.path());
@@ -122,7 +122,7 @@ fn check_passes_and_finds_an_injected_difference() {
         &error,
         &["differs", "etcd-0", "00-base-amd64", ".squashfs/etc/hosts"],
     );
-    // Without the spoilt result everything is as before.
+    // Removing the tampered result restores the original output.
     for result in files_below(&store.join("results/base-layer")) {
         fs_err::remove_file(result).unwrap();
     }
@@ -130,14 +130,14 @@ fn check_passes_and_finds_an_injected_difference() {
     assert_eq!(sums(&out), good);
 }
 
-/// Puts a base layer into the store that has another file at `path` than the packages give.
+/// Replaces the store's base layer with one in which the file at `path` differs from the packages.
 fn inject(store: &Path, path: &str) {
     let results = files_below(&store.join("results/base-layer"));
     assert_eq!(results.len(), 1);
     assert!(what(&results[0]).starts_with("base-layer:"));
     let text = fs_err::read_to_string(&results[0]).unwrap();
     let mut result: serde_json::Value = serde_json::from_str(&text).unwrap();
-    // Its digest, without which earlier versions wrote it.
+    // Drop the record's digest, which earlier versions didn't write.
     result["inputs"]
         .as_object_mut()
         .unwrap()
@@ -161,7 +161,7 @@ fn inject(store: &Path, path: &str) {
     let to = object(store, &digest);
     fs_err::create_dir_all(to.parent().unwrap()).unwrap();
     fs_err::write(to, changed).unwrap();
-    // The result may be another name of the shared store's.
+    // The result may be hard-linked to the shared store.
     fs_err::remove_file(&results[0]).unwrap();
     fs_err::write(&results[0], result.to_string()).unwrap();
 }

@@ -1,5 +1,5 @@
-//! etcd's users and roles as the recipe has them: brought to a real member by what a node runs, and then
-//! tried with the certificates that the recipe makes.
+//! Applies a recipe's etcd users and roles to a real member using the node's script, then tests
+//! them with the recipe's client certificates.
 
 use crate::etcd_tls::{Etcd, identity, lay_out, recipe, start, today, words};
 use crate::support::{etcd_binaries, imgbuild, must, run, scratch};
@@ -11,7 +11,8 @@ use std::process::{Command, Stdio};
 const CLIENTS: &str = "[[pki.client]]\nname = \"app\"\ncommon_name = \"The App\"\n\
     [[pki.client]]\nname = \"prometheus\"\n[[pki.client]]\nname = \"backup\"\n";
 
-/// Lets one change of etcd through, and fails at the next, as when power fails between the two.
+/// An etcdctl wrapper that allows one change and fails the next, simulating a power cut between
+/// them.
 const CUT: &str = "#!/bin/sh
 case \"$1 $2\" in
     'role add' | 'role delete' | 'role grant'* | 'role revoke'* | 'user add' | 'user delete' | \\
@@ -23,7 +24,7 @@ esac
 exec ETCDCTL \"$@\"
 ";
 
-/// Brings what is wished from then on when it is nearly done.
+/// An etcdctl wrapper that swaps in a new desired state just before the script finishes.
 const LATE: &str = "#!/bin/sh
 [ \"$1\" != auth ] || [ ! -e LATER ] || mv LATER WISHED
 exec ETCDCTL \"$@\"
@@ -31,7 +32,7 @@ exec ETCDCTL \"$@\"
 
 const WISHED: &str = "node/usr/local/lib/imgbuild/etcd-users.txt";
 
-/// A member with what its node has.
+/// An etcd member along with its node's files.
 struct Node {
     dir: tempfile::TempDir,
     etcd: Etcd,
@@ -49,7 +50,7 @@ impl Node {
         lay_out(&recipe, [7; 32], today(), dir.path());
         let etcd = start(&recipe, dir.path());
         let node = Self { dir, etcd };
-        // root's etcdctl, with the paths and the address that it has here.
+        // Adapt root's etcdctl wrapper to the test's paths and address.
         let wrapper = node.path("node/usr/local/sbin/etcdctl");
         let text = fs_err::read_to_string(&wrapper).unwrap();
         let program = etcd_binaries().join("etcdctl");
@@ -77,8 +78,8 @@ impl Node {
         self.dir.path().join(below)
     }
 
-    /// What `etcd-users.service` runs, with the etcdctl in `ctl`.
-    fn bring(&self, mark: &str, ctl: &str) -> Command {
+    /// Returns the command of `etcd-users.service`, using the etcdctl in `ctl`.
+    fn apply_users(&self, mark: &str, ctl: &str) -> Command {
         let own = self.path("node/usr/local/lib/imgbuild");
         let mut command = Command::new(own.join("etcd-users"));
         command
@@ -91,14 +92,15 @@ impl Node {
         command
     }
 
-    /// The recipe gets other sections, and this file what follows from them.
+    /// Generates the users file for a recipe with the sections in `rights`, and writes it to
+    /// `file`.
     fn change(&self, rights: &str, file: &str) {
         let other = scratch();
         lay_out(&recipe(rights, CLIENTS), [7; 32], today(), other.path());
         fs_err::copy(other.path().join(WISHED), self.path(file)).unwrap();
     }
 
-    /// Whether the holder of a certificate may do this, and what etcdctl says.
+    /// Runs etcdctl with a client's certificate. Returns whether it succeeded, and its output.
     fn may(&self, client: &str, does: &[&str]) -> (bool, String) {
         let admin = self.path("admin");
         self.etcd.ctl(
@@ -108,14 +110,14 @@ impl Node {
     }
 
     #[track_caller]
-    fn lets(&self, client: &str, does: &[&str]) -> String {
+    fn assert_allowed(&self, client: &str, does: &[&str]) -> String {
         let (may, said) = self.may(client, does);
         assert!(may, "{client} {does:?}: {said}");
         said
     }
 
     #[track_caller]
-    fn refuses(&self, client: &str, does: &[&str]) {
+    fn assert_denied(&self, client: &str, does: &[&str]) {
         let (may, said) = self.may(client, does);
         assert!(
             !may && said.contains("permission denied"),
@@ -123,7 +125,7 @@ impl Node {
         );
     }
 
-    /// What is served over HTTP to the holder of a certificate.
+    /// Fetches an HTTP endpoint with a client's certificate.
     #[track_caller]
     fn page(&self, client: &str, page: &str) -> String {
         let admin = self.path("admin");
@@ -145,7 +147,7 @@ impl Node {
         must(&mut curl)
     }
 
-    /// `imgbuild COMMAND` with the admin bundle.
+    /// Returns an imgbuild command that uses the admin bundle.
     fn imgbuild(&self, does: &[&str]) -> Command {
         let mut command = imgbuild();
         command.arg(does[0]).arg("vm-1node").args(&does[1..]);
@@ -157,7 +159,7 @@ impl Node {
 }
 
 #[test]
-fn who_shows_a_certificate_may_do_what_the_recipe_says() {
+fn clients_get_the_permissions_in_the_recipe() {
     let mut node = Node::start(
         "[[etcd.role]]\nname = \"app\"\nread_write = [\"/app/*\"]\nread = [\"/config\", \"/shared/*\"]\n\
          [[etcd.role]]\nname = \"all\"\nread = [\"*\"]\n\
@@ -168,30 +170,30 @@ fn who_shows_a_certificate_may_do_what_the_recipe_says() {
     let root = identity(&admin.join("ca.crt"), &admin, "client");
     node.etcd.wait_until_healthy(&words(&root));
     for key in ["/app/x", "/config", "/config/x", "/shared/x"] {
-        node.lets("prometheus", &["put", key, "1"]);
+        node.assert_allowed("prometheus", &["put", key, "1"]);
     }
 
-    // Power that fails after each single change delays it, and does no harm.
+    // A power cut after each individual change only delays completion.
     let mark = "etcd/member/imgbuild-users";
     let mut cuts = 0;
-    while !run(&mut node.bring(mark, "cut")).status.success() {
+    while !run(&mut node.apply_users(mark, "cut")).status.success() {
         cuts += 1;
         assert!(cuts < 30, "it never ends");
         assert!(!node.path(mark).exists(), "it is not done");
         assert!(node.path("changed").exists(), "nothing was done");
         fs_err::remove_file(node.path("changed")).unwrap();
-        node.lets("client", &["put", "/other", "1"]);
+        node.assert_allowed("client", &["put", "/other", "1"]);
     }
     assert!(cuts > 10, "only {cuts} times something was left to do");
 
-    node.lets("app", &["put", "/app/x", "2"]);
-    node.lets("app", &["get", "--prefix", "/shared/"]);
-    node.lets("app", &["get", "/config"]);
-    node.refuses("app", &["put", "/config", "2"]);
-    node.refuses("app", &["get", "/config/x"]);
-    node.refuses("app", &["get", "--prefix", "/"]);
-    node.refuses("app", &["user", "add", "me", "--no-password"]);
-    node.refuses("prometheus", &["put", "/app/x", "3"]);
+    node.assert_allowed("app", &["put", "/app/x", "2"]);
+    node.assert_allowed("app", &["get", "--prefix", "/shared/"]);
+    node.assert_allowed("app", &["get", "/config"]);
+    node.assert_denied("app", &["put", "/config", "2"]);
+    node.assert_denied("app", &["get", "/config/x"]);
+    node.assert_denied("app", &["get", "--prefix", "/"]);
+    node.assert_denied("app", &["user", "add", "me", "--no-password"]);
+    node.assert_denied("prometheus", &["put", "/app/x", "3"]);
     assert!(
         node.page("prometheus", "metrics")
             .contains("etcd_server_has_leader 1")
@@ -201,9 +203,9 @@ fn who_shows_a_certificate_may_do_what_the_recipe_says() {
         assert!(node.page("app", page).contains("ok"), "{page}");
     }
     let saved = node.path("backup.db");
-    node.lets("backup", &["snapshot", "save", saved.to_str().unwrap()]);
+    node.assert_allowed("backup", &["snapshot", "save", saved.to_str().unwrap()]);
 
-    // What imgbuild does itself, elsewhere and on the node, goes on.
+    // imgbuild's own operations still work, both remotely and on the node.
     let status = must(&mut node.imgbuild(&["status"]));
     assert!(status.contains("leader"), "{status}");
     let saved = node.path("saved.db");
@@ -212,12 +214,13 @@ fn who_shows_a_certificate_may_do_what_the_recipe_says() {
     let own = || Command::new(node.path("node/usr/local/sbin/etcdctl"));
     assert!(must(own().args(["member", "list"])).contains("started"));
 
-    // Somebody's own changes stay until the recipe changes, whichever node starts.
+    // Manual changes persist until the recipe changes, no matter which node boots.
     must(own().args(["role", "add", "mine"]));
-    assert_eq!(must(&mut node.bring(mark, "node/usr/local/sbin")), "");
+    assert_eq!(must(&mut node.apply_users(mark, "node/usr/local/sbin")), "");
     assert!(must(own().args(["role", "list"])).contains("mine"));
 
-    // Other sections, brought by three nodes at once: what is no longer named is taken back.
+    // Three nodes apply a new configuration concurrently. Permissions that are no longer listed are
+    // revoked.
     node.change(
         "[[etcd.role]]\nname = \"app\"\nread = [\"/app/*\"]\nread_write = [\"/shared/*\"]\n\
          [[etcd.user]]\nname = \"The App\"\nroles = [\"app\"]\n\
@@ -225,44 +228,44 @@ fn who_shows_a_certificate_may_do_what_the_recipe_says() {
         WISHED,
     );
     let nodes = [mark, "second", "third"].map(|mark| {
-        let mut command = node.bring(mark, "node/usr/local/sbin");
+        let mut command = node.apply_users(mark, "node/usr/local/sbin");
         let command = command.stdin(Stdio::null()).stdout(Stdio::null());
         command.spawn().unwrap()
     });
     for mut one in nodes {
         assert!(one.wait().unwrap().success());
     }
-    node.lets("app", &["put", "/shared/x", "2"]);
-    node.refuses("app", &["put", "/app/x", "3"]);
-    node.refuses("app", &["get", "/config"]);
-    node.lets("prometheus", &["get", "/app/x"]);
-    node.refuses("backup", &["get", "/app/x"]);
-    assert_eq!(node.lets("client", &["role", "list"]), "app\nroot\n");
+    node.assert_allowed("app", &["put", "/shared/x", "2"]);
+    node.assert_denied("app", &["put", "/app/x", "3"]);
+    node.assert_denied("app", &["get", "/config"]);
+    node.assert_allowed("prometheus", &["get", "/app/x"]);
+    node.assert_denied("backup", &["get", "/app/x"]);
+    assert_eq!(node.assert_allowed("client", &["role", "list"]), "app\nroot\n");
 
-    // Data of a snapshot have no mark: whatever they have is compared again, and what etcdctl
-    // cannot take back by itself goes with its role.
+    // Data restored from a snapshot has no marker file, so everything is reconciled again. A
+    // permission that etcdctl cannot revoke individually is removed along with its role.
     must(own().args(["role", "grant-permission", "app", "read", "a \"b"]));
-    node.lets("app", &["get", "a \"b"]);
+    node.assert_allowed("app", &["get", "a \"b"]);
     let again = || {
         fs_err::remove_file(node.path(mark)).unwrap();
-        must(&mut node.bring(mark, "node/usr/local/sbin"))
+        must(&mut node.apply_users(mark, "node/usr/local/sbin"))
     };
     again();
-    node.refuses("app", &["get", "a \"b"]);
-    node.lets("app", &["put", "/shared/x", "3"]);
+    node.assert_denied("app", &["get", "a \"b"]);
+    node.assert_allowed("app", &["put", "/shared/x", "3"]);
     assert_eq!(again(), "etcdctl auth enable\n");
     must(own().args(["auth", "disable"]));
-    must(&mut node.bring(mark, "node/usr/local/sbin"));
-    node.refuses("app", &["get", "/config"]);
+    must(&mut node.apply_users(mark, "node/usr/local/sbin"));
+    node.assert_denied("app", &["get", "/config"]);
 
-    // What a deploy brings while this is at work is not forgotten.
+    // A change deployed while the script is running is not lost.
     node.change(
         "[[etcd.role]]\nname = \"late\"\nread = [\"/config\"]\n\
          [[etcd.user]]\nname = \"The App\"\nroles = [\"late\"]\n",
         "later",
     );
     fs_err::remove_file(node.path(mark)).unwrap();
-    must(&mut node.bring(mark, "late"));
-    node.lets("app", &["get", "/config"]);
-    node.refuses("app", &["get", "/shared/x"]);
+    must(&mut node.apply_users(mark, "late"));
+    node.assert_allowed("app", &["get", "/config"]);
+    node.assert_denied("app", &["get", "/shared/x"]);
 }

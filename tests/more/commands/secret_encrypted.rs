@@ -1,4 +1,5 @@
-//! An encrypted secret does what a plain one does; `age` and `ssh-keygen` judge.
+//! An encrypted secret works like a plain one. Interoperability is checked with `age` and
+//! `ssh-keygen`.
 
 use crate::support::fixtures::inputs::{assert_says, files_below};
 use crate::support::fixtures::small_cluster::Small;
@@ -17,14 +18,14 @@ fn keygen(path: &Path, kind: &str, passphrase: &str) {
     );
 }
 
-/// What age's own program finds in the file.
+/// Decrypts a file with the `age` CLI.
 #[track_caller]
 fn decrypted(file: &Path, key: &Path) -> String {
     must(Command::new("age").arg("-d").arg("-i").arg(key).arg(file))
 }
 
 #[test]
-fn it_is_encrypted_for_age_and_ssh_keys_and_every_command_takes_it() {
+fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
     let home = Small::new();
     must(&mut home.build());
     let secret = home.join("home.secret");
@@ -40,13 +41,13 @@ fn it_is_encrypted_for_age_and_ssh_keys_and_every_command_takes_it() {
     keygen(&ed25519, "ed25519", "");
     keygen(&rsa, "rsa", "");
 
-    // Without a private key nobody can check that it can be opened: the plain file stays.
+    // Without a private key, decryption cannot be verified, so the plain file is kept.
     let mut command = home.imgbuild(&["secret", "encrypt", "home.toml", "--to", recipient.trim()]);
     let said = must_fail(&mut command, 1);
     assert_says(&said, &["cannot check that", "--identity", "--out"]);
     assert_eq!(fs_err::read_to_string(&secret).unwrap(), plain);
 
-    // ssh-keygen leaves the private key next to the public one, so that it is found.
+    // The private keys are found because ssh-keygen puts them next to the public ones.
     let encrypt = [
         "secret",
         "encrypt",
@@ -94,7 +95,7 @@ fn it_is_encrypted_for_age_and_ssh_keys_and_every_command_takes_it() {
     ];
     assert_eq!(must(&mut home.imgbuild(&show)).trim(), fingerprint);
 
-    // Somebody else's key, a public one, no key at all.
+    // Reject an unrelated key, a public key, and a file that is not a key.
     keygen(&home.join("other"), "ed25519", "");
     keygen(&home.join("ecdsa"), "ecdsa", "");
     for (key, why) in [
@@ -114,7 +115,7 @@ fn it_is_encrypted_for_age_and_ssh_keys_and_every_command_takes_it() {
 }
 
 #[test]
-fn what_age_encrypted_is_read_as_text_and_as_bytes() {
+fn reads_armored_and_binary_age_files() {
     let home = Small::new();
     must(&mut home.build());
     let (secret, plain, key) = (
@@ -129,7 +130,7 @@ fn what_age_encrypted_is_read_as_text_and_as_bytes() {
         let mut age = Command::new("age");
         age.args(form).arg("-R").arg(home.join("key.pub"));
         must(age.arg("-o").arg(&secret).arg(&plain));
-        // The key has its own passphrase.
+        // The key is protected by a passphrase.
         let mut show = home.imgbuild(&["secret", "show-fingerprint", "home.toml"]);
         show.args(["--identity", "key"]);
         let said = must_fail(&mut show, 1);
@@ -147,7 +148,7 @@ fn what_age_encrypted_is_read_as_text_and_as_bytes() {
 }
 
 #[test]
-fn a_passphrase_opens_it() {
+fn decrypts_with_a_passphrase() {
     let home = Small::new();
     must(&mut home.build());
     let (secret, fingerprint) = (home.join("home.secret"), home.fingerprint());
@@ -163,7 +164,7 @@ fn a_passphrase_opens_it() {
             .contains("imgbuild-secret")
     );
 
-    // age asks on a terminal.
+    // age only prompts on a terminal.
     let file = secret.to_str().unwrap();
     let ask = format!("(sleep 2; echo correct horse) | script -qec 'age -d {file}' /dev/null");
     let shown = tool("sh", &["-c", &ask]).replace('\r', "");
@@ -183,7 +184,7 @@ fn a_passphrase_opens_it() {
     assert_eq!(shown.trim(), fingerprint);
 }
 
-/// Neither the secret nor a part, key or passphrase is printed or remembered.
+/// Covers the secret, its shares, keys and passphrases.
 #[test]
 fn nothing_secret_is_printed_or_stored() {
     let home = Small::new();

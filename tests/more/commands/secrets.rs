@@ -1,5 +1,5 @@
-//! No private key is in the store, and the authority's is in no image or archive: every byte of both is
-//! searched for the keys' content in every form in which it could be there.
+//! Checks that the store contains no private keys, and that no image or archive contains the CA
+//! key, by searching every byte for each key in all plausible encodings.
 
 use crate::support::fixtures::inputs::{digests, files_below, object, recipe_copy, secret};
 use crate::support::servers::debian_archive::now;
@@ -16,17 +16,17 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// A cluster with ssh's host keys in a layout with many keys, and all its private keys.
+/// A cluster with SSH host keys and a many-key PKI layout, along with all of its private keys.
 struct Cluster {
     dir: PathBuf,
     out: PathBuf,
-    /// The authority's key and the secret: they are nowhere but in the secret's file.
+    /// The CA key and the cluster secret, which must not appear outside the secret file.
     root: Needles,
-    /// The others: they are in their node's layer and in the admin bundle.
+    /// All other keys, which belong in their node's layer and in the admin bundle.
     leaves: Needles,
 }
 
-/// What is searched for: a name and bytes, several forms of each key.
+/// Named byte patterns to search for, with several encodings of each key.
 #[derive(Default)]
 struct Needles {
     forms: Vec<(String, Vec<u8>)>,
@@ -43,8 +43,8 @@ impl Needles {
             .push((format!("{name} ({form})"), bytes.to_vec()));
     }
 
-    /// Raw bytes, hexadecimal in both cases, base64 without its end (which depends on what
-    /// follows) at each of the three places in a group of three bytes.
+    /// Adds `raw` as bytes, as lower- and upper-case hex, and as base64 at all three alignments.
+    /// The end of the base64 is dropped because it depends on the following bytes.
     fn put_raw(&mut self, name: &str, raw: &[u8]) {
         self.put(name, "raw", raw);
         let hex: String = raw.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -60,7 +60,7 @@ impl Needles {
         }
     }
 
-    /// A private key's PEM text: its lines, its bytes, and the number that it comes down to.
+    /// Adds a PEM private key as text lines, as DER, and as its raw scalar.
     fn put_pem(&mut self, name: &str, pem: &str) {
         let body: Vec<&str> = pem
             .lines()
@@ -101,8 +101,9 @@ fn unbase64(text: &str) -> Vec<u8> {
     pipe("base64 -d \"$0\"", text.as_bytes())
 }
 
-/// The 32 bytes that a key comes down to: of P-256 as openssl prints them, of an OpenSSH
-/// ed25519 key the seed, which precedes the second copy of the public key (PROTOCOL.key).
+/// Returns a key's 32 secret bytes. For P-256, that is the scalar printed by openssl. For an
+/// OpenSSH ed25519 key, it is the seed, which precedes the second copy of the public key
+/// (PROTOCOL.key).
 fn scalar(pem: &str, der: &[u8]) -> Vec<u8> {
     if pem.contains("OPENSSH") {
         let mark = [0, 0, 0, 64];
@@ -145,7 +146,7 @@ impl Cluster {
         };
         let authority = Authority::derive(&secret(), &spec).unwrap();
         let key = authority.expose_key().unwrap();
-        // It is the key that signed the cluster's certificates.
+        // Confirm that this is the key that signed the cluster's certificates.
         let public = pipe("openssl pkey -in \"$0\" -pubout", key.expose().as_bytes());
         let ca = out.join("admin/ca.crt");
         let used = tool(
@@ -200,7 +201,7 @@ fn own_layer(boot: &Path) -> PathBuf {
         .unwrap()
 }
 
-/// The regular files of a layer.
+/// Returns the paths and contents of a layer's regular files.
 fn files_of(layer: &Path) -> Vec<(String, Vec<u8>)> {
     let tree = squashfs::read(&fs_err::read(layer).unwrap()).unwrap();
     tree.iter()
@@ -219,7 +220,7 @@ fn no_private_key_is_in_the_store() {
     needles.forms.extend(cluster.leaves.forms.iter().cloned());
     let mut searched = 0;
     let under_way = ["tmp", "partial"].map(|dir| shared_store().join(dir));
-    // What is fetched by its hash was there before any key.
+    // Skip inputs fetched by hash, since they predate every key.
     let locks = ["recipes", "tests/recipes"].map(|dir| files_below(&repository().join(dir)));
     let locks = locks.iter().flatten();
     let inputs: BTreeSet<PathBuf> = locks
@@ -230,7 +231,7 @@ fn no_private_key_is_in_the_store() {
     let files = files_below(&shared_store()).into_iter();
     for file in files.filter(|file| !inputs.contains(file)) {
         let bytes = match fs_err::read(&file) {
-            // Other tests' builds end while this one reads.
+            // Concurrent builds from other tests may remove their temporary files.
             Err(error)
                 if error.kind() == ErrorKind::NotFound
                     && under_way.iter().any(|dir| file.starts_with(dir)) =>
@@ -247,7 +248,7 @@ fn no_private_key_is_in_the_store() {
         searched > 100 << 20,
         "only {searched} bytes are in the store"
     );
-    // What is remembered next to the images holds none either.
+    // The metadata next to the images must not contain keys either.
     for name in ["build.json", ".state.json", "SHA256SUMS"] {
         let found = needles.search(&fs_err::read(cluster.out.join(name)).unwrap());
         assert!(found.is_empty(), "{name} has {found:?}");
@@ -255,7 +256,7 @@ fn no_private_key_is_in_the_store() {
 }
 
 #[test]
-fn the_authoritys_key_is_in_no_image_or_archive() {
+fn ca_key_is_not_in_any_image_or_archive() {
     let cluster = Cluster::get();
     let clean = |what: &str, bytes: &[u8]| {
         let found = cluster.root.search(bytes);
@@ -298,7 +299,7 @@ fn the_authoritys_key_is_in_no_image_or_archive() {
             "only {met} forms of its node's keys are in {name}"
         );
     }
-    // The search does find: every node's own keys are where they belong.
+    // As a positive control, the search must find each node's own keys.
     assert!(
         keys_met >= 3 * 4,
         "only {keys_met} forms of the nodes' own keys were met"

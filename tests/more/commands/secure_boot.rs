@@ -1,4 +1,5 @@
-//! What `secure_boot = "own"` signs, judged by sbsigntool, osslsigncode, efitools, veritysetup and openssl.
+//! Verifies the signatures of `secure_boot = "own"` with sbsigntool, osslsigncode, efitools,
+//! veritysetup and openssl.
 
 use crate::support::fixtures::inputs::{assert_says, files_below, first_nodes, recipe_copy};
 use crate::support::program::json_output::message;
@@ -6,7 +7,7 @@ use crate::support::vm::secured_node::{edit_boot_file, shell_in};
 use crate::support::{extract_boot, imgbuild, must_fail, scratch};
 use std::path::Path;
 
-/// A directory with one node of `secure-3node`, and these further keys in `[image]`.
+/// Creates a project with one node of `secure-3node`, with `keys` added to `[image]`.
 pub(crate) fn project(keys: &str) -> tempfile::TempDir {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
@@ -25,7 +26,7 @@ pub(crate) fn refused(dir: &Path, line: &str, code: i32) -> String {
 }
 
 #[test]
-fn other_tools_accept_every_signature_and_inspect_finds_changes() {
+fn external_tools_accept_all_signatures_and_inspect_detects_changes() {
     let dir = project("");
     let (dir, image) = (dir.path(), dir.path().join("out/etcd-0.img"));
     shell_in(
@@ -84,7 +85,7 @@ fn other_tools_accept_every_signature_and_inspect_finds_changes() {
         &shell_in(dir, "sha256sum out/secure-boot/db.der"),
         &[signer],
     );
-    // Each comes before the previous one in what is reported.
+    // Each of these files takes precedence over the previous one in the error report.
     for (file, name) in [
         ("layers/20-*", "20-etcd-0"),
         ("EFI/BOOT/BOOTX64.EFI", "BOOTX64.EFI"),
@@ -99,7 +100,7 @@ fn other_tools_accept_every_signature_and_inspect_finds_changes() {
 }
 
 #[test]
-fn a_release_is_signed_without_the_secret_and_rebuilt_without_any_key() {
+fn release_signs_without_the_secret_and_rebuilds_without_keys() {
     let dir = project("");
     let dir = dir.path();
     shell_in(
@@ -141,7 +142,7 @@ fn a_release_is_signed_without_the_secret_and_rebuilt_without_any_key() {
 }
 
 #[test]
-fn an_own_key_signs_if_firmware_can_use_it() {
+fn signs_with_a_custom_key_only_if_firmware_supports_it() {
     let dir = project("boot_cert = \"boot.crt\"\nboot_key = \"boot.key\"");
     let dir = dir.path();
     let make = |kind: &str, cert: &str| {
@@ -174,7 +175,7 @@ fn an_own_key_signs_if_firmware_can_use_it() {
 }
 
 #[test]
-fn keys_are_given_only_for_what_the_recipe_protects() {
+fn exports_keys_only_for_features_that_the_recipe_enables() {
     let dir = project("");
     let dir = dir.path();
     let printed = shell_in(dir, "imgbuild secret state-key secure-3node etcd-0");

@@ -1,5 +1,4 @@
-//! A build can be looked into before and after it is done, and what the store keeps of it can be
-//! measured, collected and mended: `show`, `why`, `graph` and `store`.
+//! Inspecting builds and maintaining the store with `show`, `why`, `graph` and `store`.
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
@@ -13,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A recipe and its own store that has everything but the base layer.
+/// A recipe with a private store that has everything except the base layer.
 struct Case {
     _dir: tempfile::TempDir,
     recipe: PathBuf,
@@ -35,7 +34,7 @@ impl Case {
         }
     }
 
-    /// A command with the store, and without a network.
+    /// Returns a command that uses this store and has no network access.
     fn command(&self, words: &[&str]) -> Command {
         let mut command = imgbuild();
         command.args(words);
@@ -43,7 +42,7 @@ impl Case {
         command
     }
 
-    /// A command about the recipe's build.
+    /// Returns a command that takes the recipe and its output directory.
     fn about(&self, verb: &str, words: &[&str]) -> Command {
         let mut command = self.command(&[verb]);
         command.arg(&self.recipe).args(words);
@@ -55,8 +54,8 @@ impl Case {
         isolated_build(&self.recipe, &self.out, &self.store, None)
     }
 
-    /// A row of the table of `show`: how many steps of a kind are to be done.
-    fn to_be_done(&self, kind: &str) -> String {
+    /// Returns the number of pending steps of a kind, as printed in the table of `show`.
+    fn pending_steps(&self, kind: &str) -> String {
         let shown = must(&mut self.about("show", &[]));
         let (recipe, rows) = shown.split_once("# what a build does").unwrap();
         let recipe: toml::Table = recipe.parse().unwrap();
@@ -69,7 +68,7 @@ impl Case {
             .to_owned()
     }
 
-    /// The digest of the base layer.
+    /// Returns the digest of the base layer.
     fn base_layer(&self) -> String {
         let results = files_below(&self.store.join("results/base-layer"));
         assert_eq!(results.len(), 1, "{results:?}");
@@ -83,10 +82,10 @@ impl Case {
 }
 
 #[test]
-fn a_build_is_explained_before_and_after() {
+fn explains_a_build_before_and_after_it_runs() {
     let case = Case::new();
-    assert_eq!(case.to_be_done("base-layer"), "1 of 1");
-    assert_eq!(case.to_be_done("etcd-layer"), "0 of 1");
+    assert_eq!(case.pending_steps("base-layer"), "1 of 1");
+    assert_eq!(case.pending_steps("etcd-layer"), "0 of 1");
     let why = must(&mut case.about("why", &["base-layer:amd64"]));
     assert_says(
         &why,
@@ -97,7 +96,7 @@ fn a_build_is_explained_before_and_after() {
         ],
     );
 
-    // Every arrow of the graph leads from one of its steps to another.
+    // Every edge connects two steps of the graph.
     let graph = must(&mut case.about("graph", &[]));
     let mut steps = BTreeSet::new();
     let mut arrows = Vec::new();
@@ -148,7 +147,7 @@ fn a_build_is_explained_before_and_after() {
     );
 
     must(&mut case.build());
-    assert_eq!(case.to_be_done("base-layer"), "0 of 1");
+    assert_eq!(case.pending_steps("base-layer"), "0 of 1");
     let why = must(&mut case.about("why", &["base-layer:amd64"]));
     assert_says(&why, &["is in the store", "unchanged since the last build"]);
 
@@ -164,13 +163,13 @@ fn a_build_is_explained_before_and_after() {
 }
 
 #[test]
-fn a_damaged_store_is_mended_and_a_large_one_made_smaller() {
+fn verify_repairs_and_gc_shrinks_the_store() {
     let case = Case::new();
     must(&mut case.build());
     let good = sums(&case.out);
     assert_eq!(good, reference());
 
-    // The size is what lies on the disk.
+    // The reported size matches the files on disk.
     let printed = must(&mut case.command(&["store", "du", "--json"]));
     let du: serde_json::Value = serde_json::from_str(printed.trim()).unwrap();
     let rows = du["data"].as_array().unwrap();
@@ -183,7 +182,8 @@ fn a_damaged_store_is_mended_and_a_large_one_made_smaller() {
     assert_eq!(all["count"].as_u64().unwrap(), objects.len() as u64);
     assert_eq!(all["bytes"].as_u64().unwrap(), bytes);
 
-    // A bit flips in the base layer: it is found, removed, and made again by the next build.
+    // A flipped bit in the base layer is detected. The layer is removed, and the next build
+    // recreates it.
     let layer = case.base_layer();
     spoil(&object(&case.store, &layer));
     let error = must_fail(&mut case.command(&["store", "verify"]), 6);
@@ -195,7 +195,8 @@ fn a_damaged_store_is_mended_and_a_large_one_made_smaller() {
     assert_eq!(sums(&case.out), good);
     assert_eq!(case.base_layer(), layer);
 
-    // What the last build of a recipe used stays, however old; without the recipe it goes.
+    // Objects used by a recipe's last build are kept regardless of age, until the recipe is
+    // forgotten.
     let gc = |words: &[&str]| {
         let days = ["store", "gc", "--older-than", "0"];
         must(&mut case.command(&[&days[..], words].concat()))
@@ -221,17 +222,17 @@ fn a_damaged_store_is_mended_and_a_large_one_made_smaller() {
     assert_says(&error, &["vm-1node", "has no results", "no roots"]);
 }
 
-/// Collects everything that no root keeps.
+/// Removes everything that is not reachable from a root.
 fn collect(case: &Case) {
     must(&mut case.command(&["store", "gc", "--older-than", "0"]));
 }
 
 #[test]
-fn collecting_keeps_the_inputs_of_the_last_build() {
+fn gc_keeps_the_inputs_of_the_last_build() {
     let case = Case::new();
     must(&mut case.build());
     let lock = fs_err::read_to_string(case.recipe.with_extension("lock")).unwrap();
-    // The toolchain for other machines may be in the shared store, and is of no use here.
+    // The shared store may have the toolchain for other hosts, which this build doesn't use.
     let foreign = match std::env::consts::ARCH {
         "aarch64" => "linux-amd64",
         _ => "linux-arm64",
@@ -242,7 +243,7 @@ fn collecting_keeps_the_inputs_of_the_last_build() {
         .map(|digest| object(&case.store, digest))
         .filter(|path| path.exists())
         .collect();
-    // Every package, the toolchain for this machine, the modules.
+    // Expect every package, the host's toolchain and the Go modules.
     assert!(pinned.len() > packages(&case.recipe.with_extension("lock")).len() + 1);
     collect(&case);
     for path in pinned {
@@ -251,7 +252,7 @@ fn collecting_keeps_the_inputs_of_the_last_build() {
 }
 
 #[test]
-fn a_second_build_works_offline_after_collecting() {
+fn rebuild_works_offline_after_gc() {
     reference();
     let dir = scratch_beside_store();
     let recipe = release_recipe(dir.path());
@@ -279,16 +280,16 @@ fn a_second_build_works_offline_after_collecting() {
 }
 
 #[test]
-fn what_is_kept_for_a_recipe_does_not_shrink_or_change_hands() {
+fn roots_survive_partial_builds_and_name_collisions() {
     let case = Case::new();
     must(&mut case.build());
-    // A build of less than everything keeps the rest.
+    // A partial build doesn't unpin the rest.
     must(case.build().args(["--format", "overlay"]));
     collect(&case);
-    assert_eq!(case.to_be_done("base-layer"), "0 of 1");
+    assert_eq!(case.pending_steps("base-layer"), "0 of 1");
 
-    // A recipe of the same name in another directory is another one, and its name may have a
-    // space.
+    // A recipe with the same name in a different directory has a separate root. Names may contain
+    // spaces.
     let there = case.store.with_file_name("another directory");
     let other = recipe_copy(&there, "vm-1node");
     let text = fs_err::read_to_string(&other).unwrap();
@@ -303,7 +304,7 @@ fn what_is_kept_for_a_recipe_does_not_shrink_or_change_hands() {
     }
     must(&mut isolated_build(&spaced, &out, &case.store, None));
     collect(&case);
-    assert_eq!(case.to_be_done("boot"), "0 of 1");
+    assert_eq!(case.pending_steps("boot"), "0 of 1");
 
     let gc = |name: &str| case.command(&["store", "gc", "--older-than", "0", "--forget", name]);
     let error = must_fail(&mut gc("vm-1node"), 7);
@@ -311,12 +312,13 @@ fn what_is_kept_for_a_recipe_does_not_shrink_or_change_hands() {
     assert_says(&error, &["2 recipes", &path(&case.recipe), &path(&other)]);
     must(&mut gc(&path(&other)));
     must(&mut gc("my cluster"));
-    assert_eq!(case.to_be_done("boot"), "0 of 1");
+    assert_eq!(case.pending_steps("boot"), "0 of 1");
     must(&mut gc("vm-1node"));
-    assert_eq!(case.to_be_done("boot"), "1 of 1");
+    assert_eq!(case.pending_steps("boot"), "1 of 1");
 }
 
-/// Changes a byte of a store's object, which is another name of the shared store's file.
+/// Flips a bit in a store object. The file is replaced because it is hard-linked to the shared
+/// store.
 fn spoil(object: &Path) {
     let mut bytes = fs_err::read(object).unwrap();
     let middle = bytes.len() / 2;
@@ -325,9 +327,9 @@ fn spoil(object: &Path) {
     fs_err::write(object, bytes).unwrap();
 }
 
-/// A name that was typed wrong is not an empty store that is sound.
+/// A mistyped path must not pass as a healthy, empty store.
 #[test]
-fn a_store_that_is_not_there_is_not_made_to_be_looked_after() {
+fn maintenance_commands_do_not_create_a_missing_store() {
     let dir = scratch();
     let store = dir.path().join("none");
     for command in ["verify", "du", "gc"] {

@@ -1,5 +1,5 @@
-//! Whatever is at the other ends: readers that go away, full disks, terminals that can do little,
-//! directories for temporary files that are not there.
+//! Unusual I/O environments: closed pipes, full disks, limited terminals and missing temporary
+//! directories.
 
 use crate::support::fixtures::inputs::{
     assert_says, isolated_build, recipe_copy, reference, store_with_etcd, sums,
@@ -11,7 +11,7 @@ use std::process::Command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_imgbuild");
 
-/// Runs a script in which `$imgbuild` is the program, with the shared store.
+/// Returns a command that runs a script with `$imgbuild` set to the binary, using the shared store.
 fn script(dir: &Path, script: &str) -> Command {
     let mut command = Command::new("bash");
     command.args(["-c", script]).current_dir(dir);
@@ -26,7 +26,7 @@ fn script(dir: &Path, script: &str) -> Command {
 }
 
 #[test]
-fn a_reader_that_leaves_ends_nothing_but_the_reading() {
+fn closed_pipe_does_not_fail_the_command() {
     reference();
     let dir = scratch();
     recipe_copy(dir.path(), "vm-1node");
@@ -47,7 +47,7 @@ fn a_reader_that_leaves_ends_nothing_but_the_reading() {
 }
 
 #[test]
-fn what_cannot_be_written_does_not_stop_a_build() {
+fn unwritable_stdout_or_stderr_does_not_stop_a_build() {
     reference();
     let dir = scratch();
     recipe_copy(dir.path(), "vm-1node");
@@ -60,7 +60,7 @@ fn what_cannot_be_written_does_not_stop_a_build() {
         must(&mut script(dir.path(), &line));
         assert_eq!(sums(&dir.path().join(out)), reference(), "{to}");
     }
-    // A result that is lost is told.
+    // Failing to write a command's result is an error.
     let error = must_fail(
         &mut script(dir.path(), "\"$imgbuild\" recipes >/dev/full"),
         7,
@@ -73,7 +73,7 @@ fn what_cannot_be_written_does_not_stop_a_build() {
 }
 
 #[test]
-fn a_missing_directory_for_temporary_files_is_replaced() {
+fn falls_back_when_tmpdir_is_missing() {
     reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
@@ -84,7 +84,7 @@ fn a_missing_directory_for_temporary_files_is_replaced() {
         .arg(recipe)
         .args(["--format", "img.zst", "--out"]);
     must(build.arg(&out));
-    // It is unpacked to a temporary file.
+    // `inspect` decompresses the image to a temporary file.
     let mut inspect = imgbuild();
     inspect.env("TMPDIR", "/nowhere/at all").arg("inspect");
     let output = run(inspect.arg(out.join("etcd-0.img.zst")));
@@ -93,7 +93,7 @@ fn a_missing_directory_for_temporary_files_is_replaced() {
     assert_says(&said, &["warning: TMPDIR is /nowhere/at all", "/tmp"]);
 }
 
-/// What script(1) shows of a command on its own terminal.
+/// Runs imgbuild on a pseudo-terminal using script(1) and returns the output.
 fn on_a_terminal(dir: &Path, variables: &[(&str, &str)], line: &str) -> String {
     let mut command = Command::new("script");
     command.args(["--quiet", "--return", "--command"]);
@@ -110,7 +110,7 @@ fn on_a_terminal(dir: &Path, variables: &[(&str, &str)], line: &str) -> String {
 }
 
 #[test]
-fn terminals_get_what_they_can_show() {
+fn output_adapts_to_terminal_capabilities() {
     let dir = scratch();
     fs_err::write(dir.path().join("wrong.toml"), "[cluster]\nnam = \"a\"\n").unwrap();
     let shown =
@@ -133,7 +133,6 @@ fn terminals_get_what_they_can_show() {
     assert_says(&dumb, &["writing images", "0 steps done"]);
 }
 
-/// A variable that is set to nothing says nothing.
 #[test]
 fn empty_variables_count_as_unset() {
     let mut show = imgbuild();
@@ -159,15 +158,14 @@ fn empty_variables_count_as_unset() {
     );
 }
 
-/// A step that fails is not called done.
 #[test]
-fn only_what_is_done_is_called_so() {
+fn failed_steps_are_not_reported_as_finished() {
     reference();
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let store = dir.path().join("store");
     store_with_etcd(&store);
-    // No package can be had.
+    // No packages are available from this mirror.
     let mut build = isolated_build(&recipe, &dir.path().join("out"), &store, Some("/nowhere"));
     let output = run(build.arg("--json"));
     assert_eq!(output.status.code(), Some(5));

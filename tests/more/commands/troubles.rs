@@ -1,4 +1,4 @@
-//! Running nodes are changed although something is wrong, and what the program recommends then works.
+//! Deploys to clusters in a bad state, and checks that the suggested remedies work.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
@@ -6,7 +6,7 @@ use crate::support::program::paused::Halted;
 use crate::support::{build, must, must_fail, run, scratch};
 
 #[test]
-fn what_was_interrupted_goes_on_and_what_is_full_gets_room() {
+fn recovers_from_interruptions_and_a_full_database() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -15,7 +15,7 @@ fn what_was_interrupted_goes_on_and_what_is_full_gets_room() {
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
     let nodes = Machines::start(&recipe, &out, 3);
 
-    // A database that is full gets a larger quota, by a deploy that has to do without a write.
+    // Raise the quota of a full database. The deploy has to work without writing to etcd.
     nodes.fill();
     let advice = || {
         let output = run(&mut nodes.imgbuild("status"));
@@ -29,7 +29,7 @@ fn what_was_interrupted_goes_on_and_what_is_full_gets_room() {
     assert!(nodes.put_large("2000"));
     must(&mut nodes.imgbuild("status"));
 
-    // A deploy was interrupted, and the recipe changes before it goes on.
+    // Interrupt a deploy, then change the recipe before retrying.
     let write = |argument: &str| {
         let kernel = format!("\n[kernel]\nargs = [\"probe={argument}\"]\n");
         fs_err::write(&recipe, format!("{text}{kernel}")).unwrap();
@@ -49,8 +49,8 @@ fn what_was_interrupted_goes_on_and_what_is_full_gets_room() {
     must(&mut nodes.imgbuild("deploy --node etcd-1 --rollback"));
     must(&mut nodes.imgbuild("deploy"));
 
-    // All get the data of one member. Whoever is interrupted at the first node goes on with them: no member
-    // answers any more.
+    // Restore all members from one survivor. If that is interrupted at the first node, no member
+    // responds any more, so the retry resumes with the saved data.
     must(&mut nodes.imgbuild("etcdctl put kept everywhere"));
     let restore = || nodes.imgbuild("restore --from-survivor --confirm vm-3node");
     let begins = "starting etcd on etcd-0 with the restored data";

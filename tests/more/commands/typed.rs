@@ -1,5 +1,5 @@
-//! Every block of shell commands in the documents is typed here, or says why not in a word after its
-//! language (docs/contributing/style.md).
+//! Runs every shell block in the docs. A block can opt out by giving a reason after its language
+//! tag (docs/contributing/style.md).
 
 use crate::support::fixtures::inputs::{files_below, recipe_copy, reference};
 use crate::support::nodes::first_year;
@@ -11,15 +11,15 @@ use std::process::Command;
 /// A block of shell commands.
 #[derive(Debug)]
 struct Block {
-    /// The document and the line that it begins on.
+    /// The file and line where the block starts.
     place: String,
     why_not: Option<String>,
     script: String,
 }
 
-/// The page that has the words.
+/// The page that defines the opt-out reasons.
 const STYLE: &str = "docs/contributing/style.md";
-/// Before the path of tests that run the same.
+/// Prefix of a reason that points to tests that run the same commands.
 const TESTS: &str = "tests/";
 
 fn blocks(file: &Path, into: &mut Vec<Block>) {
@@ -49,7 +49,8 @@ fn blocks(file: &Path, into: &mut Vec<Block>) {
     }
 }
 
-/// All blocks but those of the first year, which is tried on booted clusters.
+/// Returns all shell blocks except those in the first-year guide, which is tested on booted
+/// clusters.
 fn documented() -> Vec<Block> {
     let mut files = vec![PathBuf::from("README.md")];
     for file in files_below(&repository().join("docs")) {
@@ -64,23 +65,24 @@ fn documented() -> Vec<Block> {
     all
 }
 
-/// What tells a command from others: imgbuild's own commands, else the programs.
+/// Returns the identifying word of each command: the subcommand for imgbuild, and the program name
+/// otherwise.
 fn commands(script: &str) -> impl Iterator<Item = &str> {
     let lines = script.lines().filter(|line| !line.starts_with([' ', '#']));
     lines.filter_map(|line| {
         let mut words = line.split_whitespace().filter(|word| *word != "sudo");
         match words.next()? {
             "imgbuild" => words.next(),
-            // It reads a file of settings.
+            // This only sources a settings file.
             "." => None,
             program => Some(program),
         }
     })
 }
 
-/// A reason is one of those that are explained; tests that are named run the same commands.
+/// Each reason must be documented, or point to tests that run the same commands.
 #[test]
-fn a_block_that_is_not_typed_says_why() {
+fn skipped_blocks_have_a_valid_reason() {
     let style = fs_err::read_to_string(repository().join(STYLE)).unwrap();
     let rows = style.lines().filter_map(|line| line.strip_prefix("| `"));
     let reasons: BTreeSet<&str> = rows.filter_map(|row| row.split('`').next()).collect();
@@ -113,8 +115,8 @@ fn a_block_that_is_not_typed_says_why() {
 }
 
 #[test]
-fn what_the_documents_show_works() {
-    // The shared store then has what is built.
+fn documented_commands_work() {
+    // Populate the shared store.
     reference();
     let mut typed = 0;
     for block in documented() {

@@ -1,8 +1,8 @@
-//! Nodes that update themselves from a release, one after the other, by what their images have for it.
+//! Nodes update themselves from a release, one at a time, using the scripts in their images.
 
-use crate::agent::{released_agents_are_understood, takes_only_what_is_right};
+use crate::agent::{assert_released_agents_work, assert_rejects_invalid_requests};
 use crate::layers::stages_a_release_that_removes_or_reorders_layers;
-use crate::page::names_the_members_that_do_not_answer;
+use crate::page::assert_page_lists_missing_members;
 use crate::released::kept;
 use crate::support::fixtures::inputs::{files_below, own_recipe, scratch_beside_store};
 use crate::support::fixtures::release_key::trust_new_key;
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 const ROUTER: &str = "10.40.0.1";
 
-/// Releases of one recipe, and which of them is served.
+/// Builds releases of one recipe and controls which one is served.
 struct Publisher {
     dir: PathBuf,
     recipe: PathBuf,
@@ -37,11 +37,11 @@ impl Publisher {
         }
     }
 
-    /// Makes a release whose kernel is told a word more.
+    /// Creates a release with `word` as an extra kernel argument.
     fn release(&self, word: &str, time: Option<u64>) -> PathBuf {
         let out = self.dir.join(word);
         let text = fs_err::read_to_string(&self.recipe).unwrap();
-        // In its own directory: two recipes of one cluster side by side are warned of.
+        // Use a separate directory to avoid the warning about two recipes for one cluster.
         let recipe = self.dir.join(format!("recipe-{word}/updates.toml"));
         let own = recipe.parent().unwrap();
         fs_err::create_dir(own).unwrap();
@@ -92,14 +92,14 @@ struct Server(Child);
 
 impl Server {
     fn start(site: &Site, program: &str, words: &[&str]) -> Self {
-        // It is a child of the one that is killed.
+        // The server is a child of the process that gets killed, so have it die with its parent.
         let mut server = site.command("setpriv");
         server.args(["--pdeathsig", "KILL", program]).args(words);
         server.stdout(Stdio::null()).stderr(Stdio::null());
         Self(server.spawn().unwrap())
     }
 
-    /// Waits until one answers on the router's port.
+    /// Waits until a server responds on the router's `port`.
     fn wait(site: &Site, port: u16) {
         let mut curl = site.command("curl");
         curl.args(["--silent", "--output", "/dev/null", "--retry", "20"]);
@@ -115,9 +115,10 @@ impl Drop for Server {
     }
 }
 
-/// Every node does what its timer has it do, all at once, until none restarts any more. Returns their last
-/// words, and how often a node restarted. A node that is off stays so for what `off` does.
-fn night(nodes: &mut [Node<'_>], off: impl Fn() + Sync) -> (Vec<String>, usize) {
+/// Runs the update timer's job on all nodes concurrently until none of them reboots any more.
+/// Returns each node's last output and the total number of reboots. `off` is called while a node is
+/// down.
+fn run_update_round(nodes: &mut [Node<'_>], off: impl Fn() + Sync) -> (Vec<String>, usize) {
     std::thread::scope(|scope| {
         let each: Vec<_> = nodes
             .iter_mut()
@@ -142,11 +143,12 @@ fn night(nodes: &mut [Node<'_>], off: impl Fn() + Sync) -> (Vec<String>, usize) 
 }
 
 #[track_caller]
-fn all_say(said: &[String], what: &str) {
+fn assert_all_contain(said: &[String], what: &str) {
     assert!(said.iter().all(|said| said.contains(what)), "{said:#?}");
 }
 
-/// A node's snapshots go to object storage that checks signatures, and the oldest go.
+/// Asserts that a node uploads its snapshots to object storage that verifies signatures, and prunes
+/// the oldest.
 fn copies_its_snapshots(site: &Site, node: &Node<'_>) {
     let storage = site.path().join("storage");
     fs_err::create_dir_all(storage.join("backups")).unwrap();
@@ -184,7 +186,8 @@ fn copies_its_snapshots(site: &Site, node: &Node<'_>) {
     };
     judge(second);
 
-    // One request takes 5 GiB at most. The same script, told that it is 0, sends parts of 1 MiB.
+    // A single request is limited to 5 GiB. Patch the script's limit to 0 so that it uploads in 1
+    // MiB parts.
     let put =
         "for key in 1 2 3; do head -c 1000000 /dev/zero | tr '\\0' $key | etcdctl put $key; done";
     must_run(node, &["sh", "-c", put]);
@@ -211,7 +214,7 @@ fn must_run(node: &Node<'_>, words: &[&str]) {
 }
 
 #[test]
-fn five_nodes_update_themselves_one_after_the_other() {
+fn five_nodes_update_themselves_one_at_a_time() {
     let dir = scratch_beside_store();
     let publisher = Publisher::new(dir.path());
     let images = build(
@@ -229,7 +232,7 @@ fn five_nodes_update_themselves_one_after_the_other() {
     let mut nodes = [0, 1, 2, 3, 4].map(|number| {
         let name = format!("etcd-{number}");
         let image = images.join(format!("{name}.img"));
-        // Older images have no modules layer, so these nodes get one more layer than they had.
+        // Older images have no modules layer, so the update adds a layer to these nodes.
         if number >= 2 {
             on_boot_partition("mdel", &image, &["::layers/05-*"]);
         }
@@ -242,10 +245,10 @@ fn five_nodes_update_themselves_one_after_the_other() {
     }
     nodes.iter_mut().for_each(Node::start);
     nodes.iter().for_each(Node::wait);
-    takes_only_what_is_right(&nodes[0]);
-    released_agents_are_understood(&nodes[0]);
+    assert_rejects_invalid_requests(&nodes[0]);
+    assert_released_agents_work(&nodes[0]);
     stages_a_release_that_removes_or_reorders_layers(&nodes[0]);
-    names_the_members_that_do_not_answer(&mut nodes);
+    assert_page_lists_missing_members(&mut nodes);
     let updates = |words: &[&str]| {
         let mut updates = imgbuild();
         updates.arg("updates").arg(&publisher.recipe).args(words);
@@ -253,7 +256,7 @@ fn five_nodes_update_themselves_one_after_the_other() {
         message(&said)["data"].clone()
     };
 
-    // Nobody is there, or says nothing; what it says does not match the signed checksums, or is old.
+    // The server is down or silent, or its files don't match the signed checksums or are outdated.
     publisher.serve(&good);
     let look = |why: &str| {
         let said = nodes[0].update(&["look", "1"]);
@@ -271,7 +274,7 @@ fn five_nodes_update_themselves_one_after_the_other() {
     look("not signed by the key");
     fs_err::write(good.join("SHA256SUMS"), sums).unwrap();
     let list = fs_err::read_to_string(good.join("nodes/etcd-0")).unwrap();
-    // What nodes have already they do not fetch: the new command line is what they lack.
+    // Nodes don't fetch files they already have, so corrupt the new command line, which they lack.
     let changed = list
         .lines()
         .find_map(|line| line.strip_prefix("command-line "))
@@ -286,40 +289,40 @@ fn five_nodes_update_themselves_one_after_the_other() {
     publisher.serve(&older);
     look("older than the running system");
 
-    // A good one: all take it, never two at once, unless they are told to wait.
+    // Unless updates are paused, all nodes install a good release, one at a time.
     publisher.serve(&good);
     updates(&["hold", "--why", "holidays"]);
     look("updates are paused: holidays");
     updates(&["release"]);
-    let (said, restarts) = night(&mut nodes, || {});
-    all_say(&said, "up to date");
-    assert_eq!((restarts, site.most_away()), (5, 1));
+    let (said, restarts) = run_update_round(&mut nodes, || {});
+    assert_all_contain(&said, "up to date");
+    assert_eq!((restarts, site.peak_nodes_down()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("good")));
     for node in &nodes {
         must_run(node, &["sh", "-c", "ls /usr/lib/modules/*/modules.dep"]);
     }
 
-    // A bad one: a single node tries it and goes back.
+    // Only one node tries a bad release, and it rolls back.
     publisher.serve(&broken);
-    let (said, restarts) = night(&mut nodes, || {});
-    all_say(&said, "rolled back release");
+    let (said, restarts) = run_update_round(&mut nodes, || {});
+    assert_all_contain(&said, "rolled back release");
     assert_eq!(restarts, 1);
     assert!(nodes.iter().all(|node| node.words.contains("good")));
     let now = updates(&[]);
     assert_eq!(now["bad"].as_object().unwrap().len(), 1, "{now}");
-    // Somebody may have had the turn when that became known.
+    // The lock must be free, even if a node held it when the release was marked bad.
     assert_eq!(now["turn"], Value::Null, "{now}");
 
-    // A node that is off for longer than its turn lasts: the others wait for it all the same.
+    // The others keep waiting for a node that stays off after its lock has expired.
     publisher.serve(&better);
     let first = AtomicBool::new(true);
-    let (said, restarts) = night(&mut nodes, || {
+    let (said, restarts) = run_update_round(&mut nodes, || {
         if first.swap(false, Ordering::SeqCst) {
             std::thread::sleep(Duration::from_secs(15));
         }
     });
-    all_say(&said, "up to date");
-    assert_eq!((restarts, site.most_away()), (5, 1));
+    assert_all_contain(&said, "up to date");
+    assert_eq!((restarts, site.peak_nodes_down()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("better")));
     // Without the lock's time, as in a node layer of 2e30602, the installed release is the limit.
     must_run(&nodes[0], &["rm", "/usr/local/lib/imgbuild/lock-time"]);
@@ -332,9 +335,9 @@ fn five_nodes_update_themselves_one_after_the_other() {
     assert_eq!(now["nodes"].as_array().unwrap().len(), 5, "{now}");
 }
 
-/// Between two questions a cluster may lose its quorum: that is a reason to wait like any other.
+/// A cluster can lose quorum between two requests, which is just one more reason to wait.
 #[test]
-fn a_node_waits_for_a_cluster_that_grants_no_turn() {
+fn node_waits_when_the_cluster_cannot_grant_the_lock() {
     let script = repository().join("overlays/updates/update");
     let script = fs_err::read_to_string(script).unwrap();
     let (_, function) = script.split_once("\nacquire_lock() {\n").unwrap();

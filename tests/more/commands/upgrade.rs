@@ -1,4 +1,4 @@
-//! A running node gets another etcd, and goes back.
+//! Upgrades etcd on a running node, then rolls back.
 
 use crate::support::fixtures::apt_sources::AptSources;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
@@ -21,13 +21,14 @@ fn version(nodes: &Machines) -> String {
     must(&mut nodes.curl(0, &nodes.admin(), "/version"))
 }
 
-/// What became of the only node.
+/// Runs a command and returns its JSON report for the only node.
 #[track_caller]
 fn done(command: &mut Command) -> Value {
     message(&must(command.arg("--json")))["data"]["nodes"][0].clone()
 }
 
-/// `imgbuild deploy --rollback --yes` as a library: no terminal takes part.
+/// Runs the equivalent of `imgbuild deploy --rollback --yes` through the library API, without a
+/// terminal.
 #[track_caller]
 fn roll_back(recipe: &Path, out: &Path) {
     let source = RequestSource {
@@ -67,11 +68,11 @@ fn roll_back(recipe: &Path, out: &Path) {
 }
 
 #[test]
-fn etcd_is_upgraded_though_its_database_is_full_and_goes_back() {
+fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let (dir, out) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
-    // With an older etcd.
+    // Start with an older etcd.
     let text = first_nodes(&text, 1).replace("source = \"build\"", "source = \"release\"");
     let text = text.replace("version = \"3.6.16\"", &format!("version = \"{OLDER}\""));
     let text = text.replace("[etcd]\n", "[etcd]\nquota = \"16M\"\n");
@@ -85,7 +86,7 @@ fn etcd_is_upgraded_though_its_database_is_full_and_goes_back() {
     assert!(version(&nodes).contains(OLDER));
     nodes.fill();
 
-    // Without consent nothing changes, here neither.
+    // Without `--yes`, nothing changes, including the local recipe and lock.
     let lock = fs_err::read(recipe.with_extension("lock")).unwrap();
     let upgrade = || nodes.imgbuild("upgrade 3.6.16");
     let error = must_fail(inputs.add_to(&mut upgrade()), 9);
@@ -93,7 +94,7 @@ fn etcd_is_upgraded_though_its_database_is_full_and_goes_back() {
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);
     assert_eq!(fs_err::read(recipe.with_extension("lock")).unwrap(), lock);
 
-    // A newer etcd, which recipe and lock name then. This host knows no mirror of Debian.
+    // Upgrade on a host with no Debian mirror configured. The recipe and lock get the new version.
     let snapshot = nodes.visit(|| Snapshot::start(&dir.path().join("archive")));
     let mut command = AptSources::none(&dir.path().join("apt")).wrap(&upgrade());
     command.arg("--keyring").arg(inputs.archive.keyring());
@@ -106,7 +107,7 @@ fn etcd_is_upgraded_though_its_database_is_full_and_goes_back() {
     assert!(out.path().join("before-etcd-3.6.16.db").exists());
     assert_eq!(done(&mut nodes.imgbuild("deploy"))["effect"], "nothing");
 
-    // And back to what it ran before.
+    // Roll back to the previous version.
     nodes.visit(|| roll_back(&recipe, out.path()));
     assert!(version(&nodes).contains(OLDER));
     let again = done(&mut nodes.imgbuild("deploy --rollback"));

@@ -1,4 +1,4 @@
-//! A Pi that moves to Wi-Fi.
+//! Switching a Raspberry Pi from wired networking to Wi-Fi.
 
 use crate::support::fixtures::inputs::{assert_says, packages, write_secret};
 use crate::support::{extract_layer, imgbuild, must, must_fail, repository, run, scratch, variant};
@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// `pi-3node` with a wireless network, locked.
+/// Creates and locks a variant of `pi-3node` that uses Wi-Fi.
 fn on_wifi(dir: &Path) -> PathBuf {
     let recipe = variant(dir, "pi-3node", "wifi", |text| {
         format!(
@@ -20,7 +20,7 @@ fn on_wifi(dir: &Path) -> PathBuf {
 }
 
 #[test]
-fn from_wired_to_wifi_packages_and_files_change_as_listed() {
+fn enabling_wifi_adds_the_expected_packages_and_files() {
     let (dir, out) = (scratch(), scratch());
     let recipe = on_wifi(dir.path());
     let names = |lock: &Path| -> Vec<String> {
@@ -42,7 +42,7 @@ fn from_wired_to_wifi_packages_and_files_change_as_listed() {
     assert!(gone.is_empty(), "{gone:?}");
     assert_eq!(added, WIFI_PACKAGES);
 
-    // No passphrase, no image; a wrong one neither.
+    // The build fails with a missing or invalid passphrase.
     let build = || {
         let mut build = imgbuild();
         build.arg("build").arg(&recipe).arg("--out").arg(out.path());
@@ -56,8 +56,8 @@ fn from_wired_to_wifi_packages_and_files_change_as_listed() {
     assert_says(&said, &["it has 5 characters: expected 8 to 63"]);
     assert!(!said.contains("short"), "{said}");
 
-    // With one: firmware, rules of the air and the program are in the base, the key is in the
-    // node's own layer and nobody else may read it.
+    // With a valid passphrase, the base has the firmware, regulatory database and wpa_supplicant.
+    // The key is in the node layer, readable only by root.
     fs_err::write(&passphrase, "correct horse battery\n").unwrap();
     let shared = std::fs::Permissions::from_mode(0o644);
     fs_err::set_permissions(&passphrase, shared).unwrap();
@@ -82,7 +82,7 @@ fn from_wired_to_wifi_packages_and_files_change_as_listed() {
     ] {
         assert!(base.contains(file), "no {file} in\n{base}");
     }
-    // Firmware's links lead to firmware that is there.
+    // No firmware symlink dangles.
     for link in base.lines().filter(|line| line.contains("/firmware/brcm/")) {
         if let Some((_, target)) = link.split_once(" -> ") {
             let name = target.rsplit('/').next().unwrap();
@@ -97,14 +97,14 @@ fn from_wired_to_wifi_packages_and_files_change_as_listed() {
     let record = fs_err::read_to_string(out.path().join("build.json")).unwrap();
     assert!(!record.contains("correct horse"), "{record}");
 
-    // The generic machine that QEMU has instead of a Pi has no radio, and says so.
+    // QEMU's generic stand-in for a Pi has no radio, which `run` reports.
     let mut run = imgbuild();
     run.arg("run").arg(&recipe).arg("--out").arg(out.path());
     let said = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
     assert_says(&said, &["Wi-Fi, which QEMU does not have"]);
 }
 
-/// What Wi-Fi adds to the packages of `pi-3node`.
+/// The packages that Wi-Fi adds to `pi-3node`.
 const WIFI_PACKAGES: [&str; 8] = [
     "firmware-brcm80211",
     "libdbus-1-3",

@@ -1,4 +1,4 @@
-//! `docs/first-year.md`, whose commands are run on booted clusters.
+//! Runs the commands in `docs/first-year.md` against booted clusters.
 
 use crate::support::program::json_output::message;
 use crate::support::vm::cluster::Cluster;
@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 pub const PAGE: &str = "docs/first-year.md";
-/// The cluster that it is about.
+/// The cluster name used in the guide.
 const NAME: &str = "vm-3node";
 
-/// A cluster that goes through the year.
+/// A cluster on which to run the guide's commands.
 pub struct Year {
     recipe: PathBuf,
     out: PathBuf,
 }
 
-/// The commands of the page, in their order.
+/// Returns the guide's commands in order.
 pub fn commands() -> Vec<String> {
     let text = fs_err::read_to_string(repository().join(PAGE)).unwrap();
     let blocks = text.split("```sh\n").skip(1);
@@ -26,7 +26,7 @@ pub fn commands() -> Vec<String> {
 }
 
 impl Year {
-    /// A cluster of a recipe, built into `out`.
+    /// Refers to the cluster that `recipe` has built into `out`.
     pub fn new(recipe: &Path, out: &Path) -> Self {
         Self {
             recipe: recipe.to_owned(),
@@ -34,7 +34,7 @@ impl Year {
         }
     }
 
-    /// A line of the page as it is typed next to the recipe, for this cluster.
+    /// Turns a line of the guide into a command for this cluster, run in the recipe's directory.
     #[track_caller]
     pub fn command(&self, line: &str) -> Command {
         assert!(
@@ -52,13 +52,13 @@ impl Year {
     }
 }
 
-/// What became of the only node.
+/// Runs a command and returns its JSON report for the only node.
 #[track_caller]
 pub fn done(command: &mut Command) -> Value {
     message(&must(command.arg("--json")))["data"]["nodes"][0].clone()
 }
 
-/// When etcd was started, as it says itself.
+/// Returns etcd's start time from its metrics.
 pub fn etcd_started(cluster: &Cluster, node: &str) -> String {
     let metrics = must(&mut cluster.curl(node, "/metrics"));
     let mut lines = metrics.lines();

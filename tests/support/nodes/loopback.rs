@@ -1,4 +1,4 @@
-//! Members on loopback with the certificates that their images would have.
+//! Runs etcd members on loopback with the certificates that their images would contain.
 
 use crate::support::fixtures::inputs::{recipe_copy, secret};
 use crate::support::program::json_output::message;
@@ -13,10 +13,10 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A database of so many bytes is soon full.
+/// Database quota in bytes, small enough to fill quickly.
 pub const QUOTA: u64 = 16 << 20;
 
-/// A member; it ends with the test.
+/// An etcd member, killed on drop.
 pub struct Member {
     pub name: String,
     pub client: u16,
@@ -47,7 +47,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Three members of `vm-3node`, and ports for one more.
+    /// Starts three members of `vm-3node` and picks ports for a fourth.
     pub fn start() -> Self {
         let dir = scratch();
         let recipe = recipe_copy(dir.path(), "vm-3node");
@@ -78,7 +78,8 @@ impl Cluster {
         cluster
     }
 
-    /// The first node's certificates, which hold for 127.0.0.1: all members are there.
+    /// Writes the first node's certificates. They are valid for 127.0.0.1, so all members can share
+    /// them.
     fn certificates(&self, recipe: &str) {
         let recipe: Recipe = imgbuild_recipe::load(recipe, "vm-3node.toml").unwrap();
         let (secret, sources) = (secret(), RecipeFiles::default());
@@ -96,7 +97,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a member of a cluster that has so many.
+    /// Starts member `at` of a cluster with `count` members.
     pub fn boot(&mut self, at: usize, state: &str, count: usize) {
         let pki = self.dir.path().join("node/etc/kubernetes/pki/etcd");
         let url = |port: u16| format!("https://127.0.0.1:{port}");
@@ -140,7 +141,7 @@ impl Cluster {
         self.members[at].child = Some(child.unwrap());
     }
 
-    /// `imgbuild COMMAND` of the first `count` members.
+    /// Returns an imgbuild command that targets the first `count` members.
     pub fn imgbuild(&self, words: &[&str], count: usize) -> Command {
         let members = self.members[..count].iter();
         let urls = members.map(|member| format!("https://127.0.0.1:{}", member.client));
@@ -154,7 +155,7 @@ impl Cluster {
         command
     }
 
-    /// What `status --json` says, and whether it is content.
+    /// Returns the output of `status --json` and whether it succeeded.
     pub fn status(&self, count: usize) -> (Value, bool) {
         let output = run(&mut self.imgbuild(&["status", "--json"], count));
         let said = String::from_utf8(output.stdout).unwrap();
@@ -164,7 +165,7 @@ impl Cluster {
         (value["data"].clone(), output.status.success())
     }
 
-    /// Asks again until `holds`, for as long as elections may take.
+    /// Polls the status until `holds` returns true, allowing enough time for elections.
     #[track_caller]
     pub fn wait(&self, count: usize, holds: impl Fn(&Value) -> bool) -> (Value, bool) {
         let deadline = Instant::now() + Duration::from_secs(90);
@@ -178,7 +179,7 @@ impl Cluster {
         }
     }
 
-    /// etcd's own client, at the first member that lives.
+    /// Returns an etcdctl command that targets the first running member.
     pub fn ctl(&self, words: &[&str]) -> Command {
         let admin = self.dir.path().join("admin");
         let mut members = self.members.iter();

@@ -1,4 +1,4 @@
-//! Nodes and etcd members that run on this machine, without QEMU, and their clients.
+//! Nodes and etcd members that run directly on the host, without QEMU, and their clients.
 
 pub mod first_year;
 pub mod key_holders;

@@ -1,5 +1,5 @@
-//! The nodes of vm-3node, or of a similar recipe, without machines: they start within seconds, and `imgbuild deploy` and its like change
-//! them over ssh. See `namespaces.sh`.
+//! Runs the nodes of vm-3node or a similar recipe in namespaces instead of VMs. They start within
+//! seconds, and commands such as `imgbuild deploy` manage them over ssh. See `namespaces.sh`.
 
 use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use nix::sched::{CloneFlags, setns};
@@ -8,30 +8,31 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Names and addresses, as the recipe has them.
+/// Node names and addresses from the recipe.
 const NODES: [(&str, &str); 3] = [
     ("etcd-0", "10.40.0.10"),
     ("etcd-1", "10.40.0.11"),
     ("etcd-2", "10.40.0.12"),
 ];
 
-/// Running nodes. They end where this is dropped.
+/// Running nodes, stopped on drop.
 pub struct Machines {
     dir: tempfile::TempDir,
-    /// Holds the namespaces.
+    /// The process that keeps the namespaces alive.
     holder: Child,
     recipe: PathBuf,
     out: PathBuf,
 }
 
 impl Machines {
-    /// Starts the first `count` nodes of a recipe, whose images are in `out`, and waits until they serve.
+    /// Starts the first `count` nodes of a recipe from the images in `out`, and waits until they
+    /// are healthy.
     #[track_caller]
     pub fn start(recipe: &Path, out: &Path, count: usize) -> Self {
         Self::start_nodes(recipe, out, &NODES[..count])
     }
 
-    /// The same for nodes with these names and addresses.
+    /// Like `start`, but for nodes with the given names and addresses.
     #[track_caller]
     pub fn start_nodes(recipe: &Path, out: &Path, nodes: &[(&str, &str)]) -> Self {
         let dir = scratch();
@@ -61,7 +62,7 @@ impl Machines {
         machines
     }
 
-    /// A program on the nodes' network.
+    /// Returns a command that runs `program` in the nodes' network namespace.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let inside = self.inside();
         let mut command = Command::new(&inside[0]);
@@ -74,7 +75,7 @@ impl Machines {
         let mut command = Command::new("nsenter");
         command.args([
             "--target",
-            &self.inmate(),
+            &self.init_pid(),
             "--mount",
             "--pid",
             "--",
@@ -106,20 +107,20 @@ impl Machines {
     /// A running node's root directory, as this machine sees it.
     pub fn root(&self, node: &str) -> PathBuf {
         let dir = self.dir.path().display();
-        format!("/proc/{}/root{dir}/{node}/root", self.inmate()).into()
+        format!("/proc/{}/root{dir}/{node}/root", self.init_pid()).into()
     }
 
-    /// What such a command begins with.
+    /// Returns the command prefix that enters the nodes' network namespace.
     pub fn inside(&self) -> Vec<String> {
-        let words = ["nsenter", "--target", &self.inmate(), "--net", "--"];
+        let words = ["nsenter", "--target", &self.init_pid(), "--net", "--"];
         words.map(str::to_owned).into()
     }
 
-    /// Does something on that network without a program of its own.
+    /// Runs a closure in the nodes' network namespace, without spawning a process.
     pub fn visit<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
-        let network = fs_err::File::open(format!("/proc/{}/ns/net", self.inmate())).unwrap();
+        let network = fs_err::File::open(format!("/proc/{}/ns/net", self.init_pid())).unwrap();
         std::thread::scope(|scope| {
-            // Only this thread, and those that it starts, are there.
+            // Only this thread and the threads it spawns enter the namespace.
             let visitor = scope.spawn(move || {
                 setns(network, CloneFlags::CLONE_NEWNET).unwrap();
                 act()
@@ -128,14 +129,14 @@ impl Machines {
         })
     }
 
-    /// The process whose namespaces these are: the only child of `unshare`.
-    fn inmate(&self) -> String {
+    /// Returns the PID of the process inside the namespaces, which is the only child of `unshare`.
+    fn init_pid(&self) -> String {
         let children = format!("/proc/{0}/task/{0}/children", self.holder.id());
         let children = fs_err::read_to_string(children).unwrap();
         children.trim().to_owned()
     }
 
-    /// `imgbuild COMMAND RECIPE WORDS...` there.
+    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run in the nodes' network namespace.
     pub fn imgbuild(&self, line: &str) -> Command {
         let program = imgbuild();
         let mut command = self.command(program.get_program());
@@ -152,17 +153,17 @@ impl Machines {
         command
     }
 
-    /// Switches a node off.
+    /// Powers a node off.
     pub fn switch_off(&self, name: &str) {
         fs_err::write(self.dir.path().join(name).join("off"), "").unwrap();
     }
 
-    /// Switches it on again.
+    /// Powers a node back on.
     pub fn switch_on(&self, name: &str) {
         fs_err::remove_file(self.dir.path().join(name).join("off")).unwrap();
     }
 
-    /// Waits until `status` finds nothing that is urgent.
+    /// Waits until `status` reports no urgent problems.
     #[track_caller]
     pub fn wait(&self) {
         let deadline = Instant::now() + Duration::from_secs(300);
@@ -177,7 +178,7 @@ impl Machines {
         }
     }
 
-    /// Asks a member by HTTP with the credentials of the bundle in `admin`.
+    /// Returns a curl command that queries a member using the credentials in the `admin` bundle.
     pub fn curl(&self, number: usize, admin: &Path, path: &str) -> Command {
         let mut curl = self.command("curl");
         curl.args(["--silent", "--fail", "--max-time", "20", "--noproxy", "*"]);
@@ -192,7 +193,7 @@ impl Machines {
         curl
     }
 
-    /// Where all members serve.
+    /// Returns the comma-separated client URLs of all members.
     pub fn endpoints(&self) -> String {
         NODES
             .map(|(_, address)| format!("https://{address}:2379"))
@@ -203,7 +204,7 @@ impl Machines {
         self.out.join("admin")
     }
 
-    /// Writes a megabyte to a key of base64. Returns whether etcd accepts it.
+    /// Writes a 1 MB value to a base64-encoded key. Returns whether etcd accepted it.
     pub fn put_large(&self, key: &str) -> bool {
         let file = self.dir.path().join("value");
         let body = format!(r#"{{"key":"{key}","value":"{}"}}"#, "x".repeat(1_000_000));
@@ -213,14 +214,14 @@ impl Machines {
         output.status.success()
     }
 
-    /// Writes until etcd accepts nothing more.
+    /// Writes until etcd's quota is exhausted.
     #[track_caller]
     pub fn fill(&self) {
         let is_full = (1000..1100).any(|at| !self.put_large(&at.to_string()));
         assert!(is_full, "the quota was never reached");
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     #[track_caller]
     pub fn get(&self, key: &str) -> String {
         let said = must(&mut self.imgbuild(&format!("etcdctl get --print-value-only {key}")));
@@ -230,7 +231,7 @@ impl Machines {
 
 impl Drop for Machines {
     fn drop(&mut self) {
-        // All processes and mounts of the namespaces end with their first process.
+        // Killing the first process tears down all processes and mounts in the namespaces.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

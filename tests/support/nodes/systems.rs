@@ -1,7 +1,8 @@
-//! Nodes without machines: each one's real system, from its image, in namespaces of this machine. What
-//! firmware, boot loader and initramfs do at a start is followed as systemd-boot(7) and
-//! `overlays/initramfs/init` describe it, and systemd starts etcd and what judges updates. So many nodes
-//! can update themselves at once, and be off when it matters, for the price of their processes.
+//! Runs each node's real system from its image in namespaces on the host, without a VM. The
+//! firmware, boot loader and initramfs are emulated following systemd-boot(7) and
+//! `overlays/initramfs/init`, as is systemd starting etcd and the update health check. This lets
+//! many nodes update concurrently, and be powered off at critical moments, for only the cost of
+//! their processes.
 
 use crate::support::fixtures::inputs::files_below;
 use crate::support::{extract_boot, must, run, unsquash};
@@ -13,19 +14,19 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-/// The network that they share, with the router's address on it, and all that is mounted.
+/// The nodes' shared namespaces: a network that has the router's address, and all mounts.
 pub struct Site {
     dir: tempfile::TempDir,
     holder: Child,
-    /// Layers that were unpacked, by their names.
+    /// Names of the layers that are already unpacked.
     unpacked: Mutex<BTreeSet<String>>,
     away: AtomicUsize,
-    /// The most that ever were.
+    /// Peak number of nodes that were down at once.
     most: AtomicUsize,
 }
 
 impl Site {
-    /// A network whose router has this address.
+    /// Creates a network with the given router address.
     pub fn new(dir: tempfile::TempDir, router: &str) -> Self {
         let script = r#"
             mkdir -p /run/netns
@@ -70,24 +71,24 @@ impl Site {
         self.dir.path()
     }
 
-    /// The process whose namespaces these are: the only child of `unshare`.
-    fn inmate(&self) -> u32 {
+    /// Returns the PID of the process inside the namespaces, which is the only child of `unshare`.
+    fn init_pid(&self) -> u32 {
         let children = format!("/proc/{0}/task/{0}/children", self.holder.id());
         let children = fs_err::read_to_string(children).unwrap();
         children.split_whitespace().next().unwrap().parse().unwrap()
     }
 
-    /// A command on that network.
+    /// Returns a command that runs `program` in the site's namespaces.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
         let mut command = Command::new("nsenter");
         command
-            .args(["--target", &self.inmate().to_string()])
+            .args(["--target", &self.init_pid().to_string()])
             .args(["--net", "--mount", "--pid", "--"])
             .arg(program);
         command
     }
 
-    /// The same, with all that a prepared command says.
+    /// Like `command`, but with the arguments, directory and environment of `prepared`.
     pub fn inside(&self, prepared: &Command) -> Command {
         let mut command = self.command(prepared.get_program());
         command.args(prepared.get_args());
@@ -103,12 +104,12 @@ impl Site {
         command
     }
 
-    /// How many nodes were away at once since this was asked last.
-    pub fn most_away(&self) -> usize {
+    /// Returns the peak number of nodes that were down at once since the last call.
+    pub fn peak_nodes_down(&self) -> usize {
         self.most.swap(0, Ordering::SeqCst)
     }
 
-    /// What each member said last.
+    /// Returns the last lines of each member's log.
     fn logs(&self) -> String {
         let script = "tail -n 3 \"$1\"/*/etcd.log";
         must(
@@ -132,13 +133,13 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
-        // All processes and mounts of the namespaces end with their first process.
+        // Killing the first process tears down all processes and mounts in the namespaces.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }
 }
 
-/// A node, switched on or off.
+/// A node, which may be powered on or off.
 pub struct Node<'a> {
     site: &'a Site,
     pub name: String,
@@ -146,12 +147,12 @@ pub struct Node<'a> {
     etcd: Option<Child>,
     pub generation: u32,
     pub words: String,
-    /// An older script for updates, with which it was built: releases replace only the agent.
+    /// An older update script that the node was built with. Releases replace only the agent.
     pub older: Option<PathBuf>,
 }
 
-/// Words of the script that would make a test long, and what stands in their place.
-const PATIENCE: [(&str, &str); 4] = [
+/// Timeouts in the update script that would slow down tests, with their replacements.
+const TIMEOUT_OVERRIDES: [(&str, &str); 4] = [
     ("\nTRIAL=900\n", "\nTRIAL=10\n"),
     ("\nRESTARTS=600\n", "\nRESTARTS=2\n"),
     ("\nPAUSE=15\n", "\nPAUSE=1\n"),
@@ -159,14 +160,14 @@ const PATIENCE: [(&str, &str); 4] = [
 ];
 
 impl<'a> Node<'a> {
-    /// A node that has never started, from its image, and its cable.
+    /// Creates a never-booted node from its image and connects it to the network.
     pub fn new(site: &'a Site, name: &str, address: &str, image: &Path) -> Self {
         let dir = site.path().join(name);
         extract_boot(image, &dir.join("card"));
         for empty in ["boot", "root", "var"] {
             fs_err::create_dir_all(dir.join(empty)).unwrap();
         }
-        // A file system of its own, which can be remounted.
+        // Use a separate file system so that it can be remounted.
         let script = r#"
             mount -t tmpfs boot "$1/boot"
             cp -r "$1/card/." "$1/boot"
@@ -200,14 +201,15 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// The boot partition, as this machine sees it.
+    /// Returns the host path of the boot partition.
     fn boot(&self) -> PathBuf {
         let below = self.dir.strip_prefix("/").unwrap();
-        let root = format!("/proc/{}/root", self.site.inmate());
+        let root = format!("/proc/{}/root", self.site.init_pid());
         Path::new(&root).join(below).join("boot")
     }
 
-    /// Chooses what starts as systemd-boot does, and counts the try. Returns whether it is on trial.
+    /// Selects a boot entry like systemd-boot does and counts the attempt. Returns whether the
+    /// entry is on trial.
     fn choose(&mut self) -> bool {
         let entries = self.boot().join("loader/entries");
         let names = fs_err::read_dir(&entries).unwrap();
@@ -236,7 +238,7 @@ impl<'a> Node<'a> {
         on_trial
     }
 
-    /// The layers of the generation that was chosen, lowest first.
+    /// Returns the layers of the selected generation, lowest first.
     fn layers(&self) -> Vec<PathBuf> {
         let boot = self.boot();
         if self.generation == 0 {
@@ -253,9 +255,10 @@ impl<'a> Node<'a> {
             .collect()
     }
 
-    /// Switches it on. A kernel that is told `broken` stops, which restarts the machine.
+    /// Powers the node on. A kernel with the argument `broken` fails to boot, which reboots the
+    /// machine.
     pub fn start(&mut self) {
-        // The firmware writes where the system has left it read only.
+        // The firmware can write to the partition even if the system left it read-only.
         let mut writable = self.site.command("mount");
         must(
             writable
@@ -302,19 +305,19 @@ impl<'a> Node<'a> {
         self.start_etcd();
     }
 
-    /// Has its script wait for seconds where it waits for minutes.
+    /// Shortens the update script's timeouts from minutes to seconds.
     fn shorten(&self) {
         let script = self.root().join("usr/local/lib/imgbuild/update");
         let from = self.older.as_ref().unwrap_or(&script);
         let mut text = fs_err::read_to_string(from).unwrap();
-        for (long, short) in PATIENCE {
+        for (long, short) in TIMEOUT_OVERRIDES {
             assert!(text.contains(long), "{long:?}");
             text = text.replace(long, short);
         }
         fs_err::write(script, text).unwrap();
     }
 
-    /// Its root directory, as this machine sees it.
+    /// Returns the host path of the node's root directory.
     fn root(&self) -> PathBuf {
         self.boot().with_file_name("root")
     }
@@ -329,7 +332,7 @@ impl<'a> Node<'a> {
         self.etcd = Some(etcd.stderr(log.into_parts().0).spawn().unwrap());
     }
 
-    /// What a unit of the node's own starts.
+    /// Returns the `ExecStart` command of one of the node's units.
     pub fn program_of(&self, unit: &str) -> String {
         let unit = self.root().join("etc/systemd/system").join(unit);
         let unit = fs_err::read_to_string(unit).unwrap().replace("\\\n", " ");
@@ -351,19 +354,19 @@ impl<'a> Node<'a> {
         run(self.chroot().args(words))
     }
 
-    /// What its agent answers to words that come over ssh, or why it refuses.
+    /// Invokes the agent as if over ssh. Returns its output, or its error message.
     pub fn agent(&self, words: &str, input: &[u8]) -> Result<String, String> {
         self.agent_by(&["/usr/lib/imgbuild/agent"], words, input)
     }
 
-    /// The same of another agent.
+    /// Like `agent`, but runs `program` as the agent.
     pub fn agent_by(&self, program: &[&str], words: &str, input: &[u8]) -> Result<String, String> {
         let mut agent = self.chroot();
         agent.env("SSH_ORIGINAL_COMMAND", words);
         agent.args(program).stdin(Stdio::piped());
         agent.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut agent = agent.spawn().unwrap();
-        // It may refuse without reading.
+        // The agent may exit without reading its input.
         let _ = agent.stdin.take().unwrap().write_all(input);
         let output = agent.wait_with_output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -373,16 +376,16 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// The files of its boot partition.
+    /// Returns the files on the boot partition.
     pub fn stored(&self) -> BTreeSet<PathBuf> {
         files_below(&self.boot()).into_iter().collect()
     }
 
-    /// Leaves so many bytes free on its boot partition, or as many as there are.
-    pub fn set_room(&self, free: Option<u64>) {
+    /// Limits the boot partition to `free` bytes of free space, or removes the limit for `None`.
+    pub fn set_free_space(&self, free: Option<u64>) {
         let files = files_below(&self.boot());
         let sizes = files.iter().map(|file| fs_err::metadata(file).unwrap());
-        // Memory is given out by pages.
+        // tmpfs allocates whole pages.
         let used: u64 = sizes.map(|file| file.len().next_multiple_of(4096)).sum();
         let size = free.map_or(0, |free| used + free);
         let mut mount = self.site.command("mount");
@@ -390,7 +393,7 @@ impl<'a> Node<'a> {
         must(mount.arg(self.dir.join("boot")));
     }
 
-    /// What its script says.
+    /// Runs the update script and returns its output.
     pub fn update(&self, words: &[&str]) -> String {
         let output = self.run(&[&["/usr/local/lib/imgbuild/update"], words].concat());
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -399,7 +402,7 @@ impl<'a> Node<'a> {
         said
     }
 
-    /// Waits until its member serves.
+    /// Waits until the node's member serves requests.
     #[track_caller]
     pub fn wait(&self) {
         let deadline = Instant::now() + Duration::from_secs(60);
@@ -413,8 +416,8 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// Waits until its member says that it serves. etcdctl may notice that seconds later, when another
-    /// node has seen it and gone.
+    /// Waits until the member logs that it is ready. etcdctl may only notice seconds later, by
+    /// which time another node may have seen it and gone down.
     fn await_member(&self) {
         let log = self.dir.join("etcd.log");
         let deadline = Instant::now() + Duration::from_secs(60);
@@ -444,12 +447,12 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// Whether it has asked to be restarted.
+    /// Whether the node has requested a reboot.
     pub fn restarts(&self) -> bool {
         self.root().join("run/reboot").exists()
     }
 
-    /// Switches it off, and on again after `later`; what is to be judged after a start is.
+    /// Powers the node off, calls `later`, powers it on again, and runs the post-boot health check.
     pub fn restart(&mut self, later: impl FnOnce()) {
         let away = self.site.away.fetch_add(1, Ordering::SeqCst) + 1;
         self.site.most.fetch_max(away, Ordering::SeqCst);
@@ -460,7 +463,7 @@ impl<'a> Node<'a> {
         self.site.away.fetch_sub(1, Ordering::SeqCst);
         self.wait();
         self.update(&["judge"]);
-        // Nobody would have called it well.
+        // The health check must have confirmed the generation.
         assert!(!self.root().join("run/imgbuild/trial").exists());
     }
 }

@@ -1,4 +1,4 @@
-//! Somebody who writes to a cluster all the time, and remembers what was acknowledged.
+//! A client that writes to a cluster continuously and records which writes were acknowledged.
 
 use crate::support::must;
 use crate::support::nodes::namespaces::Machines;
@@ -9,14 +9,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How long the cluster may take no write: a leader's last moment, an election, and a request that was
-/// under way to a member that restarts.
+/// Longest acceptable gap between writes. It allows for a leader shutting down, an election, and a
+/// request in flight to a restarting member.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
-/// How long it rests after each write.
+/// Delay after each write.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Writes until it is told to end.
+/// A background client that writes until it is stopped.
 pub struct Writer {
     stop: Arc<AtomicBool>,
     thread: JoinHandle<Written>,
@@ -31,7 +31,7 @@ pub struct Written {
 }
 
 impl Writer {
-    /// Puts `PREFIX0`, `PREFIX1` and so on, one after the other, through whichever of the nodes takes it.
+    /// Starts writing `PREFIX0`, `PREFIX1` and so on, each through the first node that accepts it.
     pub fn start(nodes: &Machines, numbers: &[usize], prefix: &'static str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
@@ -50,7 +50,7 @@ impl Writer {
             while !stopped.load(Ordering::Relaxed) {
                 let key = base64(&format!("{prefix}{}", written.keys));
                 let body = format!(r#"{{"key":"{key}","value":"{key}"}}"#);
-                // A curl call takes its data from a file, so that it can be made again.
+                // Pass the data in a file so that the curl call can be repeated.
                 let file = tempfile::NamedTempFile::new().unwrap();
                 fs_err::write(file.path(), body).unwrap();
                 let taken = puts.iter_mut().any(|put| {
@@ -60,7 +60,7 @@ impl Writer {
                     once.arg(format!("@{}", file.path().display()));
                     once.output().unwrap().status.success()
                 });
-                // The nodes have other work, too.
+                // Leave the nodes time for other work.
                 std::thread::sleep(PAUSE);
                 if taken {
                     written.keys += 1;
@@ -81,7 +81,7 @@ impl Writer {
 }
 
 impl Written {
-    /// Every acknowledged key is there, and the cluster never took long over one.
+    /// Asserts that every acknowledged key exists and that writes never stalled for long.
     #[track_caller]
     pub fn assert_kept(&self, nodes: &Machines) {
         eprintln!("{self:?}");

@@ -1,10 +1,10 @@
-//! What `--json` prints, held against the committed schema.
+//! Validates `--json` output against the committed schema.
 
 use crate::support::repository;
 use jsonschema::Validator;
 use serde_json::Value;
 
-/// `docs/output.schema.json`, which besides lets no field pass that it does not name.
+/// Returns a validator for `docs/output.schema.json` that also rejects unknown fields.
 pub fn output_schema() -> Validator {
     let text = fs_err::read_to_string(repository().join("docs/output.schema.json")).unwrap();
     let mut schema: Value = serde_json::from_str(&text).unwrap();
@@ -25,7 +25,7 @@ fn close(schema: &mut Value) {
     variants.into_iter().flatten().for_each(close);
 }
 
-/// One line that `--json` printed, which is as the schema says.
+/// Parses a line of `--json` output and asserts that it matches the schema.
 #[track_caller]
 pub fn message(line: &str) -> Value {
     let value: Value = serde_json::from_str(line).unwrap();

@@ -1,4 +1,4 @@
-//! Control of the running program, and checks of its output.
+//! Helpers for controlling a running imgbuild and checking its output.
 
 pub mod json_output;
 pub mod paused;

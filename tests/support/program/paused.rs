@@ -1,4 +1,4 @@
-//! Commands that are halted in the midst of their work, and then go on or end by a signal.
+//! Pauses a command partway through its work, so that it can be resumed or ended with a signal.
 
 use crate::support::{must, run};
 use serde_json::Value;
@@ -6,14 +6,14 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Child, ChildStderr, Command, Stdio};
 use std::time::Duration;
 
-/// A command that stands still.
+/// A paused command.
 pub struct Halted {
     child: Child,
     events: BufReader<ChildStderr>,
 }
 
 impl Halted {
-    /// Halts a command so many milliseconds after its events say that it has begun with something.
+    /// Spawns a command and pauses it `after` milliseconds after its start event for `begins`.
     #[track_caller]
     pub fn when(command: &mut Command, begins: &str, after: u64) -> Self {
         let command = command.arg("--json").stdin(Stdio::null());
@@ -42,7 +42,7 @@ impl Halted {
         must(Command::new("sh").args(["-c", &format!("kill -{name} {}", self.child.id())]));
     }
 
-    /// Ends it by a signal, and returns what it had to say.
+    /// Ends the command with a signal and returns its remaining stderr.
     pub fn end(mut self, signal: &str) -> String {
         self.signal(signal);
         run(Command::new("sh").args(["-c", &format!("kill -CONT {}", self.child.id())]));

@@ -1,4 +1,4 @@
-//! An apt repository of another maker than Debian, signed with a key of its own.
+//! A third-party apt repository with its own signing key.
 
 use crate::support::fixtures::inputs::sha256;
 use crate::support::servers::debian_archive::{date, key, now};
@@ -11,13 +11,13 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::path::{Path, PathBuf};
 
-/// A package of its maker's: its control fields besides the usual ones, its scripts and files.
+/// The definition of a vendor package: extra control fields, scripts and files.
 pub struct Made<'a> {
     pub name: &'a str,
     pub version: &'a str,
-    /// Further lines of its control file.
+    /// Additional lines for the control file.
     pub fields: &'a str,
-    /// Files by their paths, `DEBIAN/postinst` and its like among them.
+    /// Paths and contents of the files, including scripts such as `DEBIAN/postinst`.
     pub files: &'a [(&'a str, &'a str)],
 }
 
@@ -27,7 +27,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// An empty one; keys differ by their seeds.
+    /// Creates an empty repository with a key derived from `seed`.
     pub fn new(dir: &Path, seed: u64) -> Self {
         fs_err::create_dir_all(dir).unwrap();
         Self {
@@ -36,7 +36,7 @@ impl Repository {
         }
     }
 
-    /// Saves its key, in the form that the file's name says.
+    /// Saves the public key, in binary form for a `.gpg` file and armored otherwise.
     pub fn save_key(&self, to: &Path) {
         let key = self.key.to_public_key();
         let bytes = match to.extension().is_some_and(|it| it == "gpg") {
@@ -50,7 +50,7 @@ impl Repository {
         self.dir.join(path)
     }
 
-    /// Makes a package, for all architectures, at a path below the repository.
+    /// Builds an `Architecture: all` package at `path` in the repository.
     pub fn make(&self, path: &str, made: &Made<'_>) {
         let dir = scratch();
         let root = dir.path().join("root");
@@ -77,7 +77,7 @@ impl Repository {
         tool("dpkg-deb", &[&words[..], &files].concat());
     }
 
-    /// The list of these packages: what dpkg reads from each, and where it is.
+    /// Returns a package index with each package's control fields and location.
     pub fn index(&self, packages: &[&str], before: &str) -> String {
         let stanza = |path: &&str| {
             let file = self.file(path);
@@ -92,7 +92,8 @@ impl Repository {
         packages.iter().map(stanza).collect()
     }
 
-    /// Lists packages in the component `main` of a suite, and signs that: valid until `until`.
+    /// Publishes packages in a suite's `main` component, with a signed release file that is valid
+    /// until `until`.
     pub fn publish(&self, suite: &str, packages: &[&str], until: u64) {
         let dir = self.file(&format!("dists/{suite}"));
         let list = dir.join("main/binary-amd64/Packages");
@@ -108,8 +109,8 @@ impl Repository {
         self.sign(&dir, &release(&dir, &fields, &files, until));
     }
 
-    /// Publishes one index as it is given, at a path below `dists/stable`. It is compressed as the path's ending
-    /// says, and `fields` are all that the release has besides the checksum.
+    /// Publishes an index verbatim at `path` under `dists/stable`, compressed according to its
+    /// extension. The release file contains only `fields` and the checksum.
     pub fn publish_index(&self, path: &str, index: &[u8], fields: &str) {
         let dir = self.file("dists/stable");
         let file = dir.join(path);
@@ -139,8 +140,7 @@ impl Repository {
         fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
     }
 
-    /// Lists packages next to each other, as `dpkg-scanpackages .` does, with the signature in a file of its
-    /// own.
+    /// Publishes a flat repository, as `dpkg-scanpackages .` does, with a detached signature.
     pub fn publish_flat(&self, packages: &[&str], until: u64) {
         fs_err::write(self.file("Packages"), self.index(packages, "./")).unwrap();
         let release = release(&self.dir, "", &["Packages"], until);

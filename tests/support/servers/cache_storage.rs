@@ -1,4 +1,4 @@
-//! Servers on which a cache may be kept.
+//! Servers that can host a build cache.
 
 use crate::support::tools::conda;
 use std::net::TcpListener;
@@ -6,11 +6,11 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A program that serves until the test is over.
+/// A server process that runs until the test ends.
 pub struct Service(Child);
 
 impl Service {
-    /// Ends the program when it is dropped.
+    /// Wraps a process so that it is killed on drop.
     pub fn new(program: Child) -> Self {
         Self(program)
     }
@@ -23,7 +23,7 @@ impl Drop for Service {
     }
 }
 
-/// Debian's nginx, which lets files be written below `dir`.
+/// Starts Debian's nginx, accepting uploads under `dir`.
 pub fn nginx(dir: &Path) -> (Service, String) {
     let port = free_port();
     let data = dir.join("data");
@@ -48,13 +48,13 @@ pub fn nginx(dir: &Path) -> (Service, String) {
     (service, format!("http://127.0.0.1:{port}/cache"))
 }
 
-/// A port of this machine that nobody listens on.
+/// Returns an unused local port.
 pub fn free_port() -> u16 {
     let port = TcpListener::bind("127.0.0.1:0").unwrap();
     port.local_addr().unwrap().port()
 }
 
-/// Waits until somebody listens on it.
+/// Waits until `port` accepts connections.
 pub fn wait_for(port: u16) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
@@ -63,22 +63,22 @@ pub fn wait_for(port: u16) {
     }
 }
 
-/// The package with rclone: Debian's serves no object storage.
+/// The conda package for rclone. Debian's version cannot serve object storage.
 pub const RCLONE: &str = "rclone=1.73.3";
 
-/// The key that opens the bucket, and its secret.
+/// The bucket's access key ID and secret key.
 pub const KEY: [&str; 2] = [
     "AKIAIOSFODNN7EXAMPLE",
     "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 ];
 
-/// rclone's object storage, with a bucket below `dir`: it takes only what is signed for its key. The
-/// address of its endpoint.
+/// Starts rclone's S3 server with a bucket under `dir`, accepting only requests signed with its
+/// key. Returns the server and its endpoint.
 pub fn object_storage(dir: &Path) -> (Service, String) {
     serve_bucket(dir, &["--auth-key", &KEY.join(",")])
 }
 
-/// The same for everybody.
+/// Like `object_storage`, but without authentication.
 pub fn open_storage(dir: &Path) -> (Service, String) {
     serve_bucket(dir, &[])
 }

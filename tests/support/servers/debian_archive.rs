@@ -1,5 +1,5 @@
-//! A Debian archive of the tests' own, signed with a key made on the spot: `imgbuild lock`
-//! works on it without the network, and it can be spoilt in every way.
+//! A local Debian archive signed with a generated key. It lets `imgbuild lock` run without a
+//! network, and tests can corrupt it in any way.
 
 use crate::support::fixtures::inputs::{Package, files_below, object, packages, sha256};
 use crate::support::{scratch, shared_store, tool};
@@ -13,14 +13,14 @@ use rand::rngs::StdRng;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// An archive with the packages of a lock, of which base-files depends on all others.
+/// An archive with the packages of a lock, in which base-files depends on all the others.
 pub struct Archive {
     dir: PathBuf,
     key: SignedSecretKey,
     arch: String,
 }
 
-/// A signing key, different for each seed.
+/// Generates a signing key from `seed`.
 pub fn key(seed: u64) -> SignedSecretKey {
     let subkey = SubkeyParamsBuilder::default()
         .key_type(KeyType::Ed25519Legacy)
@@ -40,7 +40,7 @@ pub fn key(seed: u64) -> SignedSecretKey {
         .unwrap()
 }
 
-/// Seconds since 1970, now.
+/// Returns the current Unix time in seconds.
 pub fn now() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -57,7 +57,7 @@ pub fn date(seconds: u64) -> String {
 }
 
 impl Archive {
-    /// Makes it below `dir`: `debian` and `debian-security`.
+    /// Creates the archive in `debian` and `debian-security` under `dir`.
     pub fn of_lock(dir: &Path, lock: &Path, arch: &str) -> Self {
         let archive = Self {
             dir: dir.to_owned(),
@@ -79,12 +79,12 @@ impl Archive {
         archive
     }
 
-    /// What `--mirror` takes.
+    /// Returns the value for `--mirror`.
     pub fn mirror(&self) -> String {
         self.dir.join("debian").display().to_string()
     }
 
-    /// What `--keyring` takes.
+    /// Writes the keyring and returns its path, for `--keyring`.
     pub fn keyring(&self) -> PathBuf {
         let path = self.dir.join("archive.asc");
         let armored = self
@@ -95,7 +95,7 @@ impl Archive {
         path
     }
 
-    /// Signs with another key than the keyring has.
+    /// Signs the archive with a key that is not in the keyring.
     pub fn sign_as_stranger(&self) {
         let stranger = Self {
             dir: self.dir.clone(),
@@ -105,7 +105,7 @@ impl Archive {
         stranger.sign(now() - 3600, now() + 86_400);
     }
 
-    /// The folder of a suite.
+    /// Returns the directory of a suite.
     pub fn suite(&self, suite: &str) -> PathBuf {
         let archive = match suite.ends_with("-security") {
             true => "debian-security",
@@ -114,7 +114,7 @@ impl Archive {
         self.dir.join(archive).join("dists").join(suite)
     }
 
-    /// A file of the main archive.
+    /// Returns the path of a file in the main archive.
     pub fn file(&self, path: &str) -> PathBuf {
         self.dir.join("debian").join(path)
     }
@@ -132,13 +132,13 @@ impl Archive {
         tool("xz", &["-0", "--force", path]);
     }
 
-    /// Has a newer version of a package of the shared store in a suite; [`Self::sign`] makes it
-    /// known. The version.
+    /// Adds a newer version of a package from the shared store to a suite, and returns that
+    /// version. Call [`Self::sign`] to publish it.
     pub fn put_newer(&self, package: &Package, suite: &str) -> String {
         self.put_changed(package, suite, |_| {})
     }
 
-    /// Has a package of one file that is in no lock; [`Self::sign`] makes it known.
+    /// Adds a single-file package that is not in any lock. Call [`Self::sign`] to publish it.
     pub fn put_new(&self, name: &str) {
         let dir = scratch();
         let root = dir.path().join("root");
@@ -177,7 +177,8 @@ impl Archive {
         self.write_index(&package.suite, "main", &(text + &stanza(package, &[])));
     }
 
-    /// The same with what `change` does to the package's directory, in which `DEBIAN` has its scripts.
+    /// Like `put_newer`, but first applies `change` to the unpacked package, whose scripts are in
+    /// `DEBIAN`.
     pub fn put_changed(
         &self,
         package: &Package,
@@ -215,7 +216,7 @@ impl Archive {
         version
     }
 
-    /// Signs every suite: made at `made`, valid until `until` (seconds since 1970).
+    /// Signs every suite, dated `made` and valid until `until` (both in Unix seconds).
     pub fn sign(&self, made: u64, until: u64) {
         for suite in ["trixie", "trixie-updates", "trixie-security"] {
             let dir = self.suite(suite);

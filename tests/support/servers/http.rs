@@ -1,4 +1,4 @@
-//! A web server on this machine that serves a directory, and can be told to misbehave.
+//! A local web server that serves a directory and can be configured to misbehave.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -6,27 +6,27 @@ use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// How a request is answered.
+/// A way to misbehave when answering a request.
 #[derive(Clone, Debug)]
 pub enum Manner {
-    /// There is no such file.
+    /// Respond with 404.
     Missing,
-    /// After this many bytes the connection ends.
+    /// Close the connection after this many bytes.
     Cut(usize),
-    /// After this many bytes nothing more comes.
+    /// Stall after this many bytes.
     Stall(usize),
-    /// Other bytes than the file's.
+    /// Send these bytes instead of the file.
     Other(Vec<u8>),
-    /// The whole file, whichever part was asked for.
+    /// Send the whole file, ignoring any requested range.
     Whole,
     Redirect(String),
-    /// What comes has no end.
+    /// Send an endless body.
     Endless,
-    /// A byte comes every second.
+    /// Send one byte per second.
     Trickle,
 }
 
-/// The answer of a [`Server::routed`] to a path.
+/// The response of a [`Server::routed`] server for a path.
 pub enum Route {
     /// The file, or 404 if it does not exist.
     File(PathBuf),
@@ -71,14 +71,14 @@ struct Manners {
     asked: Vec<String>,
 }
 
-/// The server; it ends with the test program.
+/// A web server that runs until the test binary exits.
 pub struct Server {
     address: String,
     manners: Arc<Mutex<Manners>>,
 }
 
 impl Server {
-    /// Serves what is below `dir`.
+    /// Serves the files under `dir`.
     pub fn start(dir: &Path) -> Self {
         let dir = dir.to_owned();
         Self::routed(move |path| Route::File(dir.join(decode(path))))
@@ -99,7 +99,8 @@ impl Server {
         })
     }
 
-    /// Answers as `router` decides. It gets each path as it was sent, without the leading slash.
+    /// Starts a server that responds using `router`, which gets each raw path without its leading
+    /// slash.
     pub fn routed(router: impl Fn(&str) -> Route + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
@@ -108,7 +109,7 @@ impl Server {
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (router, told) = (Arc::clone(&router), Arc::clone(&told));
-                // A client that goes away is what the tests want to see.
+                // Ignore errors, since the tests expect clients to disconnect.
                 std::thread::spawn(move || drop(answer(stream, &*router, &told)));
             }
         });
@@ -119,7 +120,7 @@ impl Server {
         format!("{}/{path}", self.address)
     }
 
-    /// The next requests for a path are answered so, one after the other.
+    /// Queues one misbehaviour for each of the next requests to `path`.
     pub fn once(&self, path: &str, manners: impl IntoIterator<Item = Manner>) {
         let mut told = self.manners.lock().unwrap();
         told.once
@@ -128,7 +129,7 @@ impl Server {
             .extend(manners);
     }
 
-    /// All requests for a path are answered so.
+    /// Sets the misbehaviour for all requests to `path`.
     pub fn always(&self, path: &str, manner: Manner) {
         self.manners
             .lock()
@@ -137,19 +138,19 @@ impl Server {
             .insert(path.to_owned(), manner);
     }
 
-    /// Everything is served as it is again.
+    /// Clears all configured misbehaviour.
     pub fn behave(&self) {
         let mut told = self.manners.lock().unwrap();
         told.once.clear();
         told.always.clear();
     }
 
-    /// Every path that was asked for, in order.
+    /// Returns all requested paths in order.
     pub fn asked(&self) -> Vec<String> {
         self.manners.lock().unwrap().asked.clone()
     }
 
-    /// How often a path was asked for.
+    /// Returns the number of requests for `path`.
     pub fn times(&self, path: &str) -> usize {
         let told = self.manners.lock().unwrap();
         told.asked.iter().filter(|asked| *asked == path).count()
@@ -199,7 +200,7 @@ fn answer(
                 "HTTP/1.1 200 OK\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
             )?;
             let slow = matches!(manner, Some(Manner::Trickle));
-            // Until the client gives up.
+            // Keep sending until the client disconnects.
             loop {
                 match slow {
                     false => stream.write_all(&[b'x'; 1 << 16])?,
@@ -260,7 +261,7 @@ fn answer(
         Some(Manner::Cut(most)) => stream.write_all(&body[..most.min(len)]),
         Some(Manner::Stall(most)) => {
             stream.write_all(&body[..most.min(len)])?;
-            // Until the client gives up.
+            // Block until the client disconnects.
             reader.read_to_end(&mut Vec::new()).map(drop)
         }
         _ => stream.write_all(body),

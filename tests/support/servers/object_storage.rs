@@ -1,4 +1,4 @@
-//! The object storages of three large providers, as programs imitate them for those who test against them.
+//! Emulators for the object storage of three major cloud providers.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::shared_cache::Team;
@@ -8,18 +8,18 @@ use crate::support::{must, scratch};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A storage with one bucket.
+/// An object storage emulator with one bucket.
 pub struct Cloud {
-    /// The address of a cache in it.
+    /// The URL of a cache in the bucket.
     pub cache: &'static str,
-    /// The variables that lead there, and open it.
+    /// Environment variables with the endpoint and credentials.
     pub variables: Vec<(&'static str, String)>,
     _service: Service,
     _dir: tempfile::TempDir,
 }
 
 impl Cloud {
-    /// Amazon S3, by moto.
+    /// Starts moto to emulate Amazon S3.
     pub fn amazon() -> Self {
         let dir = scratch();
         let port = free_port();
@@ -41,8 +41,9 @@ impl Cloud {
         }
     }
 
-    /// Google Cloud Storage, by rclone: its XML API is that of S3 (Google's "Migrate from Amazon S3"). Its own
-    /// emulators have no lists there, or no entity tags.
+    /// Starts rclone to emulate Google Cloud Storage, whose XML API is S3-compatible (see Google's
+    /// "Migrate from Amazon S3"). The dedicated emulators lack either listings or ETags in that
+    /// API.
     pub fn google() -> Self {
         let dir = scratch();
         let (service, endpoint) = open_storage(dir.path());
@@ -61,9 +62,9 @@ impl Cloud {
         }
     }
 
-    /// Azure Blob Storage, by Azurite, which checks signatures.
+    /// Starts Azurite to emulate Azure Blob Storage. It verifies signatures.
     pub fn azure() -> Self {
-        // The account that every Azurite has.
+        // Azurite's built-in account.
         const ACCOUNT: &str = "devstoreaccount1";
         const ACCOUNT_KEY: &str = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/\
                                    K1SZFPTOtr/KBHBeksoGMGw==";
@@ -96,7 +97,8 @@ impl Cloud {
     }
 }
 
-/// One machine publishes, another finds etcd's programs only there, and a third looks after the cache.
+/// Tests a cloud cache: one machine publishes, a second can only get the etcd binaries from the
+/// cache, and a third runs maintenance.
 #[track_caller]
 pub fn shares(cloud: &Cloud) {
     let team = Team::new();
@@ -120,7 +122,8 @@ pub fn shares(cloud: &Cloud) {
     let key = team.keys[0].with_extension("pub");
     let verified = upkeep("verify", &["--cache-key", key.to_str().unwrap()]);
     assert_says(&verified, &["all intact"]);
-    // Objects that are a few seconds old may belong to a result that somebody is about to publish.
+    // Objects only a few seconds old are kept, since they may belong to a result that is about to
+    // be published.
     upkeep("gc", &["--older-than", "0"]);
     assert_says(&upkeep("du", &[]), &["0 results and 4 objects"]);
 }
@@ -132,7 +135,8 @@ fn start(server: &mut Command, port: u16, dir: &Path) -> Service {
     service
 }
 
-/// The directory with the modules of packages, `NAME@VERSION`; installed once for all runs.
+/// Installs npm packages (`NAME@VERSION`) once for all runs, and returns the `node_modules`
+/// directory.
 fn npm(packages: &[&str]) -> PathBuf {
     let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join("npm");
     let modules = to.join("node_modules");

@@ -16,7 +16,7 @@ pub struct Snapshot {
 
 struct State {
     dir: PathBuf,
-    /// The time of the only import, as in `20260401T083000Z`.
+    /// The time of the only import, in the form `20260401T083000Z`.
     imported: String,
     /// Files by their SHA-1.
     files: BTreeMap<String, PathBuf>,
@@ -64,7 +64,7 @@ impl Snapshot {
         self.state.lock().unwrap().imported = time.to_owned();
     }
 
-    /// After every `requests` requests, refuses all for `seconds`.
+    /// Rejects all requests for `seconds` after every `requests` requests.
     pub fn limit(&self, requests: usize, seconds: u64) {
         self.state.lock().unwrap().limit = Some(RateLimit {
             requests,
@@ -78,7 +78,7 @@ impl Snapshot {
         self.server.asked()
     }
 
-    /// The number of requests that were answered with 429.
+    /// Returns the number of requests that were answered with 429.
     pub fn refused(&self) -> usize {
         self.state.lock().unwrap().refused
     }
@@ -86,8 +86,9 @@ impl Snapshot {
 
 impl State {
     fn route(&mut self, path: &str) -> Route {
-        // Varnish answers 429 with Retry-After in front of the real one: see apt's commit 7b9dea5a7, "http: use
-        // Retry-After HTTP header to optimize retries". The real limits are not published.
+        // The real archive is behind Varnish, which answers 429 with Retry-After: see apt's commit
+        // 7b9dea5a7, "http: use Retry-After HTTP header to optimize retries". The real limits are
+        // not published.
         if let Some(seconds) = self.limit.as_mut().and_then(RateLimit::refuses) {
             self.refused += 1;
             return Route::page(429, &[("Retry-After", &seconds.to_string())]);
@@ -100,9 +101,9 @@ impl State {
         found.unwrap_or_else(|| Route::page(404, &[]))
     }
 
-    /// Any time selects the latest import before it, and is 404 if there is none (`dir` in the archive
-    /// controller of Debian's snapshot service). A file is a 302 to its SHA-1, without a host (see the trace in
-    /// debuerreotype's pull request 176).
+    /// Resolves a timestamp to the latest import before it, or 404 if there is none (`dir` in the
+    /// archive controller of Debian's snapshot service). A file request gets a 302 to its SHA-1,
+    /// without a host (see the trace in debuerreotype's pull request 176).
     fn redirect(&mut self, archive: &str, time: &str, path: &str) -> Option<Route> {
         let file = self.dir.join(archive).join(path);
         if time.len() != self.imported.len() || time <= self.imported.as_str() || !file.is_file() {

@@ -1,4 +1,4 @@
-//! GitHub Actions, as act runs a workflow on this machine: with its own checkout, and without containers.
+//! Runs GitHub Actions workflows locally with act, using its built-in checkout and no containers.
 
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::tools::conda;
@@ -6,10 +6,11 @@ use crate::support::{must, scratch};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The runner's label in the workflows that the documents show.
+/// The runner label used in the documented workflows.
 const RUNNER: &str = "ubuntu-24.04";
 
-/// What GitHub's own actions do with files. They are on GitHub only, and speak to its services.
+/// Stand-ins for the file operations of GitHub's own actions. The real ones are only available on
+/// GitHub and depend on its services.
 const ACTIONS: [(&str, &str); 3] = [
     (
         "actions/upload-artifact@v6",
@@ -22,18 +23,18 @@ const ACTIONS: [(&str, &str); 3] = [
          mkdir -p '${{ inputs.path }}'
          for one in \"$SHARED\"/${{ inputs.pattern }}; do cp -r \"$one/.\" '${{ inputs.path }}'; done",
     ),
-    // There is nothing in the cache yet.
+    // The cache is always empty.
     ("actions/cache@v5", "test -n '${{ inputs.key }}'"),
 ];
 
-/// A repository on GitHub, with its secrets and variables.
+/// A simulated GitHub repository, with its secrets and variables.
 pub struct Repository<'a> {
     dir: tempfile::TempDir,
     small: &'a Small,
 }
 
 impl<'a> Repository<'a> {
-    /// One with these files, by their paths.
+    /// Creates a repository from pairs of destination and source paths.
     pub fn new(small: &'a Small, files: &[(&str, &Path)]) -> Self {
         let dir = scratch();
         let this = Self { dir, small };
@@ -58,12 +59,13 @@ impl<'a> Repository<'a> {
         this
     }
 
-    /// Where the artifacts of all jobs are, each in a directory of its name.
+    /// Returns the directory with all jobs' artifacts, one subdirectory per artifact.
     pub fn artifacts(&self) -> PathBuf {
         self.path("shared")
     }
 
-    /// A push: all jobs of all workflows run, by this program, with more of act's options.
+    /// Returns an act command that simulates a push, running all workflows with the imgbuild under
+    /// test. `options` are passed to act.
     pub fn push(&self, options: &[&str]) -> Command {
         let mut act = Command::new(conda::program("act=0.2.87", "act"));
         act.current_dir(self.path("repository")).arg("push");
@@ -94,7 +96,7 @@ impl<'a> Repository<'a> {
         self.dir.path().join(name)
     }
 
-    /// An action that runs a script.
+    /// Creates a composite action that runs a script.
     fn action(&self, name: &str, script: &str) -> PathBuf {
         let inputs = [
             "name",
@@ -118,7 +120,7 @@ impl<'a> Repository<'a> {
     }
 }
 
-/// What is wrong with a workflow, as actionlint says it.
+/// Asserts that a workflow passes actionlint.
 #[track_caller]
 pub fn lint(workflow: &Path) {
     let mut lint = Command::new(conda::program("actionlint=1.7.12", "actionlint"));

@@ -1,4 +1,4 @@
-//! A browser that a test steers: Chromium, by the WebDriver protocol (W3C WebDriver).
+//! Drives Chromium through the W3C WebDriver protocol.
 
 use crate::support::{must, run};
 use serde_json::{Value, json};
@@ -7,10 +7,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The key under which an element's reference is (WebDriver 11).
+/// The JSON key of an element reference (WebDriver 11).
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
-/// A page in a browser, which ends with it.
+/// A browser with one open page, closed on drop.
 pub struct Browser {
     driver: Child,
     session: String,
@@ -80,7 +80,7 @@ impl Browser {
         said["value"].take()
     }
 
-    /// The page's text as a reader sees it.
+    /// Returns the page's visible text.
     #[track_caller]
     pub fn text(&self) -> String {
         let script = json!({"script": "return document.body.innerText", "args": []});
@@ -88,7 +88,7 @@ impl Browser {
         text.as_str().unwrap().to_owned()
     }
 
-    /// Waits until the page's text holds this.
+    /// Waits until the page's text contains `wanted`.
     #[track_caller]
     pub fn await_text(&self, wanted: &str, seconds: u64) {
         let deadline = Instant::now() + Duration::from_secs(seconds);
@@ -102,7 +102,7 @@ impl Browser {
         }
     }
 
-    /// Clicks on what a CSS selector finds.
+    /// Clicks the element that matches a CSS selector.
     #[track_caller]
     pub fn click(&self, selector: &str) {
         let by = json!({"using": "css selector", "value": selector});

@@ -1,15 +1,15 @@
-//! The repository's container image, made by buildah without a registry.
+//! Builds the repository's container image with buildah, without a registry.
 
 use crate::support::{must, repository, tool};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What the image of `packaging/Containerfile` is called.
+/// The name of the image built from `packaging/Containerfile`.
 pub const IMGBUILD: &str = "registry.example.org/imgbuild:latest";
-/// An image whose program sleeps.
+/// The name of an image that only sleeps.
 pub const PAUSE: &str = "registry.example.org/pause:1";
 
-/// Makes both images in a directory, and returns their archives.
+/// Builds both images in `dir` and returns their archives.
 pub fn images(dir: &Path) -> [(&'static str, PathBuf); 2] {
     let buildah = |words: &[&str]| {
         let mut command = Command::new("buildah");

@@ -1,4 +1,4 @@
-//! A Kubernetes API server that keeps its data in a cluster, by the files of its admin bundle.
+//! A Kubernetes API server that stores its data in a cluster, using the cluster's admin bundle.
 
 use crate::support::tools::conda;
 use crate::support::tools::kubernetes::ALL;
@@ -8,9 +8,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A running one; it ends where this is dropped.
+/// A running API server, killed on drop.
 pub struct ApiServer {
-    /// What a command begins with that is to reach etcd.
+    /// The command prefix needed to reach etcd.
     inside: Vec<String>,
     dir: tempfile::TempDir,
     etcd: String,
@@ -26,7 +26,7 @@ impl Drop for ApiServer {
 }
 
 impl ApiServer {
-    /// Starts it for the members at `etcd`, with the files of the bundle `admin`.
+    /// Starts an API server for the members at `etcd`, using the `admin` bundle.
     pub fn start(inside: Vec<String>, etcd: &str, admin: &Path) -> Self {
         let dir = scratch();
         let key = dir.path().join("accounts.key");
@@ -48,21 +48,21 @@ impl ApiServer {
         }
     }
 
-    /// Gives it the files of a newer bundle, as `admin/README.md` says.
+    /// Installs the files of a newer bundle, as `admin/README.md` describes.
     pub fn copy(&self, admin: &Path) {
         copy(admin, self.dir.path());
     }
 
-    /// It reads whom it trusts only when it starts.
+    /// Restarts the server, which only loads its trusted CAs at startup.
     pub fn restart(&mut self) {
-        // It may have ended by itself.
+        // The process may have already exited.
         let _ = self.child.kill();
         self.child.wait().unwrap();
         self.child = spawn(&self.inside, self.dir.path(), &self.etcd, self.port);
     }
 
-    /// Has it store an object, as soon as it reaches etcd. Where a member is too slow for it, it ends, and is
-    /// started again, as kubelet does.
+    /// Stores an object, retrying until the server reaches etcd. If the server exits because a
+    /// member is too slow, it is restarted, as kubelet would do.
     #[track_caller]
     pub fn stores(&mut self, name: &str) {
         let object = format!(

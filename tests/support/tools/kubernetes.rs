@@ -1,5 +1,5 @@
-//! A Kubernetes of one node, on its own network: its programs are conda-forge's, containerd is Debian's, and
-//! etcd is what imgbuild compiles.
+//! A single-node Kubernetes cluster in a separate network namespace. It uses conda-forge's
+//! binaries, Debian's containerd, and the etcd that imgbuild compiles.
 
 use crate::support::nodes::systems::Site;
 use crate::support::tools::conda;
@@ -8,23 +8,23 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The package with what runs on a node, kubeadm among it.
+/// The conda package with the node components, including kubeadm.
 pub const NODE: &str = "kubernetes-node=1.34.3";
-/// The one with everything.
+/// The conda package with all components.
 pub const ALL: &str = "kubernetes=1.34.3";
 const ADDRESS: &str = "10.40.0.1";
-/// How long Kubernetes may take for anything that it does itself, and for a job of these tests.
-const PATIENCE: Duration = Duration::from_secs(600);
+/// Timeout for Kubernetes operations and for test jobs.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
-/// A running Kubernetes; it ends where this is dropped.
+/// A running Kubernetes cluster, stopped on drop.
 pub struct Kubernetes {
     site: Site,
     daemons: Vec<Child>,
 }
 
 impl Kubernetes {
-    /// Starts it with container images, which are archives as `podman save` writes them. The first is also
-    /// what holds a pod's namespaces: its program must sleep.
+    /// Starts Kubernetes with container images in the `podman save` format. The first one doubles
+    /// as the pause image that holds a pod's namespaces, so it must sleep.
     pub fn start(images: &[(&str, PathBuf)]) -> Self {
         let mut this = Self {
             site: Site::new(scratch(), ADDRESS),
@@ -58,14 +58,14 @@ impl Kubernetes {
         command
     }
 
-    /// Creates what a text describes.
+    /// Applies a YAML manifest.
     pub fn apply(&self, text: &str) {
         let file = self.path("applied.yaml");
         fs_err::write(&file, text).unwrap();
         must(&mut self.kubectl(&["apply", "--filename", file.to_str().unwrap()]));
     }
 
-    /// Ends a pod's container from outside, as a lack of memory does.
+    /// Kills a pod's container from the outside, like the OOM killer would.
     pub fn kill_container_of(&self, pod: &str) {
         let containers = "{.status.containerStatuses[0].containerID}";
         let output = format!("--output=jsonpath={containers}");
@@ -74,22 +74,22 @@ impl Kubernetes {
         must(self.ctr(&["tasks", "kill", "--signal", "KILL"]).arg(id));
     }
 
-    /// Waits until something is so.
+    /// Waits until a condition holds.
     #[track_caller]
     pub fn wait_until(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !is(self) {
             assert!(
                 Instant::now() < deadline,
-                "not within {PATIENCE:?}: {what}\n{}",
-                self.said()
+                "not within {TIMEOUT:?}: {what}\n{}",
+                self.diagnostics()
             );
             std::thread::sleep(Duration::from_millis(200));
         }
     }
 
-    /// What happened in it last.
-    fn said(&self) -> String {
+    /// Returns recent events and logs, for diagnostics.
+    fn diagnostics(&self) -> String {
         let events = [
             "get",
             "pods,events",
@@ -117,7 +117,7 @@ impl Kubernetes {
              [plugins.\"io.containerd.grpc.v1.cri\".cni]\nbin_dir = \"/usr/lib/cni\"\n\
              conf_dir = \"{dir}/cni\"\n"
         );
-        // Each pod gets a cable to the node.
+        // Each pod gets a point-to-point link to the node.
         let network = r#"{"cniVersion": "0.3.1", "name": "pods", "type": "ptp",
             "ipam": {"type": "host-local", "subnet": "10.41.0.0/24", "dataDir": "DIR/leases"}}"#;
         let kubeconfig = format!(
@@ -182,7 +182,7 @@ impl Kubernetes {
                 "--service-account-issuer=https://kubernetes",
                 "--service-account-key-file=accounts.key",
                 "--service-account-signing-key-file=accounts.key",
-                // Nobody in these pods asks Kubernetes anything.
+                // The test pods never call the Kubernetes API.
                 "--disable-admission-plugins=ServiceAccount",
             ],
         );
@@ -200,7 +200,7 @@ impl Kubernetes {
         let name = program.file_name().unwrap().to_str().unwrap();
         let log = fs_err::File::create(self.path(&format!("{name}.log"))).unwrap();
         let log = log.into_file();
-        // Whoever enters another mount namespace is at its root.
+        // Entering a mount namespace resets the working directory to its root.
         let mut daemon = self.site.command("env");
         daemon.arg("--chdir").arg(self.site.path()).arg(program);
         daemon.args(words);

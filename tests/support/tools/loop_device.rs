@@ -1,10 +1,10 @@
-//! Files as block devices.
+//! Exposes files as block devices.
 
 use crate::support::{must, run};
 use std::path::Path;
 use std::process::Command;
 
-/// A loop device that is taken away at the end.
+/// A loop device, detached on drop.
 pub struct Loop(pub String);
 
 impl Loop {

@@ -1,10 +1,11 @@
-//! Programs that their makers publish on PyPI.
+//! Programs that their authors publish on PyPI.
 
 use crate::support::must;
 use std::path::Path;
 use std::process::Command;
 
-/// The program of that name in a package, `NAME==VERSION`; installed once for all runs.
+/// Returns a command for a program from a package (`NAME==VERSION`), which is installed once for
+/// all runs.
 pub fn script(package: &str, name: &str) -> Command {
     let to = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join("pypi")

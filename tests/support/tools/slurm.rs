@@ -1,4 +1,4 @@
-//! Debian's Slurm on this machine: a controller and two nodes on loopback, without accounts.
+//! Runs Debian's Slurm locally, with a controller and two nodes on loopback and no accounting.
 
 use crate::support::{must, scratch, tool};
 use std::net::TcpListener;
@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How long anything may take that Slurm does itself, and a job of these tests.
-const PATIENCE: Duration = Duration::from_secs(600);
+/// Timeout for Slurm operations and for test jobs.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub struct Slurm {
     dir: tempfile::TempDir,
@@ -15,7 +15,7 @@ pub struct Slurm {
 }
 
 impl Slurm {
-    /// Starts it; it ends where this is dropped.
+    /// Starts Slurm, which is stopped on drop.
     pub fn start() -> Self {
         let mut slurm = Self {
             dir: scratch(),
@@ -48,7 +48,7 @@ impl Slurm {
         let host = host.trim().split('.').next().unwrap();
         let user = tool("id", &["-un"]);
         let user = user.trim();
-        // All at once, so that no two are the same.
+        // Bind all ports at once so that they are distinct.
         let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let [controller, first, second] = ports
             .each_ref()
@@ -93,15 +93,15 @@ impl Slurm {
             .push(daemon.unwrap_or_else(|error| panic!("{program} cannot be started: {error}")));
     }
 
-    /// A command of Slurm's for this one.
+    /// Returns a Slurm command configured for this instance.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.env("SLURM_CONF", self.configuration());
         command
     }
 
-    /// Has a script run as an array of so many tasks, in a directory and with what `like` has in
-    /// its environment; the job's number.
+    /// Submits a script as an array of `tasks` tasks, with the directory and environment of `like`.
+    /// Returns the job ID.
     pub fn array(&self, script: &Path, tasks: usize, like: &Command) -> String {
         let mut batch = self.command("sbatch");
         for (name, value) in like.get_envs() {
@@ -116,14 +116,14 @@ impl Slurm {
         must(&mut batch).trim().to_owned()
     }
 
-    /// Ends a running task and has it start again from the beginning.
+    /// Kills a running task and requeues it from the beginning.
     pub fn kill_and_start_again(&self, job: &str, task: usize) {
         let task = format!("{job}_{task}");
         must(self.command("scontrol").args(["requeue", &task]));
         self.wait_until("the task has ended", |slurm| {
             slurm.task(&task).contains("JobState=PENDING")
         });
-        // Slurm would wait for two minutes, until its ticket for the first start is void.
+        // Otherwise Slurm waits two minutes for the first run's credential to expire.
         must(
             self.command("scontrol")
                 .args(["update", &format!("JobId={task}"), "StartTime=now"]),
@@ -134,7 +134,7 @@ impl Slurm {
         must(self.command("scontrol").args(["show", "job", task]))
     }
 
-    /// Waits until no task of a job is left; each must have succeeded.
+    /// Waits until all tasks of a job have finished, and asserts that they succeeded.
     #[track_caller]
     pub fn finish(&self, job: &str) {
         self.wait_until("the job has ended", |slurm| {
@@ -157,11 +157,11 @@ impl Slurm {
 
     #[track_caller]
     fn wait_until(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !is(self) {
             assert!(
                 Instant::now() < deadline,
-                "not within {PATIENCE:?}: {what}\n{}",
+                "not within {TIMEOUT:?}: {what}\n{}",
                 self.logs()
             );
             std::thread::sleep(Duration::from_millis(100));
@@ -171,7 +171,7 @@ impl Slurm {
 
 impl Drop for Slurm {
     fn drop(&mut self) {
-        // What a test has left running would outlive Slurm.
+        // Cancel any running jobs, which would otherwise outlive Slurm.
         let _ = self
             .command("scancel")
             .args(["--signal=KILL", "--full", "--state=RUNNING"])

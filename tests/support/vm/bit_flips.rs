@@ -1,4 +1,4 @@
-//! A layer of which single bits are flipped, to be read by a node's kernel.
+//! A layer with single-bit corruptions, for a node's kernel to read.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,11 +9,11 @@ use std::fmt::Write as _;
 use std::io::Cursor;
 use std::path::Path;
 
-/// Where a node has the three files.
+/// The directory on the node that contains the three files.
 pub const ON_NODE: &str = "/opt/damage";
 
-/// Writes the script, an image in base64 and a list of its bits into `files`, which lies next to a
-/// recipe, and gives the lines that the recipe needs.
+/// Writes the script, a base64-encoded image and the list of bit flips into `files`, next to a
+/// recipe. Returns the lines to append to that recipe.
 pub fn recipe_lines(files: &Path) -> String {
     let image = image();
     let script = crate::support::repository().join("tests/support/vm/bit_flips.sh");
@@ -35,8 +35,8 @@ pub fn recipe_lines(files: &Path) -> String {
     lines
 }
 
-/// Files of several blocks, of a fragment, packed ones, links and owners. Each block has space for
-/// its checksum.
+/// Builds an image with multi-block files, fragments, precompressed files, links and various
+/// owners. Every block has space for its checksum.
 fn image() -> Vec<u8> {
     let meta = Meta::root(0o644, Epoch::from_u32(1_600_000_000));
     let mut tree = Tree::new();
@@ -83,8 +83,8 @@ fn noise(length: usize) -> Vec<u8> {
         .collect()
 }
 
-/// Positions of bytes, and what they are when one bit is flipped: some of the superblock, of the data,
-/// and most of the tables behind it.
+/// Lists byte offsets with their values after flipping one bit. A few are in the superblock and the
+/// data, and most are in the tables that follow.
 fn bits(image: &[u8]) -> String {
     let inodes = u64::from_le_bytes(image[64..72].try_into().unwrap());
     let used = u64::from_le_bytes(image[40..48].try_into().unwrap());

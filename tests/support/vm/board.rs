@@ -1,5 +1,5 @@
-//! SD cards on QEMU's models of Raspberry Pis: firmware's files, kernel, device tree and command
-//! line are those of the card.
+//! Boots SD cards on QEMU's Raspberry Pi models, using the card's own firmware files, kernel,
+//! device tree and command line.
 
 use crate::support::fixtures::inputs::first_nodes;
 use crate::support::vm::boot_slots;
@@ -8,12 +8,13 @@ use crate::support::vm::walkthrough::etcd_version;
 use crate::support::{must, scratch, variant};
 use std::time::{Duration, Instant};
 
-/// The recipe's nodes form a cluster. One of them may be on the model of its board.
+/// Asserts that the recipe's nodes form a cluster. The node `on_board`, if given, runs on its
+/// board's model.
 pub fn forms_a_cluster(recipe: &str, nodes: &[&str], on_board: Option<&str>) {
     let _turn = boot_slots::cluster(nodes.len());
     let out = scratch();
     let machine = on_board.map(|node| format!("{node}=board"));
-    // A Pi has no clock.
+    // A Pi has no real-time clock.
     let mut options = vec!["--clock", "1970-01-01T00:00:00"];
     options.extend(machine.iter().flat_map(|machine| ["--machine", machine]));
     let mut cluster = Cluster::start(recipe, out.path(), &options);
@@ -38,7 +39,7 @@ pub fn forms_a_cluster(recipe: &str, nodes: &[&str], on_board: Option<&str>) {
     cluster.quit();
 }
 
-/// The recipe cut down to its first node, so that the board alone is a whole cluster.
+/// Boots only the recipe's first node on its board, as a single-member cluster.
 pub fn boots_alone(recipe: &str, node: &str) {
     let _turn = boot_slots::machine();
     let dir = scratch();
@@ -55,11 +56,12 @@ pub fn boots_alone(recipe: &str, node: &str) {
     cluster.quit();
 }
 
-/// Waits until nothing more starts on a board, and nothing has failed. The journal has errors of drivers
-/// whose firmware QEMU does not emulate: not looked at.
+/// Waits until a board has finished booting and asserts that no unit failed. Journal errors are
+/// ignored, since some drivers need firmware that QEMU doesn't emulate.
 ///
-/// The wait for the network may fail. It gives up after two minutes of the host's time, and on a busy host
-/// udev finds the USB card later than that. The member's answers show that the network works.
+/// The unit that waits for the network is allowed to fail. It times out after two minutes of host
+/// time, and on a busy host udev finds the USB NIC later than that. The member's responses prove
+/// that the network works.
 #[track_caller]
 fn await_running_board(cluster: &mut Cluster, node: &str) {
     cluster.wait(&format!("{node} started"), 600, |nodes| {
@@ -75,15 +77,15 @@ fn await_running_board(cluster: &mut Cluster, node: &str) {
     }
 }
 
-/// How often a board may be switched off and on again.
-const RESTARTS: u32 = 2;
-/// How long all boots of a board may take together. One takes about 220 CPU seconds.
-const BOOTS: Duration = Duration::from_secs(1500);
+/// Maximum number of times that a board is power-cycled.
+const MAX_RESTARTS: u32 = 2;
+/// Total time allowed for all boots of a board. One boot takes about 220 CPU seconds.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(1500);
 
-/// Waits until a node on its emulated board is healthy. Linux' driver of the board's SD controller
-/// has a race that QEMU's DMA controller meets now and then (`bcm2835_finish_data`, of a request
-/// that has ended already): nothing of an image can help it, so the node is switched off and on,
-/// as a person would do. That is said, and bounded in number and time.
+/// Waits until a node on an emulated board is healthy. The Linux driver for the board's SD
+/// controller has a race that QEMU's DMA controller occasionally triggers (`bcm2835_finish_data` on
+/// an already completed request). The image cannot work around it, so the node is power-cycled, as
+/// a user would do. Restarts are logged, and limited in number and time.
 #[track_caller]
 fn await_healthy_board(cluster: &mut Cluster, node: &str) {
     let begun = Instant::now();
@@ -94,13 +96,13 @@ fn await_healthy_board(cluster: &mut Cluster, node: &str) {
         let since = console.get(before..).unwrap_or_default();
         let took = begun.elapsed();
         assert!(
-            took < BOOTS,
+            took < BOOT_TIMEOUT,
             "{node} is not healthy after {took:?}:\n{since}"
         );
         if since.contains("bcm2835_finish_data") {
             restarts += 1;
             assert!(
-                restarts <= RESTARTS,
+                restarts <= MAX_RESTARTS,
                 "the SD card's driver failed again:\n{since}"
             );
             eprintln!("{node}: the SD card's driver failed after {took:?}, restart {restarts}");

@@ -1,14 +1,15 @@
-//! Limits how many machines boot at once: QEMU needs more CPU time for the same boot when it shares a processor.
-//! A test boots as soon as its machines fit, so that none waits behind a cluster while a processor is idle.
+//! Limits the number of machines that boot at once, because QEMU needs more CPU time per boot when
+//! it shares a processor. A test starts as soon as its machines fit, so none is queued behind a
+//! cluster while a processor is idle.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 
-const PLACES: usize = 2;
+const MAX_CONCURRENT_BOOTS: usize = 2;
 
-static FREE: Mutex<usize> = Mutex::new(PLACES);
+static FREE: Mutex<usize> = Mutex::new(MAX_CONCURRENT_BOOTS);
 static CHANGED: Condvar = Condvar::new();
 
-/// The right to boot; it ends where it is dropped.
+/// A permit to boot, released on drop.
 pub struct BootSlot(usize);
 
 /// Waits until a single machine may boot.
@@ -16,9 +17,9 @@ pub fn machine() -> BootSlot {
     take(1)
 }
 
-/// Waits until a cluster of so many machines may boot.
+/// Waits until a cluster of the given size may boot.
 pub fn cluster(machines: usize) -> BootSlot {
-    take(machines.min(PLACES))
+    take(machines.min(MAX_CONCURRENT_BOOTS))
 }
 
 fn take(places: usize) -> BootSlot {

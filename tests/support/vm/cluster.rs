@@ -1,5 +1,5 @@
-//! A cluster under `imgbuild run`, driven through its standard input and JSON output, and
-//! asked with curl over mutual TLS.
+//! A cluster under `imgbuild run`, driven through its standard input and JSON output, and queried
+//! with curl over mutual TLS.
 
 use crate::support::{imgbuild, must, run};
 use imgbuild_base::Arch;
@@ -13,42 +13,43 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long a cluster may be without a leader, until a client's request succeeds. A member whose
-/// leader is gone stands for election after one to two election timeouts (1 s on VMs, 5 s on
-/// Raspberry Pis), and once more when votes are split; a request that waits for a leader meanwhile
-/// is given up by etcd after 5 s and two election timeouts.
+/// Longest time that a client request may take to succeed while the cluster has no leader. A member
+/// that loses its leader starts an election after one to two election timeouts (1 s on VMs, 5 s on
+/// Raspberry Pis), and again after a split vote. Meanwhile, etcd fails a request that is waiting
+/// for a leader after 5 s plus two election timeouts.
 const ELECTION: Duration = Duration::from_secs(2 * 2 * 5 + 5 + 2 * 5);
 
-/// Whether KVM was tried and does not work here: where it hangs that takes a while, and a machine's
-/// answer stays the same.
-static TRANSLATED: OnceLock<bool> = OnceLock::new();
+/// Whether KVM is unusable on this host. Cached because probing is slow where KVM hangs, and the
+/// result never changes.
+static KVM_UNUSABLE: OnceLock<bool> = OnceLock::new();
 
-/// What is known of a node.
+/// The last known state of a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeView {
-    /// As `imgbuild run` puts it.
+    /// The state reported by `imgbuild run`.
     pub state: String,
-    /// The node's own last report on its console.
+    /// The last status report that the node printed on its console.
     pub report: String,
-    /// Where the member is reached from here.
+    /// The member's URL, as reachable from the host.
     pub endpoint: String,
     /// The loopback port of its ssh server, if it has one.
     pub ssh_port: Option<u64>,
 }
 
 impl NodeView {
-    /// Whether the member answers as healthy.
+    /// Whether the member reports itself as healthy.
     pub fn is_healthy(&self) -> bool {
         self.state.starts_with("healthy")
     }
 }
 
-/// A running cluster; dropped, everything ends. Where its test has failed, it says how the nodes were.
+/// A running cluster, stopped on drop. If the test has failed, dropping it prints the state of the
+/// nodes.
 pub struct Cluster {
     child: Child,
     input: ChildStdin,
     nodes: Arc<Mutex<BTreeMap<String, NodeView>>>,
-    /// Lines that are not as the schema says.
+    /// Output lines that don't match the schema.
     wrong: Arc<Mutex<Vec<String>>>,
     recipe: OsString,
     admin: PathBuf,
@@ -65,13 +66,13 @@ impl Cluster {
         cluster
     }
 
-    /// Builds a recipe and boots it in a directory that outlives the cluster, from the disks
-    /// that are there.
+    /// Builds a recipe and boots it in a directory that outlives the cluster, reusing any disks in
+    /// it.
     pub fn start_in(work: &Path, recipe: impl AsRef<OsStr>, out: &Path, options: &[&str]) -> Self {
         Self::start_by(imgbuild(), work, recipe, out, options)
     }
 
-    /// As [`Cluster::start_in`], with this call of the program.
+    /// Like [`Cluster::start_in`], but with a custom imgbuild command.
     pub fn start_by(
         mut program: Command,
         work: &Path,
@@ -80,7 +81,7 @@ impl Cluster {
         options: &[&str],
     ) -> Self {
         let said = fs_err::File::create(work.join("run.log")).unwrap();
-        if *TRANSLATED.get_or_init(|| choose(Arch::Amd64, work) == Accelerator::Tcg) {
+        if *KVM_UNUSABLE.get_or_init(|| choose(Arch::Amd64, work) == Accelerator::Tcg) {
             program.env("IMGBUILD_ACCELERATOR", "tcg");
         }
         let mut child = program
@@ -137,7 +138,7 @@ impl Cluster {
         writeln!(self.input, "{line}").unwrap();
     }
 
-    /// What `imgbuild run` answers to a line of another terminal.
+    /// Sends a command to `imgbuild run` through `--attach` and returns the reply.
     #[track_caller]
     pub fn ask_lab(&self, words: &[&str]) -> String {
         let mut attach = imgbuild();
@@ -146,7 +147,7 @@ impl Cluster {
         must(attach.arg("--attach").args(words))
     }
 
-    /// A node's screen is not black, and shows these words.
+    /// Asserts that a node's screen is not black and shows `words`.
     #[track_caller]
     pub fn assert_screen(&self, node: &str, words: &[&str]) {
         const COLOURS: &str = "import sys, zlib\n\
@@ -159,7 +160,7 @@ impl Cluster {
         let shown = self.ask_lab(&["screen", node]);
         let (text, picture) = shown.trim().rsplit_once("picture: ").unwrap();
         crate::support::fixtures::inputs::assert_says(text, words);
-        // A black picture has no larger numbers than the kinds of filters of PNG.
+        // In a black PNG, the only non-zero bytes are the filter types, which are at most 4.
         let brightest = must(Command::new("python3").args(["-c", COLOURS, picture]));
         assert!(
             brightest.trim().parse::<u8>().unwrap() > 4,
@@ -167,13 +168,13 @@ impl Cluster {
         );
     }
 
-    /// The node as last seen.
+    /// Returns the last known state of a node.
     pub fn node(&self, name: &str) -> NodeView {
         let nodes = self.nodes.lock().unwrap();
         nodes.get(name).cloned().unwrap_or_default()
     }
 
-    /// Waits until `holds`, which is given all nodes.
+    /// Waits until `holds` returns true for the states of all nodes.
     #[track_caller]
     pub fn wait(
         &mut self,
@@ -195,7 +196,7 @@ impl Cluster {
         }
     }
 
-    /// `imgbuild run` has not ended.
+    /// Asserts that `imgbuild run` is still running.
     #[track_caller]
     pub fn assert_running(&mut self) {
         if let Some(status) = self.child.try_wait().unwrap() {
@@ -214,8 +215,8 @@ impl Cluster {
         });
     }
 
-    /// Waits until each of these nodes reports that its system runs, that nothing failed and
-    /// that the journal has no error.
+    /// Waits until each node reports that its system is running, with no failed units and no
+    /// journal errors.
     #[track_caller]
     pub fn wait_clean(&mut self, names: &[&str], seconds: u64) {
         self.wait(&format!("{names:?} running"), seconds, |nodes| {
@@ -234,7 +235,7 @@ impl Cluster {
         }
     }
 
-    /// All that a node's console showed.
+    /// Returns a node's full console log.
     pub fn console(&self, name: &str) -> String {
         let path = self.work.join(name).join("console.log");
         String::from_utf8_lossy(&fs_err::read(path).unwrap_or_default()).into_owned()
@@ -247,7 +248,7 @@ impl Cluster {
         format!("--- console of {name}\n{end}\n")
     }
 
-    /// Waits until a node's console, from byte `before` on, shows a text.
+    /// Waits until `text` appears in a node's console log after byte offset `before`.
     #[track_caller]
     pub fn await_console(&mut self, name: &str, before: usize, text: &str, seconds: u64) {
         let deadline = Instant::now() + Duration::from_secs(seconds);
@@ -270,7 +271,7 @@ impl Cluster {
         self.work.join(name).join("disk.img")
     }
 
-    /// Where a node's console can be connected to.
+    /// Returns the path of a node's console socket.
     pub fn console_socket(&self, name: &str) -> PathBuf {
         self.work.join(name).join("console")
     }
@@ -279,7 +280,7 @@ impl Cluster {
         &self.admin
     }
 
-    /// A curl call to a member with the admin bundle's credentials.
+    /// Returns a curl command for a member, using the admin bundle's credentials.
     pub fn curl(&self, node: &str, path: &str) -> Command {
         let file = |name: &str| self.admin.join(name);
         let mut curl = Command::new("curl");
@@ -302,8 +303,8 @@ impl Cluster {
         curl
     }
 
-    /// What a member answers. Like every client it asks again while the members elect a leader;
-    /// says how long that took, and fails when it takes longer than [`ELECTION`].
+    /// Sends a request to a member and returns the response. Like any client, it retries during
+    /// leader elections. Logs how long the retries took, and panics after [`ELECTION`].
     #[track_caller]
     fn ask(&self, node: &str, path: &str, body: &str) -> String {
         let begun = Instant::now();
@@ -327,7 +328,7 @@ impl Cluster {
         }
     }
 
-    /// Puts a key through a member.
+    /// Writes a key through a member.
     #[track_caller]
     pub fn put(&self, node: &str, key: &str, value: &str) {
         let body = format!(r#"{{"key":"{}","value":"{}"}}"#, base64(key), base64(value));
@@ -345,7 +346,7 @@ impl Cluster {
         Some(String::from_utf8(decoded.stdout).unwrap())
     }
 
-    /// The end of the validity of the certificate that a member shows, as openssl puts it.
+    /// Returns the expiry of the certificate that a member serves, in openssl's format.
     #[track_caller]
     pub fn served_until(&self, node: &str) -> String {
         let endpoint = self.node(node).endpoint;
@@ -358,7 +359,7 @@ impl Cluster {
         said
     }
 
-    /// The member list, as name and client URLs.
+    /// Returns the name and client URLs of each member.
     #[track_caller]
     pub fn members(&self, node: &str) -> Vec<(String, String)> {
         let text = must(
@@ -380,7 +381,7 @@ impl Cluster {
         members
     }
 
-    /// Ends the run and checks that nothing of it is left.
+    /// Quits `imgbuild run` and asserts that it leaves nothing running.
     #[track_caller]
     pub fn quit(mut self) {
         self.command("quit");
@@ -399,7 +400,7 @@ impl Cluster {
         self.assert_nothing_left();
     }
 
-    /// No process has the lab's directory in its command line any more.
+    /// Asserts that no QEMU process still has the lab directory in its command line.
     #[track_caller]
     pub fn assert_nothing_left(&self) {
         let work = self.work.to_str().unwrap();
@@ -414,7 +415,7 @@ impl Cluster {
         }
     }
 
-    /// The process that runs `imgbuild run`.
+    /// Returns the PID of `imgbuild run`.
     pub fn process(&self) -> u32 {
         self.child.id()
     }
@@ -432,7 +433,7 @@ impl Drop for Cluster {
     }
 }
 
-/// The command lines of running QEMUs in which a text occurs.
+/// Returns the command lines of running QEMU processes that contain `text`.
 pub fn processes_naming(text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs_err::read_dir("/proc").unwrap().flatten() {

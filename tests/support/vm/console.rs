@@ -1,4 +1,4 @@
-//! The root shell on a node's serial console, as `access.console = "shell"` offers it.
+//! Drives the root shell that `access.console = "shell"` provides on a node's serial console.
 
 use std::io::{Read, Write};
 use std::net::Shutdown;
@@ -23,7 +23,7 @@ impl Drop for Console {
 }
 
 impl Console {
-    /// Connects to a node's console and waits until its shell answers.
+    /// Connects to a node's console and waits until its shell responds.
     #[track_caller]
     pub fn connect(socket: &Path, seconds: u64) -> Self {
         let mut console = Self::open(socket);
@@ -31,7 +31,7 @@ impl Console {
         console
     }
 
-    /// Connects to a node's console and logs in; a wrong password must not do.
+    /// Connects to a node's console and logs in, after checking that a wrong password is rejected.
     #[track_caller]
     pub fn login(socket: &Path, user: &str, password: &str, seconds: u64) -> Self {
         let mut console = Self::open(socket);
@@ -42,14 +42,14 @@ impl Console {
         console
     }
 
-    /// Gives each prompt what it asks for until `wanted` answers the user's password. A node under
-    /// load may take a line for another prompt, or end the login: what it asks now decides, not
-    /// what came before.
+    /// Answers login prompts until entering the user's password produces `wanted`. A node under
+    /// load may read a line at the wrong prompt or abort the login, so each answer depends only on
+    /// the current prompt.
     #[track_caller]
     fn answer_prompts(&mut self, user: &str, password: &str, wanted: &str, deadline: Instant) {
         let mut named = false;
         loop {
-            // The node's own report shares the console.
+            // Strip the node's status reports, which share the console.
             let text = self.text();
             let shown: String = text
                 .split_inclusive('\n')
@@ -60,7 +60,7 @@ impl Console {
                 .collect();
             let asks_password = shown.ends_with("Password: ");
             let asks_name = shown.ends_with("login: ");
-            // An empty line makes the prompt show up again.
+            // An empty line redisplays the prompt.
             self.type_line(match (asks_password, asks_name) {
                 (true, _) => password,
                 (_, true) => user,
@@ -74,10 +74,11 @@ impl Console {
         }
     }
 
-    /// What came after `from` once it has a prompt, or `wanted`, and nothing more follows.
+    /// Returns the output after offset `from`, once it contains a prompt or `wanted` and has
+    /// stopped growing.
     #[track_caller]
     fn await_prompt(&self, from: usize, wanted: &str, deadline: Instant) -> String {
-        // `login` gives up after a minute.
+        // `login` times out after a minute.
         let patience = Instant::now() + Duration::from_secs(70);
         let mut seen = from;
         loop {
@@ -99,7 +100,7 @@ impl Console {
     fn open(socket: &Path) -> Self {
         let stream = UnixStream::connect(socket)
             .unwrap_or_else(|error| panic!("{}: {error}", socket.display()));
-        // Read all the time: a guest whose console is connected and not read stands still.
+        // Read continuously, because a guest blocks if its connected console is not drained.
         let seen: Arc<Mutex<Vec<u8>>> = Arc::default();
         let (mut reader, all) = (stream.try_clone().unwrap(), Arc::clone(&seen));
         std::thread::spawn(move || {
@@ -119,13 +120,13 @@ impl Console {
     #[track_caller]
     fn await_shell(&mut self, seconds: u64) {
         let deadline = Instant::now() + Duration::from_secs(seconds);
-        // What is typed before the shell reads may be lost: it is asked again.
+        // Input typed before the shell starts reading may be lost, so retry.
         while self.try_run("true", 5).is_err() {
             assert!(Instant::now() < deadline, "no shell within {seconds} s");
         }
     }
 
-    /// Types a line, for what never comes back.
+    /// Types a line without waiting for it to finish, for commands that never return.
     #[track_caller]
     pub fn type_line(&mut self, line: &str) {
         self.stream
@@ -133,13 +134,13 @@ impl Console {
             .unwrap_or_else(|error| panic!("{}: {error}", self.socket.display()));
     }
 
-    /// Runs a command that must succeed and returns what it printed.
+    /// Runs a command that must succeed and returns its output.
     #[track_caller]
     pub fn run(&mut self, command: &str) -> String {
         self.run_within(command, 300)
     }
 
-    /// As [`Self::run`], for a command that may take so many seconds.
+    /// Like [`Self::run`], but with a custom timeout.
     #[track_caller]
     pub fn run_within(&mut self, command: &str, seconds: u64) -> String {
         match self.try_run(command, seconds) {
@@ -149,7 +150,7 @@ impl Console {
         }
     }
 
-    /// What a command printed, and its exit status.
+    /// Runs a command and returns its output and exit status.
     #[track_caller]
     pub fn ask(&mut self, command: &str) -> (String, u32) {
         match self.try_run(command, 600) {
@@ -158,11 +159,12 @@ impl Console {
         }
     }
 
-    /// What a command printed and its exit status; what was seen instead if it did not end in
-    /// time.
+    /// Runs a command and returns its output and exit status. On timeout, the error is the console
+    /// output so far.
     fn try_run(&mut self, command: &str, seconds: u64) -> Result<(String, u32), String> {
         self.commands += 1;
-        // The terminal shows what is typed: only what the shell makes of it ends in digits.
+        // The terminal echoes input, so use markers whose numbers only appear once the shell has
+        // expanded them.
         let (begin, end) = (
             format!("B{}=", self.commands),
             format!("E{}=", self.commands),
@@ -181,7 +183,7 @@ impl Console {
             if let Some((output, status)) = output.split_once(&end)
                 && let Some((status, _)) = status.split_once('.')
             {
-                // The node's own report shares the console.
+                // Strip the node's status reports, which share the console.
                 let lines = output.lines().filter(|line| !line.contains("imgbuild: "));
                 let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
                 return Ok((lines.join("\n"), status.parse().unwrap()));
@@ -190,7 +192,7 @@ impl Console {
         Err(self.text())
     }
 
-    /// All that was shown since the connection was made.
+    /// Returns all output since connecting.
     fn text(&self) -> String {
         String::from_utf8_lossy(&self.seen.lock().unwrap()).replace('\r', "")
     }

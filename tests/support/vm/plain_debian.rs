@@ -1,5 +1,5 @@
-//! A machine with its own operating system: a plain Debian, as somebody installed it, in QEMU.
-//! Nothing of it is imgbuild's but the kernel that starts it.
+//! A QEMU machine with an independently installed, plain Debian system. Only its kernel comes from
+//! imgbuild.
 
 use crate::support::fixtures::inputs::{object, packages};
 use crate::support::{must, repository, run, shared_store};
@@ -9,20 +9,20 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// A running machine; dropped, it is switched off.
+/// A running machine, powered off on drop.
 pub struct Plain {
     child: Child,
     dir: PathBuf,
     port: u16,
 }
 
-/// What the machine is called before anything is unpacked on it.
+/// The machine's host name before the archive is unpacked.
 pub const NAME: &str = "somebody";
-/// Its number of its own, instead of the one that a first boot would make.
+/// A fixed machine ID, instead of one generated on first boot.
 const MACHINE_ID: &str = "5ca1ab1e5ca1ab1e5ca1ab1e5ca1ab1e";
 
-/// Unpacks the archive "$3" on a plain Debian, gives it the kernel's modules, a network and a
-/// root shell on its serial port, and makes a disk of it.
+/// Script that unpacks the archive "$3" on a plain Debian, adds kernel modules, networking and a
+/// root shell on the serial port, and creates a disk from the result.
 const INSTALL: &str = r#"
     plain=$1 kernel=$2 archive=$3 shell=$4 name=$5 machine_id=$6 address=$7
     mkdir root kernel
@@ -46,7 +46,7 @@ const INSTALL: &str = r#"
     rm -r root kernel
 "#;
 
-/// A plain Debian as a tar, made once for all runs of the tests.
+/// Returns a tarball of a plain Debian system, built once for all test runs.
 fn debian() -> PathBuf {
     let tar = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plain-trixie.tar");
     if !tar.exists() {
@@ -62,7 +62,7 @@ fn debian() -> PathBuf {
     tar
 }
 
-/// A script as root of the files it makes: of this machine, or of a user namespace.
+/// Returns a command that runs a script as root, in a user namespace if necessary.
 fn as_root(script: &str) -> Command {
     let me = must(Command::new("id").arg("-u"));
     let mut command = match me.trim() {
@@ -78,9 +78,8 @@ fn as_root(script: &str) -> Command {
 }
 
 impl Plain {
-    /// Unpacks an archive on a plain Debian in `dir` and switches that on. Its address is
-    /// `address` (with its prefix length), in the network `net`; the kernel is the one that
-    /// `lock` pins.
+    /// Unpacks an archive on a plain Debian in `dir` and boots it with the kernel that `lock` pins.
+    /// The machine has `address` (with prefix length) in the network `net`.
     pub fn start(dir: &Path, lock: &Path, archive: &Path, net: &str, address: &str) -> Self {
         let kernel = packages(lock)
             .into_iter()
@@ -107,7 +106,7 @@ impl Plain {
             .args(["-cpu", Accelerator::Tcg.cpu(Arch::Amd64)])
             .args(["-smp", "1", "-m", "384", "-nodefaults", "-no-reboot"])
             .args(["-display", "none", "-kernel", "vmlinuz", "-append"])
-            // The kernel has NVMe and ext4 built in: no initramfs is needed.
+            // The kernel has NVMe and ext4 built in, so it needs no initramfs.
             .arg("root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 no_timer_check quiet panic=-1")
             .args(["-drive", "file=disk,format=raw,if=none,id=disk"])
             .args(["-device", "nvme,drive=disk,serial=plain", "-netdev"])
@@ -126,7 +125,7 @@ impl Plain {
         }
     }
 
-    /// Asks the member with an admin bundle's credentials.
+    /// Sends a request to the member using an admin bundle's credentials.
     pub fn ask(&self, admin: &Path, path: &str, body: Option<&str>) -> Result<String, String> {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--show-error", "--fail", "--max-time", "20"])
@@ -148,18 +147,18 @@ impl Plain {
         }
     }
 
-    /// Where its console can be connected to.
+    /// Returns the path of the console socket.
     pub fn console_socket(&self) -> PathBuf {
         self.dir.join("console")
     }
 
-    /// All that its console showed.
+    /// Returns the full console log.
     pub fn console(&self) -> String {
         let bytes = fs_err::read(self.dir.join("console.log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// Whether it is still on.
+    /// Whether the machine is still running.
     pub fn is_on(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()
     }

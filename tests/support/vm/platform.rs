@@ -1,4 +1,4 @@
-//! Clusters in the machines of platforms, as `imgbuild run --machine` imitates them.
+//! Boots clusters on the platform VMs that `imgbuild run --machine` emulates.
 
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -8,10 +8,10 @@ use imgbuild_lab::Profile;
 use imgbuild_lab::hardware::Screen;
 use std::path::Path;
 
-/// The nodes of most clusters.
+/// The node names used by most of these clusters.
 pub const NODES: [&str; 2] = ["etcd-0", "etcd-1"];
 
-/// Two nodes on a platform form a cluster.
+/// Asserts that two nodes form a cluster on a platform.
 pub fn forms_a_cluster(machine: &str) {
     let dir = scratch();
     let recipe = recipe(profile(machine), dir.path());
@@ -22,16 +22,17 @@ fn profile(machine: &str) -> &'static Profile {
     Profile::named(machine).unwrap_or_else(|| panic!("no machine {machine}"))
 }
 
-/// The nodes form a cluster on a platform that keeps what is written to it, and their screens show that.
+/// Asserts that the nodes form a cluster on a platform, store a written key, and show their status
+/// on screen.
 pub fn recipe_forms_a_cluster(machine: &str, recipe: &str, nodes: &[&str]) {
     let _turn = boot_slots::cluster(nodes.len());
     let out = scratch();
     let mut cluster = Cluster::start(recipe, out.path(), &["--machine", machine]);
-    // On a busy machine two nodes in 64 bits of ARM took more than 900 s.
+    // On a busy host, two arm64 nodes have taken more than 900 s.
     cluster.wait_healthy(nodes, 1800);
     for node in nodes {
         let console = cluster.console(node);
-        // A second attempt could have hidden it.
+        // A successful retry could mask a failed first boot.
         assert!(!console.contains("CANNOT START"), "{node}:\n{console}");
     }
     cluster.put(nodes[0], "key", machine);
@@ -42,7 +43,7 @@ pub fn recipe_forms_a_cluster(machine: &str, recipe: &str, nodes: &[&str]) {
     cluster.quit();
 }
 
-/// Two nodes with this platform's processors.
+/// Returns a two-node recipe for the platform's architecture.
 fn recipe(profile: &Profile, dir: &Path) -> std::path::PathBuf {
     match profile.hardware.board.arch() {
         Arch::Amd64 => variant(dir, "vm-3node", "vm-2node", |text| {

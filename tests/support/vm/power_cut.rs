@@ -1,20 +1,21 @@
-//! Power that fails while a node starts for the first time.
+//! Power cuts during a node's first boot.
 
 use crate::support::vm::cluster::Cluster;
 use std::time::{Duration, Instant};
 
-/// The console's words for the first step that writes to the disk.
+/// The console message for the first step that writes to the disk.
 pub const PARTITION: &str = "creating the state partition";
 pub const FILE_SYSTEM: &str = "creating the file system for /var";
-/// systemd resets the terminal when it starts.
+/// The terminal reset sequence that systemd emits when it starts.
 pub const SYSTEMD: &str = "\x1b[!p";
 
-/// When the power fails: so many milliseconds after the console of a boot shows one of these
-/// texts. The later ones of a row are for boots that find the earlier work done.
+/// The timing of a power cut: console markers to wait for, and a delay in milliseconds after any of
+/// them appears. Later markers cover boots that skip the earlier steps because they are already
+/// done.
 pub type Cut = (&'static [&'static str], u64);
 
-/// Takes the power away at each of these instants, starting the node again in between; it is off
-/// afterwards. The texts that preceded the cuts.
+/// Cuts the power at each of `cuts`, restarting the node in between and leaving it off at the end.
+/// Returns the marker that triggered each cut.
 #[track_caller]
 pub fn cut_off(cluster: &mut Cluster, node: &str, cuts: &[Cut]) -> Vec<&'static str> {
     let mut interrupted = Vec::new();
@@ -33,7 +34,8 @@ pub fn cut_off(cluster: &mut Cluster, node: &str, cuts: &[Cut]) -> Vec<&'static 
     interrupted
 }
 
-/// Waits until a console shows one of these texts after its first `before` bytes; which.
+/// Waits until one of `markers` appears in the console log after byte offset `before`, and returns
+/// it.
 #[track_caller]
 pub fn await_console<'a>(
     cluster: &mut Cluster,

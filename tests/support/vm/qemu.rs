@@ -1,32 +1,32 @@
-//! QEMU with a command line that a test changes: a script under QEMU's name is found before the
-//! real program, takes `imgbuild run`'s words and puts others in their place.
+//! Lets tests modify QEMU's command line. A wrapper script that precedes QEMU on the PATH rewrites
+//! the arguments from `imgbuild run`.
 
 use crate::support::{imgbuild, tool};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A disk file in a format that QEMU reads itself.
+/// A disk file in a format that QEMU reads natively.
 pub struct DiskFile {
     /// The node that boots from it.
     pub node: &'static str,
-    /// The file; what the node writes goes to a temporary file of QEMU's.
+    /// The file is never modified, since QEMU redirects writes to a temporary file.
     pub path: PathBuf,
     pub format: &'static str,
-    /// Whether the node has the devices that an appliance (`.ova`) describes: a SATA disk and a
-    /// vmxnet3 card.
+    /// Whether the node gets the devices that an appliance (`.ova`) describes: a SATA disk and a
+    /// vmxnet3 NIC.
     pub appliance: bool,
 }
 
-/// A directory with the script.
+/// A directory containing the wrapper script.
 pub struct ChangedQemu {
     dir: tempfile::TempDir,
     disks: Vec<DiskFile>,
 }
 
 impl ChangedQemu {
-    /// Has nodes boot straight from these files instead of from a raw copy of their images, in machines
-    /// of this QEMU.
+    /// Wraps `program` so that nodes boot directly from these files instead of from raw copies of
+    /// their images.
     pub fn booting(program: &str, disks: Vec<DiskFile>) -> Self {
         let dir = crate::support::scratch();
         let real = tool("sh", &["-c", &format!("command -v {program}")]);
@@ -61,8 +61,8 @@ impl ChangedQemu {
         Self::written(program, &script, dir, disks)
     }
 
-    /// Attaches the disks of Raspberry Pi images to other devices of this QEMU: `device`, which `before`
-    /// must come before.
+    /// Wraps `program` so that Raspberry Pi disks are attached to `device`, preceded by the
+    /// arguments in `before`.
     pub fn with_disks_on(program: &str, before: &str, device: &str) -> Self {
         let real = tool("sh", &["-c", &format!("command -v {program}")]);
         let script = format!(
@@ -81,7 +81,7 @@ impl ChangedQemu {
         Self { dir, disks }
     }
 
-    /// The built program, which finds this QEMU.
+    /// Returns an imgbuild command that uses the wrapper.
     pub fn imgbuild(&self) -> Command {
         let mut command = imgbuild();
         let path = std::env::var("PATH").unwrap();
@@ -89,7 +89,7 @@ impl ChangedQemu {
         command
     }
 
-    /// Every file was booted from, by the devices that were asked for.
+    /// Asserts that every file was booted, with the requested devices.
     #[track_caller]
     pub fn assert_used(&self) {
         let started = fs_err::read_to_string(self.dir.path().join("started")).unwrap();
@@ -104,7 +104,7 @@ impl ChangedQemu {
     }
 }
 
-/// The file of a node's disk that a build wrote, by the end of its name.
+/// Returns the path of a node's built disk with the given suffix.
 pub fn built(out: &Path, node: &str, suffix: &str) -> PathBuf {
     out.join(format!("{node}{suffix}"))
 }

@@ -1,5 +1,5 @@
-//! A PC with a screen and a keyboard, and without a serial port, as most hypervisors make it unless told
-//! otherwise. It has a BIOS, so that the screen is in text mode: what it shows is read out of its memory.
+//! A PC with a display and a keyboard but no serial port, which is the default on most hypervisors.
+//! It boots through BIOS, so the display is in text mode and can be read from memory.
 
 use crate::support::scratch;
 use serde_json::{Value, json};
@@ -9,17 +9,17 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Where a PC has the text of its screen: characters and colours, by turns.
+/// Address and size of the VGA text buffer, in which characters alternate with colours.
 const TEXT: (u64, u64) = (0xb_8000, 0x8000);
 
-/// It has a watchdog, and a network card that is plugged into nothing.
+/// QEMU arguments for a machine with a watchdog and an unconnected NIC.
 const MACHINE: &str = "-nodefaults -display none -machine pc -m 256 -smp 1
     -accel tcg -cpu max,-erms,-la57 -vga std -serial none
     -device i6300esb -action watchdog=pause -device virtio-rng-pci
     -netdev hubport,id=net0,hubid=0 -device virtio-net-pci,netdev=net0,romfile=
     -device virtio-blk-pci,drive=disk0";
 
-/// The machine; it is off when this is dropped.
+/// A running machine, powered off on drop.
 pub struct Pc {
     qemu: Child,
     control: BufReader<UnixStream>,
@@ -52,7 +52,7 @@ impl Pc {
         pc
     }
 
-    /// Has QEMU do something (QMP).
+    /// Executes a QMP command.
     #[track_caller]
     fn ask(&mut self, command: &str, arguments: &Value) {
         let question = json!({ "execute": command, "arguments": arguments });
@@ -65,14 +65,14 @@ impl Pc {
             );
             let answer: Value = serde_json::from_str(&line).unwrap();
             assert!(answer.get("error").is_none(), "{command}: {answer}");
-            // Events and the greeting come unasked.
+            // Skip the greeting and asynchronous events.
             if answer.get("return").is_some() {
                 return;
             }
         }
     }
 
-    /// Waits until QEMU reports that something has happened to the machine.
+    /// Waits until QEMU reports the named event.
     #[track_caller]
     pub fn await_event(&mut self, name: &str, seconds: u64) {
         let patience = Duration::from_secs(seconds);
@@ -93,7 +93,7 @@ impl Pc {
         }
     }
 
-    /// What the screen shows, and what has scrolled out of it not long ago.
+    /// Returns the text on the screen, including recent scrollback.
     pub fn text(&mut self) -> String {
         let file = self.dir.path().join("text");
         let arguments = json!({ "val": TEXT.0, "size": TEXT.1, "filename": file });
@@ -106,7 +106,7 @@ impl Pc {
         lines.collect::<Vec<_>>().join("\n")
     }
 
-    /// Waits until the screen shows all of these.
+    /// Waits until the screen shows all of `texts`.
     #[track_caller]
     pub fn await_text(&mut self, texts: &[&str], seconds: u64) -> String {
         let deadline = Instant::now() + Duration::from_secs(seconds);
@@ -124,7 +124,7 @@ impl Pc {
         }
     }
 
-    /// Presses keys, by QEMU's names.
+    /// Presses keys, given by their QEMU names.
     pub fn press(&mut self, keys: &[&str]) {
         for key in keys {
             let key = json!({ "type": "qcode", "data": key });
@@ -141,7 +141,7 @@ impl Drop for Pc {
     }
 }
 
-/// The file of a disk's boot partition that says why the node does not start, as a laptop reads it.
+/// Reads the boot error file from a disk's boot partition, as a user would on a laptop.
 pub fn boot_error(disk: &Path) -> Option<String> {
     let drive = format!("{}@@{}", disk.display(), crate::support::boot_offset(disk));
     let output =

@@ -1,4 +1,5 @@
-//! A node with Secure Boot and encryption, whose disk, TPM and firmware are changed while it is off.
+//! A node with Secure Boot and encryption, whose disk, TPM and firmware can be modified while it is
+//! off.
 
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::program::json_output::message;
@@ -17,7 +18,7 @@ pub const NODE: &str = "etcd-0";
 pub const LOCKED: &str = "waiting for the state key";
 pub const SEALING: &str = "sealing the state key";
 const PAGE: &str = "docs/secure-boot.md";
-/// How a start can end.
+/// Console messages that mark the end of a boot attempt.
 const ENDS: [&str; 6] = [
     SYSTEMD,
     LOCKED,
@@ -36,7 +37,7 @@ pub struct SecuredNode {
 }
 
 impl SecuredNode {
-    /// Starts the first node of `secure-3node` by itself, with a shell on its console.
+    /// Starts only the first node of `secure-3node`, with a shell on its console.
     pub fn start() -> Self {
         Self::start_with(imgbuild(), &[], |text| first_nodes(&text, 1).to_owned())
     }
@@ -100,7 +101,7 @@ impl SecuredNode {
             &dir.path().join("out"),
             options,
         );
-        // What the documentation calls the disk.
+        // Make the disk available under the name that the docs use.
         std::os::unix::fs::symlink(cluster.disk(NODE), dir.path().join("etcd-0.img")).unwrap();
         Self {
             cluster,
@@ -117,7 +118,7 @@ impl SecuredNode {
         self.cluster.disk(NODE)
     }
 
-    /// A command for the running cluster, without the recipe's name.
+    /// Returns an imgbuild command for the running cluster. `line` omits the recipe.
     pub fn imgbuild(&self, line: &str) -> Command {
         let mut words = line.split(' ');
         let mut command = imgbuild();
@@ -131,7 +132,7 @@ impl SecuredNode {
         message(&must(&mut self.imgbuild("status --json")))["data"].take()
     }
 
-    /// Waits until it has started without an error, and stores [`PRIVATE`].
+    /// Waits until the node has booted without errors, then stores [`PRIVATE`].
     #[track_caller]
     pub fn fill(&mut self) {
         self.await_end(0, SYSTEMD);
@@ -155,7 +156,8 @@ impl SecuredNode {
             .wait("the node off", 60, |nodes| nodes[NODE].state == "off");
     }
 
-    /// Switches it on, and returns what its console shows until the start ends. `expected` must be in that.
+    /// Powers the node on and returns the console output of that boot, which must contain
+    /// `expected`.
     #[track_caller]
     pub fn boot(&mut self, expected: &str) -> String {
         let before = self.cluster.console(NODE).len();
@@ -170,12 +172,12 @@ impl SecuredNode {
         self.cluster.console(NODE)[before..].to_owned()
     }
 
-    /// Types a line at the console of a locked node, and returns its answer.
+    /// Types a key at the console of a locked node and returns the response.
     #[track_caller]
     pub fn type_key(&mut self, key: &str, expected: &str) -> String {
         let before = self.cluster.console(NODE).len();
         let mut console = UnixStream::connect(self.cluster.console_socket(NODE)).unwrap();
-        // A console that is connected and not read stops the machine.
+        // The machine blocks if its connected console is not drained.
         let mut output = console.try_clone().unwrap();
         std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::sink()));
         write!(console, "{}\r", key.trim()).unwrap();
@@ -185,13 +187,13 @@ impl SecuredNode {
         answer
     }
 
-    /// Runs a script next to `etcd-0.img` and `recipes`.
+    /// Runs a script in the directory that contains `etcd-0.img` and `recipes`.
     #[track_caller]
     pub fn shell(&self, script: &str) -> String {
         shell_in(self.dir.path(), script)
     }
 
-    /// Runs the documentation's block of commands that begins so.
+    /// Runs the documented command block that starts with `begins`.
     #[track_caller]
     fn follow_page(&self, begins: &str) -> String {
         let page = fs_err::read_to_string(repository().join(PAGE)).unwrap();
@@ -223,7 +225,7 @@ impl SecuredNode {
         self.shell("rm -r etcd-0/tpm");
     }
 
-    /// Changes the firmware's variables, as its menu or a hypervisor does.
+    /// Edits the firmware's variables, as its setup menu or a hypervisor would.
     pub fn edit_firmware(&self, options: &[&str]) {
         let mut edit = pypi::script("virt-firmware==26.10", "virt-fw-vars");
         edit.current_dir(&self.dir)
@@ -231,7 +233,7 @@ impl SecuredNode {
         must(edit.args(options));
     }
 
-    /// Keeps disk, TPM and firmware variables as they are now.
+    /// Saves a snapshot of the disk, TPM and firmware variables.
     pub fn save(&self, name: &str) {
         self.shell(&format!("mkdir {name}; cd etcd-0; cp -r disk.img uefi-vars.fd ../{name}; [ ! -e tpm ] || cp -r tpm ../{name}"));
     }
@@ -241,7 +243,7 @@ impl SecuredNode {
         self.shell(&format!("cp -r {name}/. etcd-0"));
     }
 
-    /// Changes the file of the boot partition that matches a pattern.
+    /// Edits the boot partition file that matches `pattern`.
     #[track_caller]
     pub fn edit_file(&self, pattern: &str, change: impl FnOnce(&mut Vec<u8>)) {
         edit_boot_file(&self.disk(), pattern, change);
@@ -254,7 +256,7 @@ fn add_shell(recipe: &Path, change: impl Fn(String) -> String) {
     fs_err::write(recipe, change(text)).unwrap();
 }
 
-/// Runs a script that finds the built program.
+/// Runs a script with imgbuild on the PATH.
 #[track_caller]
 pub fn shell_in(dir: &Path, script: &str) -> String {
     let programs = Path::new(env!("CARGO_BIN_EXE_imgbuild")).parent().unwrap();
@@ -283,8 +285,8 @@ pub fn edit_boot_file(disk: &Path, pattern: &str, change: impl FnOnce(&mut Vec<u
     on_boot_partition("mcopy", disk, &["-o", copy.to_str().unwrap(), path.trim()]);
 }
 
-/// What a thief finds on a disk, in files or in free space: the offsets of sectors that begin a node's layer, or
-/// that contain [`PRIVATE`].
+/// Scans a disk, including free space, for secrets that a thief could read. Returns the offsets of
+/// sectors that start a node layer or contain [`PRIVATE`].
 pub fn secrets_on(disk: &Path) -> Vec<u64> {
     let mut disk = BufReader::with_capacity(1 << 20, fs_err::File::open(disk).unwrap());
     let size = disk.get_ref().metadata().unwrap().len();
@@ -292,7 +294,7 @@ pub fn secrets_on(disk: &Path) -> Vec<u64> {
     let mut sector = [0; 512];
     let found = (0..size).step_by(512).filter(|_| {
         disk.read_exact(&mut sector).unwrap();
-        // The size in a superblock tells a node's layer from the shared ones.
+        // The size in the superblock distinguishes a node layer from the shared ones.
         let is_small = || u64::from_le_bytes(sector[40..48].try_into().unwrap()) < 1 << 20;
         sector != [0; 512] && (sector.starts_with(b"hsqs") && is_small() || data.is_match(&sector))
     });

@@ -1,4 +1,4 @@
-//! etcd as a static pod, the way of docs/walkthroughs.md that has one node.
+//! The single-node walkthrough in docs/walkthroughs.md that runs etcd as a static pod.
 
 use crate::support::vm::console::Console;
 use crate::support::vm::walkthrough::Walkthrough;
@@ -15,8 +15,8 @@ pub const POD: Walkthrough = Walkthrough {
     ],
 };
 
-/// The pod runs as it should, and answers as the walkthrough asks.
-pub fn judge_pod(console: &mut Console) {
+/// Asserts that the pod is running correctly and passes the walkthrough's checks.
+pub fn check_pod(console: &mut Console) {
     let listed = console.run("podman ps --format '{{.Names}} {{.Image}} {{.State}}'");
     let etcd = "etcd-etcd localhost/etcd:3.6.16 running";
     assert!(listed.lines().any(|line| line == etcd), "{listed}");
@@ -26,10 +26,10 @@ pub fn judge_pod(console: &mut Console) {
     let address = "https://localhost:2379/health";
     let health = console.run(&format!("{asked} --cert {cert} --key {key} {address}"));
     assert!(health.contains("\"health\":\"true\""), "{health}");
-    // Without a certificate there is no answer.
+    // Requests without a certificate are rejected.
     console.run(&format!("! {asked} {address} 2>/dev/null"));
 
-    // It is nobody but etcd, and can become nobody else.
+    // The process runs as etcd and cannot gain privileges.
     let status = console.run(
         "pid=$(podman inspect --format '{{.State.Pid}}' etcd-etcd) && stat -c %U /proc/$pid \
          && cat /proc/$pid/status",

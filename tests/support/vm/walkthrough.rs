@@ -1,4 +1,5 @@
-//! What a published walkthrough asks of its cluster, with its names, addresses and file paths.
+//! The checks that published walkthroughs run against their clusters, with their names, addresses
+//! and file paths.
 
 use crate::support::fixtures::etcd_archive::{compiled, lock, release_site};
 use crate::support::fixtures::inputs::first_nodes;
@@ -10,15 +11,15 @@ use crate::support::{must, repository, variant};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What a walkthrough fixes.
+/// The fixed parameters of a walkthrough.
 pub struct Walkthrough {
     pub recipe: &'static str,
-    /// Names and addresses, in the order of the recipe.
+    /// Node names and addresses, in recipe order.
     pub nodes: &'static [(&'static str, &'static str)],
     pub programs: &'static str,
-    /// Where its etcdctl finds the first node's member.
+    /// The endpoint that etcdctl uses to reach the first node's member.
     pub endpoint: &'static str,
-    /// CA, certificate and key that its etcdctl is called with.
+    /// The CA, certificate and key passed to etcdctl.
     pub files: [&'static str; 3],
 }
 
@@ -38,7 +39,7 @@ pub const KUBEADM: Walkthrough = Walkthrough {
     ],
 };
 
-/// The one with an environment file.
+/// The walkthrough that configures etcd with an environment file.
 pub const ENVFILE: Walkthrough = Walkthrough {
     recipe: "envfile-3node",
     nodes: &[
@@ -55,7 +56,7 @@ pub const ENVFILE: Walkthrough = Walkthrough {
     ],
 };
 
-/// The one with Debian's etcd.
+/// The walkthrough that uses Debian's etcd.
 pub const DEBIAN: Walkthrough = Walkthrough {
     recipe: "debian-3node",
     nodes: &[
@@ -73,7 +74,7 @@ pub const DEBIAN: Walkthrough = Walkthrough {
 };
 
 impl Walkthrough {
-    /// The walkthrough of its first node, which is a whole cluster then.
+    /// Returns the walkthrough reduced to its first node, as a single-member cluster.
     pub fn alone(&self) -> Self {
         Self {
             nodes: &self.nodes[..1],
@@ -81,7 +82,7 @@ impl Walkthrough {
         }
     }
 
-    /// The recipe with a root shell on its consoles, and its lock.
+    /// Writes the recipe with a root shell on its consoles, along with its lock.
     pub fn open(&self, dir: &Path, change: impl Fn(String) -> String) -> PathBuf {
         variant(dir, self.recipe, self.recipe, |text| {
             let console = "[access]\nconsole = \"shell\"\n";
@@ -93,7 +94,7 @@ impl Walkthrough {
         })
     }
 
-    /// etcdctl as the walkthrough calls it on a node.
+    /// Returns the etcdctl command line that the walkthrough runs on a node.
     pub fn etcdctl(&self, words: &str) -> String {
         let [ca, cert, key] = self.files;
         format!(
@@ -103,8 +104,8 @@ impl Walkthrough {
         )
     }
 
-    /// Every node runs, nothing failed, and the members answer from inside a node and from
-    /// here; what is put on one side is got on the other.
+    /// Asserts that every node is running without failures, that the members respond both on a node
+    /// and from the host, and that writes on either side are visible on the other.
     pub fn verify(&self, cluster: &mut Cluster) -> Console {
         let names: Vec<&str> = self.nodes.iter().map(|(name, _)| *name).collect();
         cluster.wait_healthy(&names, 900);
@@ -117,13 +118,13 @@ impl Walkthrough {
             let healthy = format!("https://{address}:2379 is healthy");
             assert!(said.contains(&healthy), "{said}");
         }
-        self.judge_members(&console.run(&self.etcdctl("member list")));
+        self.check_members(&console.run(&self.etcdctl("member list")));
         assert_eq!(console.run(&self.etcdctl("put inside one")), "OK");
 
-        let here = |words: &[&str]| must(etcdctl_here(cluster, &names).args(words));
+        let here = |words: &[&str]| must(host_etcdctl(cluster, &names).args(words));
         let said = here(&["endpoint", "health"]);
         assert_eq!(said.matches("is healthy").count(), names.len(), "{said}");
-        self.judge_members(&here(&["member", "list"]));
+        self.check_members(&here(&["member", "list"]));
         assert_eq!(here(&["get", "inside", "--print-value-only"]), "one\n");
         cluster.put(last, "outside", "two");
         let get = self.etcdctl("get outside --print-value-only");
@@ -131,8 +132,8 @@ impl Walkthrough {
         console
     }
 
-    /// All members are listed with their addresses, and nobody else.
-    fn judge_members(&self, said: &str) {
+    /// Asserts that the list contains exactly the expected members and addresses.
+    fn check_members(&self, said: &str) {
         for (name, address) in self.nodes {
             let member =
                 format!("started, {name}, https://{address}:2380, https://{address}:2379, false");
@@ -142,8 +143,9 @@ impl Walkthrough {
     }
 }
 
-/// This machine's etcdctl, with the admin bundle and every member's forwarded port.
-fn etcdctl_here(cluster: &Cluster, names: &[&str]) -> Command {
+/// Returns an etcdctl command for the host, using the admin bundle and every member's forwarded
+/// port.
+fn host_etcdctl(cluster: &Cluster, names: &[&str]) -> Command {
     let endpoints: Vec<String> = names
         .iter()
         .map(|name| cluster.node(name).endpoint)
@@ -162,7 +164,7 @@ fn etcdctl_here(cluster: &Cluster, names: &[&str]) -> Command {
     command
 }
 
-/// The version of etcd that a recipe pins.
+/// Returns the etcd version that a recipe pins.
 pub fn etcd_version(recipe: &str) -> String {
     let path = repository().join("recipes").join(format!("{recipe}.toml"));
     let text = fs_err::read_to_string(path).unwrap();
@@ -172,8 +174,9 @@ pub fn etcd_version(recipe: &str) -> String {
         .to_owned()
 }
 
-/// Upstream's archive of etcd, kubeadm's certificates, metrics without one on the node itself.
-pub fn judge_kubeadm(cluster: &Cluster, console: &mut Console) {
+/// Checks for upstream's etcd archive, kubeadm's certificates, and a metrics endpoint that needs no
+/// certificate but is local to the node.
+pub fn check_kubeadm(cluster: &Cluster, console: &mut Console) {
     let (node, _) = KUBEADM.nodes[0];
     let version = must(&mut cluster.curl(node, "/version"));
     assert!(version.contains("\"etcdserver\":\"3.6.16\""), "{version}");
@@ -185,7 +188,7 @@ pub fn judge_kubeadm(cluster: &Cluster, console: &mut Console) {
     let listening = console.run("cat /proc/net/tcp /proc/net/tcp6");
     let port = |address: &str| listening.contains(&format!(" {address}:094D "));
     assert!(port("0100007F") && !port("00000000"), "{listening}");
-    // The authority's key is on no node, and none of the keys is for others to read.
+    // The CA key is not on the node, and every key is readable only by its owner.
     let keys = console.run("cd /etc/kubernetes/pki && stat -c '%a %n' *.key */*.key");
     let mut keys: Vec<&str> = keys.lines().collect();
     keys.sort_unstable();
@@ -200,8 +203,8 @@ pub fn judge_kubeadm(cluster: &Cluster, console: &mut Console) {
     );
 }
 
-/// The settings come from the file and from nowhere else.
-pub fn judge_envfile(console: &mut Console) {
+/// Asserts that etcd is configured only through the environment file.
+pub fn check_envfile(console: &mut Console) {
     let line = console.run("tr '\\0' ' ' </proc/$(systemctl show -P MainPID etcd)/cmdline");
     assert_eq!(line.trim(), "/usr/local/bin/etcd");
     let shown = console
@@ -216,8 +219,8 @@ pub fn judge_envfile(console: &mut Console) {
     }
 }
 
-/// It is Debian's own program, as dpkg knows it.
-pub fn judge_debian(cluster: &Cluster, console: &mut Console) {
+/// Asserts that the node runs the etcd binary from Debian's package.
+pub fn check_debian(cluster: &Cluster, console: &mut Console) {
     let (node, _) = DEBIAN.nodes[0];
     let version = must(&mut cluster.curl(node, "/version"));
     assert!(version.contains("\"etcdserver\":\"3.5.16\""), "{version}");
@@ -225,16 +228,17 @@ pub fn judge_debian(cluster: &Cluster, console: &mut Console) {
     assert_eq!(program, "/usr/bin/etcd");
 }
 
-/// kubeadm's walkthrough, with upstream's archive from a server of the test's own.
+/// The kubeadm walkthrough, with upstream's archive served by a local server.
 pub struct Kubeadm {
     pub recipe: PathBuf,
     pub server: Server,
 }
 
 impl Kubeadm {
-    /// Makes the archive and the lock below `dir`.
+    /// Creates the archive and the lock under `dir`.
     pub fn new(walkthrough: &Walkthrough, dir: &Path) -> Self {
-        // The shared store has this version compiled: it is what the archive is made of here.
+        // Use the version that the shared store has compiled, since the archive is assembled from
+        // it.
         let recipe = walkthrough.open(dir, |text| {
             text.replace("version = \"3.6.14\"", "version = \"3.6.16\"")
         });

@@ -1,5 +1,6 @@
-//! Every write of a node to its boot partition, in order: QEMU keeps them (`blklogwrites`), in the form of
-//! Linux' dm-log-writes (Documentation/admin-guide/device-mapper/log-writes.rst).
+//! Records every write that a node makes to its boot partition, in order. QEMU logs them
+//! (`blklogwrites`) in the format of Linux's dm-log-writes
+//! (Documentation/admin-guide/device-mapper/log-writes.rst).
 
 use crate::support::{boot_range, imgbuild, tool};
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -10,29 +11,30 @@ use std::process::Command;
 
 const MAGIC: u64 = 0x006a_7366_7773_6872;
 const SECTOR: usize = 512;
-/// The log's flags: all before is on the medium, and so is this write; no data follow.
+/// Log entry flags. `FLUSH` makes all earlier writes durable, `FUA` makes this write durable, and a
+/// `DISCARD` entry has no data.
 const FLUSH: u64 = 1;
 const FUA: u64 = 2;
 const DISCARD: u64 = 4;
 
-/// A write, or an order to have everything on the medium.
+/// A write or a flush.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// These bytes, so far behind the start of the part that is looked at.
+    /// The offset relative to the start of the inspected range, and the bytes written.
     Write(usize, Vec<u8>),
-    /// Nothing later reaches the medium before what is before.
+    /// No later write reaches the disk before the earlier ones.
     Barrier,
 }
 
-/// A directory with a script under QEMU's name that has the writes recorded.
+/// A directory with a QEMU wrapper script that records writes.
 pub struct Recorder(tempfile::TempDir);
 
 impl Recorder {
-    /// For the machine of this node, which this QEMU emulates.
+    /// Creates a recorder for `node`, wrapping the QEMU binary `program`.
     pub fn of(node: &str, program: &str) -> Self {
         let dir = crate::support::scratch();
         let real = tool("sh", &["-c", &format!("command -v {program}")]);
-        // Each start of a node is a QEMU of its own, and gets its own log.
+        // Each start of a node is a separate QEMU process with a separate log.
         let script = format!(
             r#"#!/bin/bash
 cd {dir} || exit
@@ -64,7 +66,7 @@ exec -a {program} {real} "$@"
         Self(dir)
     }
 
-    /// The built program, which finds this QEMU.
+    /// Returns an imgbuild command that uses the wrapper.
     pub fn imgbuild(&self) -> Command {
         let mut command = imgbuild();
         let path = std::env::var("PATH").unwrap();
@@ -72,12 +74,12 @@ exec -a {program} {real} "$@"
         command
     }
 
-    /// The disk before the node was started for the first time.
+    /// Returns the path of a copy of the disk from before the first boot.
     pub fn first(&self) -> PathBuf {
         self.0.path().join("first.img")
     }
 
-    /// The boot partition before the node was started for the first time.
+    /// Returns the contents of the boot partition before the first boot.
     pub fn partition(&self) -> Vec<u8> {
         let range = boot_range(&self.first());
         let mut file = fs_err::File::open(self.first()).unwrap();
@@ -89,12 +91,12 @@ exec -a {program} {real} "$@"
         bytes
     }
 
-    /// What was written to it since then.
+    /// Returns all events on the boot partition, starting with the first boot.
     pub fn events(&self) -> Vec<Event> {
         self.events_in(&boot_range(&self.first()))
     }
 
-    /// The same for any part of the disk.
+    /// Like `events`, but for any range of the disk.
     pub fn events_in(&self, range: &Range<u64>) -> Vec<Event> {
         let entries = fs_err::read_dir(self.0.path()).unwrap();
         let mut logs: Vec<PathBuf> = entries
@@ -116,10 +118,10 @@ fn read(log: &PathBuf, range: &Range<u64>) -> Vec<Event> {
     };
     let [magic, version, entries, sector] = numbers(&mut file);
     if magic == 0 {
-        // A start that has only enrolled keys.
+        // The log is empty if the boot only enrolled keys.
         return Vec::new();
     }
-    // The last field has 32 bits.
+    // The last field is only 32 bits wide.
     let size = SECTOR as u64;
     assert_eq!((magic, version, sector & 0xffff_ffff), (MAGIC, 1, size));
     let mut events = Vec::new();

@@ -9,9 +9,9 @@ use std::io;
 
 /// Computes a [`Digest`] of bytes as they pass.
 ///
-/// [`Hasher::field`] writes the canonical encoding used for every key in imgbuild: each field
-/// is its length as eight little-endian bytes, then its bytes, so that no two sequences of
-/// fields share an encoding. Changing this is a break of the store's format.
+/// [`Hasher::field`] writes the canonical encoding used for every key in imgbuild: a field's length
+/// as eight little-endian bytes, then its bytes. No two sequences of fields have the same encoding.
+/// Changing it breaks the store format.
 #[derive(Clone)]
 pub struct Hasher(Engine);
 
@@ -54,7 +54,7 @@ impl Hasher {
         self
     }
 
-    /// The digest of all that was added.
+    /// Returns the digest of all input.
     pub fn finish(self) -> Digest {
         match self.0 {
             Engine::Ring(context) => {
@@ -79,7 +79,7 @@ impl io::Write for Hasher {
 }
 
 impl Digest {
-    /// The digest of `bytes`.
+    /// Hashes `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
         let mut hasher = Hasher::new();
         hasher.update(bytes);
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_keep_their_boundaries() {
+    fn field_encoding_is_unambiguous() {
         let digest = |fields: &[&str]| {
             let mut hasher = Hasher::new();
             for field in fields {

@@ -276,7 +276,7 @@ fn routes(
     networks: &[IpNet],
 ) -> Vec<Value> {
     let routes = network.routes.iter();
-    let own = routes.filter(|route| network.way_to(route.gateway, &recipe.subnet) == Some(link));
+    let own = routes.filter(|route| network.interface_for(route.gateway, &recipe.subnet) == Some(link));
     own.map(|route| {
         context! {
             destination => route.destination.to_string(),

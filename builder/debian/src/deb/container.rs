@@ -1,4 +1,4 @@
-//! The outer shell of a `.deb`: an `ar` archive (deb(5)) of compressed members.
+//! The container format of a `.deb`: an `ar` archive (deb(5)) of compressed members.
 
 use super::DebError;
 use liblzma::bufread::XzDecoder;
@@ -8,13 +8,14 @@ use std::io::{self, BufReader, Read};
 const MAGIC: &[u8] = b"!<arch>\n";
 const HEADER: usize = 60;
 
-/// No dictionary in use is larger; a crafted member cannot make the decoder take more.
+/// Caps the memory that a crafted member can make the decoder allocate. No real dictionary is
+/// larger.
 const MEMORY_LIMIT: u64 = 256 << 20;
 
-/// One compressed tar within a `.deb`.
+/// A compressed tar archive inside a `.deb`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DebMember<'a> {
-    /// Its whole name, as in `data.tar.xz`.
+    /// Full member name, such as `data.tar.xz`.
     pub(super) name: &'a str,
     bytes: &'a [u8],
     codec: MemberCodec,
@@ -30,7 +31,7 @@ enum MemberCodec {
     Lzma,
 }
 
-/// The two members that matter, in the order deb(5) demands.
+/// The control and data members, in the order required by deb(5).
 #[derive(Debug)]
 pub(super) struct DebArchive<'a> {
     pub(super) control: DebMember<'a>,
@@ -82,7 +83,7 @@ impl<'a> DebArchive<'a> {
     }
 }
 
-/// Takes the next member off `rest`; `total` is the archive's size, to say where it breaks.
+/// Splits the next member off `rest`. `total` is the archive size, used to report error offsets.
 fn next_member<'a>(rest: &mut &'a [u8], total: usize) -> Result<(&'a str, &'a [u8]), DebError> {
     let at = total - rest.len();
     let bad = || DebError::Header { offset: at };
@@ -109,7 +110,7 @@ fn next_member<'a>(rest: &mut &'a [u8], total: usize) -> Result<(&'a str, &'a [u
 }
 
 impl<'a> DebMember<'a> {
-    /// The decompressed bytes, as a stream.
+    /// Returns a reader for the decompressed contents.
     pub(super) fn reader(&self) -> io::Result<Box<dyn Read + 'a>> {
         let bytes = self.bytes;
         let raw: Box<dyn Read + 'a> = match self.codec {
@@ -126,15 +127,16 @@ impl<'a> DebMember<'a> {
                 Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes, threads)?))
             }
         };
-        // Headers are read 512 bytes at a time; bodies pass the buffer by.
+        // Headers are read 512 bytes at a time; file contents bypass the buffer.
         Ok(Box::new(BufReader::new(raw)))
     }
 }
 
-/// A decoder that uses all processors when the stream has several blocks, as the packages
-/// of kernels have. The output is the same either way.
+/// Creates a decoder that uses all CPUs if the stream has several blocks, as kernel packages do.
+/// The output is the same either way.
 fn xz_stream(bytes: &[u8], threads: usize) -> io::Result<Stream> {
-    // Threads cost a copy and a checksum of all data, and other steps keep a second processor busy.
+    // Threading costs a copy and a checksum of all data, and other steps already keep a second CPU
+    // busy.
     if threads > 2 && xz_blocks(bytes).is_some_and(|blocks| blocks > 1) {
         let threads = u32::try_from(threads).unwrap_or(1);
         return Ok(MtStreamBuilder::new()
@@ -143,13 +145,14 @@ fn xz_stream(bytes: &[u8], threads: usize) -> io::Result<Stream> {
             .memlimit_stop(MEMORY_LIMIT)
             .decoder()?);
     }
-    // The package's SHA-256 was checked, which says more than the checksums inside.
+    // The package's SHA-256 is already verified, which makes the weaker internal checksums
+    // redundant.
     Ok(Stream::new_stream_decoder(MEMORY_LIMIT, IGNORE_CHECK)?)
 }
 
-/// How many blocks an .xz file says it has: its footer (xz format 1.2, section 2.1.2) leads
-/// to the index, which begins with their number. `None` when there is no such footer; the
-/// decoder will then say what is wrong.
+/// Returns the declared block count of an .xz file. The footer (xz format 1.2, section 2.1.2)
+/// locates the index, which starts with the count. Returns `None` if there is no valid footer,
+/// leaving the decoder to report the error.
 fn xz_blocks(bytes: &[u8]) -> Option<u64> {
     let footer = bytes.get(bytes.len().checked_sub(12)?..)?;
     if &footer[10..] != b"YZ" {
@@ -177,7 +180,7 @@ mod tests {
     use liblzma::bufread::XzEncoder;
 
     #[test]
-    fn any_number_of_threads_gives_the_same_bytes() {
+    fn output_does_not_depend_on_thread_count() {
         let plain: Vec<u8> = (0..50_000_u32).flat_map(u32::to_le_bytes).collect();
         let encoder = MtStreamBuilder::new()
             .threads(1)

@@ -1,9 +1,9 @@
-//! Which members of a package's control archive take part in its installation.
+//! The members of a package's control archive that are used during installation.
 
-/// A member of the control archive next to `control` and `conffiles` (deb(5)).
+/// A member of the control archive other than `control` and `conffiles` (deb(5)).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ControlFile {
-    /// The script that puts debconf's questions, `config` (debconf-devel(7)).
+    /// The `config` script, which asks the debconf questions (debconf-devel(7)).
     Config,
     /// The script that runs before unpacking (deb-preinst(5)).
     Preinst,
@@ -11,7 +11,7 @@ pub enum ControlFile {
     Postinst,
     /// debconf's questions and their defaults (debconf-devel(7)).
     Templates,
-    /// The triggers it is interested in or activates (deb-triggers(5)).
+    /// The triggers that the package is interested in or activates (deb-triggers(5)).
     Triggers,
 }
 
@@ -36,7 +36,7 @@ impl ControlFile {
         }
     }
 
-    /// The kind that a member's name denotes.
+    /// Looks up a control file by its member name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|file| file.name() == name)

@@ -1,5 +1,5 @@
-//! An unpacked package as bytes: a manifest of its entries, and behind it the pack of their
-//! bodies.
+//! Serialization of an unpacked package: a manifest of its entries, followed by a pack of their
+//! contents.
 //!
 //! # Format
 //! All numbers are unsigned LEB128 in their shortest form; a *text* is its length in bytes,
@@ -20,8 +20,8 @@
 //!           | "c" major minor
 //! ```
 //!
-//! One package has exactly one encoding, and what does not follow these rules is refused, so
-//! decoding and encoding again gives the same bytes. Changing the format changes the magic.
+//! Each package has exactly one encoding, and input that breaks these rules is rejected, so
+//! decoding and re-encoding yields the same bytes. Any change to the format requires a new magic.
 
 use super::control_file::ControlFile;
 use super::{DebError, PackEntry, PackRange, RowKind, UnpackedDeb, unpack::check_parents};
@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
 
 const MAGIC: &[u8; 8] = b"IMGDEB\x00\x03";
 
-/// Why bytes are not a manifest, or not that of this pack.
+/// An invalid manifest, or one that does not match its pack.
 #[derive(Debug, thiserror::Error)]
 pub enum PackManifestError {
     #[error("not a package manifest of this version of the format")]
@@ -43,12 +43,12 @@ pub enum PackManifestError {
     Value { what: &'static str, offset: usize },
     #[error("the manifest's control stanza: {0}")]
     Control(#[from] ControlError),
-    /// What follows the manifest is shorter or longer than the pack it describes.
+    /// The data after the manifest does not have the declared pack size.
     #[error("the manifest describes a pack of {expected} bytes, but {found} follow it")]
     Pack {
         /// The pack's size according to the manifest.
         expected: u64,
-        /// How many bytes follow.
+        /// The actual number of bytes after the manifest.
         found: usize,
     },
     #[error("the manifest's entries: {0}")]
@@ -56,8 +56,8 @@ pub enum PackManifestError {
 }
 
 impl UnpackedDeb {
-    /// Everything but the bodies, in the format described in this module; [`Self::pack`] is
-    /// what follows it.
+    /// Encodes everything except the file contents, in the format described in this module.
+    /// [`Self::pack`] must be written after it.
     #[must_use]
     pub fn encode_manifest(&self) -> Vec<u8> {
         let mut to = MAGIC.to_vec();
@@ -102,13 +102,13 @@ impl UnpackedDeb {
         to
     }
 
-    /// Puts a package together again from its manifest and the pack behind it. Bodies become
-    /// windows on `package`; their digests are taken from the manifest, so it must come from
-    /// a store that vouches for its objects.
+    /// Decodes a package from its manifest and the pack that follows. File contents are slices of
+    /// `package`. Their digests are taken from the manifest unchecked, so it must come from a store
+    /// that guarantees integrity.
     ///
     /// # Errors
-    /// [`PackManifestError`] when the bytes do not follow the format, or a body would lie outside
-    /// the pack.
+    /// Returns [`PackManifestError`] if the input is malformed or a file's range lies outside the
+    /// pack.
     pub fn decode(package: &Bytes) -> Result<Self, PackManifestError> {
         let mut from = ManifestReader {
             bytes: package,

@@ -1,14 +1,14 @@
-//! Binary packages: a `.deb` in memory becomes a tree of files, nothing is run.
+//! Binary packages: turns an in-memory `.deb` into a file tree without running anything.
 //!
-//! [`unpack`] decompresses, reads the tar, drops what is not wanted and hashes what is, all
-//! in one pass; the wanted bodies end up one after the other in a single buffer, the *pack*.
-//! An [`UnpackedDeb`] is written as [`UnpackedDeb::encode_manifest`] and, behind it,
-//! [`UnpackedDeb::pack`]; it comes back from the two ([`UnpackedDeb::decode`]) without
-//! copying or hashing: they may be one memory-mapped file.
+//! [`unpack`] decompresses, reads the tar, filters the entries and hashes the remaining files in a
+//! single pass. Their contents are concatenated in one buffer, the *pack*. An [`UnpackedDeb`] is
+//! stored as [`UnpackedDeb::encode_manifest`] followed by [`UnpackedDeb::pack`].
+//! [`UnpackedDeb::decode`] restores it without copying or hashing, so both can live in one
+//! memory-mapped file.
 //!
-//! Paths are rewritten for merged `/usr`: what lies below `bin`, `sbin`, `lib`, `lib32`,
-//! `lib64`, `libx32` or `libo32` moves below `usr/`, as it would when dpkg follows the links
-//! of base-files. Those links themselves stay where they are.
+//! Paths are rewritten for merged `/usr`: anything under `bin`, `sbin`, `lib`, `lib32`, `lib64`,
+//! `libx32` or `libo32` moves under `usr/`, as it would when dpkg follows the symlinks from
+//! base-files. The symlinks themselves are not moved.
 
 mod container;
 mod control_file;
@@ -27,21 +27,21 @@ use std::io;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DebError {
-    /// It does not begin as an `ar` archive.
+    /// The input does not start with the `ar` magic.
     #[error("not a Debian package: {len} bytes that do not begin with \"!<arch>\"")]
     NotAnArchive {
-        /// Size of what was given.
+        /// Input size in bytes.
         len: usize,
     },
     #[error("the package is truncated: the archive member at byte {offset} is incomplete")]
     Truncated { offset: usize },
     #[error("the archive member at byte {offset} of the package has a malformed header")]
     Header { offset: usize },
-    /// Another member was expected (deb(5)).
+    /// An unexpected archive member (deb(5)).
     #[error("the package has a member {found:?} where {expected:?} was expected")]
     Member {
         found: String,
-        /// The expected name, or how it begins.
+        /// The expected name or prefix.
         expected: &'static str,
     },
     #[error("the package has format {0:?}: only 2.x is supported")]
@@ -55,7 +55,7 @@ pub enum DebError {
     #[error("{member} is truncated within {path}")]
     Short {
         member: String,
-        /// The entry as the tar names it.
+        /// The entry's name in the tar archive.
         path: String,
     },
     /// The control tar has no `control`.
@@ -95,21 +95,21 @@ pub enum DebError {
     },
 }
 
-/// A package as data.
+/// A package unpacked in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnpackedDeb {
     control: Stanza,
-    /// Paths of the configuration files it declares, whether kept or not.
+    /// Declared configuration files, including those that were filtered out.
     conffiles: Vec<TreePath>,
-    /// The members of its control archive that take part in an installation.
+    /// The control archive members that are used during installation.
     control_files: BTreeMap<ControlFile, Bytes>,
-    /// What was kept, in path order.
+    /// Kept entries, in path order.
     rows: Vec<PackEntry>,
-    /// The kept bodies, one after the other.
+    /// Concatenated contents of the kept files.
     pack: Bytes,
 }
 
-/// One kept entry; a file's body is a window on the pack.
+/// A kept entry. File contents are stored as a range of the pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PackEntry {
     path: TreePath,
@@ -125,7 +125,7 @@ enum RowKind {
     CharDevice { major: u32, minor: u32 },
 }
 
-/// Where in the pack a body lies.
+/// Location of a file's contents in the pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PackRange {
     offset: usize,
@@ -151,44 +151,44 @@ impl UnpackedDeb {
         &self.control
     }
 
-    /// The package's name; empty where its stanza has none.
+    /// Returns the package name, or an empty string if the stanza has none.
     #[must_use]
     pub fn name(&self) -> &str {
         self.control.get("Package").unwrap_or_default()
     }
 
-    /// The configuration files it declares (deb-conffiles(5)), whether they were kept or not,
-    /// in their order there and at their merged-`/usr` paths.
+    /// Returns the declared configuration files (deb-conffiles(5)) in their original order, with
+    /// merged-`/usr` paths. Includes files that were filtered out.
     #[must_use]
     pub fn conffiles(&self) -> &[TreePath] {
         &self.conffiles
     }
 
-    /// A member of its control archive, where it has one of that kind.
+    /// Returns the given member of the control archive, if present.
     #[must_use]
     pub fn control_file(&self, file: ControlFile) -> Option<&Bytes> {
         self.control_files.get(&file)
     }
 
-    /// The kept bodies, one after the other, each once.
+    /// Returns the concatenated contents of the kept files, each stored once.
     #[must_use]
     pub const fn pack(&self) -> &Bytes {
         &self.pack
     }
 
-    /// Every kept path, in order.
+    /// Iterates over the kept paths in order.
     pub fn paths(&self) -> impl Iterator<Item = &TreePath> {
         self.rows.iter().map(|row| &row.path)
     }
 
-    /// The time of the newest file that was kept.
+    /// Returns the latest modification time among the kept files.
     #[must_use]
     pub fn newest(&self) -> Epoch {
         let times = self.rows.iter().map(|row| row.meta.mtime);
         times.max().unwrap_or(Epoch::ZERO)
     }
 
-    /// The kept files as a tree. Bodies are windows on the pack: nothing is copied.
+    /// Returns the kept files as a tree. Contents are slices of the pack, so nothing is copied.
     #[must_use]
     pub fn tree(&self) -> Tree {
         let mut tree = Tree::new();
@@ -212,11 +212,11 @@ impl UnpackedDeb {
     }
 }
 
-/// Directories that base-files makes links into `usr/`.
+/// Directories that base-files turns into symlinks to `usr/`.
 const MERGED: [&str; 7] = ["bin", "sbin", "lib", "lib32", "lib64", "libo32", "libx32"];
 
-/// Where a path lies once `/usr` is merged. `link`: the entry is a symbolic link, so that a
-/// top-level name is base-files' own link and stays.
+/// Maps a path to its merged-`/usr` location. `link` is set for symlinks: a top-level one belongs
+/// to base-files and is not moved.
 fn merged(path: TreePath, link: bool) -> Result<TreePath, PathError> {
     let text = path.as_str();
     let (first, rest) = text.split_once('/').unwrap_or((text, ""));

@@ -1,4 +1,4 @@
-//! From the bytes of a `.deb` to kept entries and their bodies, in one pass.
+//! Extracts the selected entries of a `.deb` and their contents in a single pass.
 
 use super::container::{DebArchive, DebMember};
 use super::control_file::ControlFile;
@@ -12,16 +12,16 @@ use std::io::{self, Read};
 use std::ops::Range;
 use tar::{Archive, EntryType};
 
-/// Unpacks a package, keeping the entries for which `keep` holds.
+/// Unpacks a package, keeping the entries for which `keep` returns true.
 ///
-/// `keep` sees paths as they will be (with merged `/usr`). The bodies of other entries are
-/// decompressed and forgotten: memory is bounded by what is kept. The root directory's own
-/// entry is dropped.
+/// `keep` receives the final, merged-`/usr` paths. The contents of other entries are decompressed
+/// and discarded, so memory use is bounded by the kept files. The entry for the root directory is
+/// dropped.
 ///
 /// # Errors
 /// [`DebError`]: the archive, a member's compression or its tar is malformed or ends early;
-/// an entry leads out of the tree, appears twice, lies below what is not a directory, or is of
-/// a kind that packages do not ship.
+/// an entry escapes the tree, appears twice, has a non-directory parent, or has a type that
+/// packages do not ship.
 pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDeb, DebError> {
     let container = DebArchive::split(deb)?;
     let Control {
@@ -31,7 +31,8 @@ pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDe
     } = read_control(&container.control)?;
     let mut data = UnpackedData::read(&container.data, keep, &BTreeSet::new())?;
     if !data.wanted.is_empty() {
-        // A hard link is kept whose first name is not: read again, holding on to that body.
+        // A kept hard link points to a file that was filtered out. Read again, this time retaining
+        // that file's contents.
         let wanted = data.wanted;
         data = UnpackedData::read(&container.data, keep, &wanted)?;
     }
@@ -46,10 +47,10 @@ pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDe
     })
 }
 
-/// Largest control file read; the largest in Debian is a few kilobytes.
+/// Size limit for control files. The largest in Debian is a few kilobytes.
 const CONTROL_LIMIT: u64 = 16 << 20;
 
-/// What the control member holds.
+/// Contents of the control member.
 struct Control {
     control: Stanza,
     conffiles: Vec<TreePath>,
@@ -86,8 +87,8 @@ fn read_control(member: &DebMember<'_>) -> Result<Control, DebError> {
     })
 }
 
-/// Lines of deb-conffiles(5): an absolute path, perhaps after a flag. The one flag there is,
-/// `remove-on-upgrade`, names a file that is not shipped.
+/// Parses deb-conffiles(5): one absolute path per line, optionally preceded by a flag. The only
+/// flag, `remove-on-upgrade`, marks a file that is not shipped.
 fn parse_conffiles(text: &str) -> Result<Vec<TreePath>, DebError> {
     text.lines()
         .map(str::trim)
@@ -96,14 +97,14 @@ fn parse_conffiles(text: &str) -> Result<Vec<TreePath>, DebError> {
         .collect()
 }
 
-/// What has been read of the data member.
+/// Entries read from the data member so far.
 struct UnpackedData {
-    /// Entries by path; `None` for those that are not kept.
+    /// Entries by path, including those that are not kept.
     seen: BTreeMap<TreePath, SeenEntry>,
     pack: Vec<u8>,
     /// The places of the files' bodies in `pack`.
     bodies: Vec<Range<usize>>,
-    /// First names, not kept, of hard links that are.
+    /// Filtered-out targets of kept hard links.
     wanted: BTreeSet<TreePath>,
 }
 
@@ -118,7 +119,7 @@ enum SeenKind {
     Row(RowKind),
     /// A file, with the index of its body.
     File(usize),
-    /// A file whose body was not read, and the name under which the tar holds it.
+    /// A file whose contents were skipped, with the name they are stored under in the tar archive.
     DroppedFile(TreePath),
 }
 
@@ -139,7 +140,7 @@ impl UnpackedData {
         for entry in archive.entries().map_err(failed)? {
             data.add(entry.map_err(failed)?, member, keep, wanted)?;
         }
-        // The compressor's own checksum stands at the end: read up to it.
+        // Read to the end, where the compression format stores its checksum.
         io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(failed)?;
         data.pack.shrink_to_fit();
         Ok(data)
@@ -239,7 +240,7 @@ impl UnpackedData {
         Ok(())
     }
 
-    /// The kept entries, in path order.
+    /// Takes the kept entries, in path order.
     fn rows(&mut self) -> Vec<PackEntry> {
         let bodies: Vec<&[u8]> = self
             .bodies
@@ -279,8 +280,8 @@ impl SeenEntry {
     }
 }
 
-/// Nothing may lie below what is not a directory. `entries` are in path order, in which all that
-/// is below an entry follows it at once.
+/// Checks that no entry is nested under a non-directory. `entries` must be in path order, so that
+/// descendants directly follow their ancestor.
 pub(super) fn check_parents<'a>(
     entries: impl Iterator<Item = (&'a TreePath, &'static str)>,
 ) -> Result<(), DebError> {

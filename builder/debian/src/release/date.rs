@@ -1,4 +1,5 @@
-//! Dates in a release, in the forms that apt reads (`RFC1123StrToTime` in apt-pkg/contrib/strutl.cc).
+//! Parses Release file dates in the formats that apt accepts (`RFC1123StrToTime` in
+//! apt-pkg/contrib/strutl.cc).
 
 use imgbuild_base::Epoch;
 use time::PrimitiveDateTime;
@@ -7,7 +8,7 @@ use time::macros::format_description;
 /// Parses the three forms of RFC 9110, section 5.6.7. Only UTC is allowed, in any spelling.
 pub(super) fn parse(text: &str) -> Option<Epoch> {
     let words: Vec<&str> = text.split_whitespace().collect();
-    // The weekday adds nothing, and some tools get it wrong.
+    // The weekday is redundant, and some tools get it wrong.
     let date = match words[..] {
         [weekday, day, month, year, time, zone] if weekday.ends_with(',') && is_utc(zone) => {
             format!("{day} {month} {year} {time}")
@@ -16,7 +17,7 @@ pub(super) fn parse(text: &str) -> Option<Epoch> {
         [weekday, month, day, time, year] if weekday.len() == 3 => {
             format!("{day} {month} {year} {time}")
         }
-        // RFC 850. apt counts its years from 1900.
+        // RFC 850. apt treats the year as an offset from 1900.
         [weekday, date, time, zone] if weekday.ends_with(',') && is_utc(zone) => {
             let (day_and_month, year) = date.rsplit_once('-')?;
             let year = 1900 + u32::from(year.parse::<u16>().ok()?);
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_the_forms_that_apt_reads() {
+    fn parses_the_formats_apt_accepts() {
         for text in [
             "Sun, 06 Nov 1994 08:49:37 UTC",
             "Sun,  6 Nov 1994  8:49:37 GMT",
@@ -56,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_other_zones_and_forms() {
+    fn rejects_other_time_zones_and_formats() {
         for text in [
             "",
             "Sun, 06 Nov 1994 08:49:37 +0100",

@@ -1,9 +1,8 @@
-//! Which keys are trusted, and which of them may sign at a given time.
+//! Trusted keys, and whether they may sign at a given time.
 //!
-//! A key that is trusted is trusted by its fingerprint, so the certifications by others that
-//! Debian's keys carry do not matter and are not looked at. What matters is what the key says
-//! about itself (RFC 9580, 5.2.3.10): that it is not revoked, when it expires, and which
-//! subkeys may sign. Every such statement is checked here.
+//! Keys are trusted by fingerprint, so the third-party certifications on Debian's keys are ignored.
+//! Only self-signatures matter (RFC 9580, 5.2.3.10): they determine whether a key is revoked, when
+//! it expires and which subkeys may sign. Every self-signature is verified here.
 
 use imgbuild_base::{Epoch, date};
 use pgp::composed::{Deserializable, SignedPublicKey, SignedPublicSubKey};
@@ -11,7 +10,7 @@ use pgp::packet::{PublicKey, Signature, SignatureType, SubpacketData};
 use pgp::types::{KeyDetails, Tag, Timestamp};
 use std::fmt;
 
-/// The keys in the program, and the fingerprints they must have (keys/README.md).
+/// The built-in keys and their pinned fingerprints (keys/README.md).
 const BUILTIN: [(&str, &str); 6] = [
     (
         include_str!("../../keys/bookworm-automatic.asc"),
@@ -48,7 +47,6 @@ impl PgpFingerprint {
         Self(format!("{:x}", key.fingerprint()))
     }
 
-    /// The hexadecimal digits.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -99,7 +97,7 @@ pub struct Keyring {
     keys: Vec<SignedPublicKey>,
 }
 
-/// A primary key or subkey that may sign at the time it was asked for.
+/// A primary key or subkey that may sign at the requested time.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum PgpSigner<'a> {
     Primary(&'a PublicKey),
@@ -107,7 +105,7 @@ pub(super) enum PgpSigner<'a> {
 }
 
 impl PgpSigner<'_> {
-    /// Whether `signature` over `text` is this key's.
+    /// Whether this key made `signature` over `text`.
     pub(super) fn made(&self, signature: &Signature, text: &[u8]) -> bool {
         let checked = match self {
             Self::Primary(key) => signature.verify(*key, text),
@@ -120,8 +118,8 @@ impl PgpSigner<'_> {
 const BEGIN: &str = "-----BEGIN PGP PUBLIC KEY BLOCK-----";
 const END: &str = "-----END PGP PUBLIC KEY BLOCK-----";
 
-/// An armoured block without headers: some lack the empty line that ends them. `rest` begins behind the
-/// block's first line.
+/// Rebuilds an armoured block without its headers, because some blocks lack the blank line that
+/// ends them. `rest` starts after the block's first line.
 fn plain_block(rest: &str) -> Vec<u8> {
     let lines = rest.lines().map(str::trim);
     let lines = lines.take_while(|line| *line != END);
@@ -131,10 +129,10 @@ fn plain_block(rest: &str) -> Vec<u8> {
 }
 
 impl Keyring {
-    /// The archive's keys of Debian 12 and 13, which are part of the program.
+    /// Returns the built-in archive keys for Debian 12 and 13.
     ///
     /// # Errors
-    /// [`KeyringError`] if the program was built with other files than were pinned.
+    /// Returns [`KeyringError`] if the embedded keys do not match their pinned fingerprints.
     pub fn builtin() -> Result<Self, KeyringError> {
         let mut keys = Vec::new();
         for (armored, pinned) in BUILTIN {
@@ -149,10 +147,7 @@ impl Keyring {
         Ok(Self { keys })
     }
 
-    /// Keys of your own, as `gpg --armor --export` writes them. All of them are trusted.
-    ///
-    /// # Errors
-    /// [`KeyringError`] when the bytes are something else.
+    /// Parses user-supplied keys in the format of `gpg --armor --export`. All of them are trusted.
     pub fn from_armored(bytes: &[u8]) -> Result<Self, KeyringError> {
         let malformed = |error: pgp::errors::Error| KeyringError::Malformed(error.to_string());
         let (parsed, _) = SignedPublicKey::from_armor_many_buf(bytes).map_err(malformed)?;
@@ -163,11 +158,11 @@ impl Keyring {
         Ok(Self { keys })
     }
 
-    /// Keys as makers of repositories publish them: in binary form (`.gpg`), or in any number of armoured
-    /// blocks. What cannot be read is left out, such as a key of an obsolete kind.
+    /// Parses keys as repository vendors publish them: binary (`.gpg`), or any number of armoured
+    /// blocks. Unreadable keys, such as those of an obsolete type, are skipped.
     ///
     /// # Errors
-    /// [`KeyringError::Empty`] when there is no key.
+    /// Returns [`KeyringError::Empty`] if no key is found.
     pub fn from_any(bytes: &[u8]) -> Result<Self, KeyringError> {
         let text = std::str::from_utf8(bytes).unwrap_or_default();
         let blocks: Vec<Vec<u8>> = match text.contains(BEGIN) {
@@ -193,7 +188,7 @@ impl Keyring {
             .map(|key| PgpFingerprint::of(&key.primary_key))
     }
 
-    /// The key that a signature names as its issuer, whether or not it may sign.
+    /// Finds the key that issued a signature, whether or not it may sign.
     pub(super) fn issuer(
         &self,
         signature: &Signature,
@@ -210,11 +205,11 @@ impl Keyring {
         })
     }
 
-    /// Every key that may sign at `now`, with its primary's fingerprint.
+    /// Returns every key that may sign at `now`, with the fingerprint of its primary key.
     pub(super) fn signers(&self, now: Epoch) -> Vec<(PgpFingerprint, PgpSigner<'_>)> {
         let mut signers = Vec::new();
         for key in &self.keys {
-            let Some(own) = standing(key, now) else {
+            let Some(own) = current_self_signature(key, now) else {
                 continue;
             };
             let fingerprint = PgpFingerprint::of(&key.primary_key);
@@ -236,7 +231,7 @@ fn is_issuer(key: &impl KeyDetails, signature: &Signature) -> bool {
         || signature.issuer_key_id().contains(&&key.legacy_key_id())
 }
 
-/// Whether `signer`, or the primary key that it belongs to, is revoked or has expired at `now`.
+/// Returns the fault if `signer` or its primary key is revoked or has expired at `now`.
 pub(super) fn key_fault(
     key: &SignedPublicKey,
     signer: PgpSigner<'_>,
@@ -251,7 +246,7 @@ pub(super) fn key_fault(
         return Some(SignatureFault::KeyRevoked);
     }
     let ends = [
-        newest_statement(key, now).and_then(|statement| expiry(primary, statement)),
+        newest_self_signature(key, now).and_then(|statement| expiry(primary, statement)),
         sub.and_then(|sub| expiry(&sub.key, newest_binding(primary, sub, now)?)),
     ];
     let end = ends
@@ -262,14 +257,14 @@ pub(super) fn key_fault(
     Epoch::try_from(end).ok().map(SignatureFault::KeyExpired)
 }
 
-/// What a primary key says about itself at `now`: its newest valid statement. `None` when it
-/// is revoked, expired, not yet made, or says nothing valid.
-fn standing(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
-    newest_statement(key, now)
+/// Returns the newest valid self-signature of a primary key at `now`. Returns `None` if there is
+/// none, or if the key is revoked, expired or not yet created.
+fn current_self_signature(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
+    newest_self_signature(key, now)
         .filter(|newest| !is_revoked(key) && alive(&key.primary_key, newest, now))
 }
 
-/// A revocation holds whatever its date: the reason may be that the key leaked.
+/// Whether the key is revoked. The revocation date is ignored, because the key may have leaked.
 fn is_revoked(key: &SignedPublicKey) -> bool {
     let revocations = &key.details.revocation_signatures;
     revocations
@@ -277,7 +272,7 @@ fn is_revoked(key: &SignedPublicKey) -> bool {
         .any(|sig| sig.verify_key(&key.primary_key).is_ok())
 }
 
-fn newest_statement(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
+fn newest_self_signature(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
     let primary = &key.primary_key;
     let details = &key.details;
     let direct = details
@@ -304,9 +299,8 @@ fn newest_statement(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
         .max_by_key(|sig| sig.created())
 }
 
-/// Whether a subkey may sign at `now`: its newest valid binding says so, the subkey agrees
-/// (the signature back to its primary, RFC 9580, 5.2.1.9), and it is neither revoked nor
-/// expired.
+/// Whether a subkey may sign at `now`: its newest valid binding allows signing and has a valid
+/// back-signature (RFC 9580, 5.2.1.9), and the subkey is neither revoked nor expired.
 fn may_sign(primary: &PublicKey, sub: &SignedPublicSubKey, now: Epoch) -> bool {
     if is_subkey_revoked(primary, sub) {
         return false;
@@ -338,20 +332,20 @@ fn newest_binding<'a>(
         .max_by_key(|sig| sig.created())
 }
 
-/// Whether a key was made before `now` and its lifetime, as `statement` gives it, is not over.
+/// Whether a key was created before `now` and has not expired according to `statement`.
 fn alive(key: &impl KeyDetails, statement: &Signature, now: Epoch) -> bool {
     let made = u64::from(key.created_at().as_secs());
     made <= now.seconds() && expiry(key, statement).is_none_or(|end| now.seconds() < end)
 }
 
-/// When a key expires, in seconds since 1970.
+/// Returns the key's expiry as a Unix timestamp.
 fn expiry(key: &impl KeyDetails, statement: &Signature) -> Option<u64> {
     let lifetime = statement.key_expiration_time()?.as_secs();
     (lifetime != 0).then(|| u64::from(key.created_at().as_secs()) + u64::from(lifetime))
 }
 
-/// Whether a signature was made before `now`, has not expired, and demands nothing that is
-/// not understood (a critical subpacket of an unknown kind, RFC 9580, 5.2.3.7).
+/// Whether a signature was made before `now`, has not expired, and has no unknown critical
+/// subpackets (RFC 9580, 5.2.3.7).
 pub(super) fn in_force(sig: &Signature, now: Epoch) -> bool {
     let Some(made) = sig.created().map(Timestamp::as_secs) else {
         return false;
@@ -377,10 +371,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_makers_are_read() {
+    fn parses_vendor_key_files() {
         let [first, second] = [BUILTIN[0], BUILTIN[3]];
         let count = |bytes: &[u8]| Keyring::from_any(bytes).unwrap().fingerprints().count();
-        // Grafana has several blocks, MySQL no empty line before the data.
+        // Grafana's file has several blocks; MySQL's has no blank line before the data.
         assert_eq!(count(format!("{}{}", first.0, second.0).as_bytes()), 2);
         let joined = first.0.replace("\n\n", "\n");
         assert_ne!(joined, first.0);

@@ -1,8 +1,9 @@
-//! Signed releases: from the bytes of an `InRelease` to hashes that can be trusted.
+//! Signed releases: verifies an `InRelease` file and extracts trusted hashes from it.
 //!
-//! [`verify_inrelease`] and [`verify_foreign`] are the only ways to a [`DebianRelease`], and only the text
-//! that was signed is parsed. [`DebianRelease::index`] then names an index by hash, and [`IndexRef::verify`] turns
-//! downloaded bytes into a [`VerifiedIndex`](crate::index::VerifiedIndex).
+//! A [`DebianRelease`] can only be created by [`verify_inrelease`] or [`verify_foreign`], which
+//! parse nothing but the signed text. [`DebianRelease::index`] then identifies an index by hash,
+//! and [`IndexRef::verify`] turns downloaded bytes into a
+//! [`VerifiedIndex`](crate::index::VerifiedIndex).
 
 mod date;
 mod keyring;
@@ -17,8 +18,8 @@ use pgp::composed::{CleartextSignedMessage, Deserializable as _, DetachedSignatu
 use signatures::{diagnose, issuers, valid_signatures};
 use std::collections::BTreeMap;
 
-/// Seconds by which another maker's clock may be ahead, as apt's `Acquire::Max-FutureTime`. Some servers sign
-/// a release when it is requested.
+/// Allowed clock skew for third-party repositories, in seconds, like apt's
+/// `Acquire::Max-FutureTime`. Some servers sign a release on request.
 const CLOCK_TOLERANCE: u32 = 10;
 
 #[derive(Debug, thiserror::Error)]
@@ -41,9 +42,9 @@ pub enum DebianReleaseError {
     )]
     Expired {
         suite: SuiteName,
-        /// The end of its validity, as written.
+        /// The raw `Valid-Until` value.
         until: String,
-        /// The time it was judged at.
+        /// The time of the check.
         now: Epoch,
     },
     #[error(
@@ -53,7 +54,7 @@ pub enum DebianReleaseError {
     Future {
         suite: SuiteName,
         date: String,
-        /// The time it was judged at.
+        /// The time of the check.
         now: Epoch,
     },
     #[error(
@@ -96,28 +97,28 @@ pub struct DebianRelease {
     files: BTreeMap<String, (Digest, ByteSize)>,
 }
 
-/// An index that a release vouches for: where it is and what it must be.
+/// Location, size and digest of an index listed in a verified release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexRef {
-    /// The suite as it was asked for.
+    /// The suite name as requested.
     pub suite: SuiteName,
     pub component: Component,
-    /// Path below the suite's directory, as in `main/binary-amd64/Packages.xz`.
+    /// Path relative to the suite directory, such as `main/binary-amd64/Packages.xz`.
     pub path: String,
     pub compression: Compression,
-    /// The path under its hash, which stays while the mirror is updated, where the archive has one
-    /// (`Acquire-By-Hash`). Not every mirror of such an archive does.
+    /// The by-hash path, if the archive supports `Acquire-By-Hash`. It stays valid during mirror
+    /// updates, but not every mirror serves it.
     pub by_hash: Option<String>,
     /// The digest of the compressed file.
     pub sha256: Digest,
     /// The size of the compressed file.
     pub size: ByteSize,
-    /// Whether packages are taken from here only when asked for (`NotAutomatic`, as in
+    /// Whether packages from this index are only selected on request (`NotAutomatic`, as in
     /// backports).
     pub not_automatic: bool,
 }
 
-/// How an index is compressed.
+/// Compression format of an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
     Xz,
@@ -129,7 +130,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// In order of preference.
+    /// All formats, in order of preference.
     const ALL: [Self; 6] = [
         Self::Xz,
         Self::Gzip,
@@ -152,20 +153,17 @@ impl Compression {
 }
 
 impl IndexRef {
-    /// The paths at which a mirror may have it, in the order in which apt asks for them.
+    /// Returns the candidate paths on a mirror, in the order that apt tries them.
     pub fn paths(&self) -> impl Iterator<Item = &str> {
         self.by_hash.iter().chain([&self.path]).map(String::as_str)
     }
 }
 
-/// Verifies an `InRelease` file and reads it.
+/// Verifies and parses an `InRelease` file.
 ///
-/// At least one signature has to be valid at `now`, made with SHA-256 or better by a key of
-/// `keyring` that may sign at `now`. The text must be of the suite that was asked for (by its
-/// `Suite` or `Codename`), not dated after `now`, and, where it says so, still valid.
-///
-/// # Errors
-/// [`DebianReleaseError`] says which of this does not hold.
+/// At least one signature must be valid at `now`, use SHA-256 or stronger, and come from a key in
+/// `keyring` that may sign at `now`. The release must match the requested suite (by `Suite` or
+/// `Codename`), must not be dated after `now`, and must not have expired.
 pub fn verify_inrelease(
     bytes: &[u8],
     keyring: &Keyring,
@@ -187,20 +185,18 @@ pub fn verify_inrelease(
 /// A release together with its signatures.
 #[derive(Clone, Copy, Debug)]
 pub enum SignedRelease<'a> {
-    /// The file `InRelease`.
+    /// An `InRelease` file.
     Inline(&'a [u8]),
-    /// The files `Release` and `Release.gpg`.
+    /// A `Release` file and its `Release.gpg`.
     Detached {
         release: &'a [u8],
         signatures: &'a [u8],
     },
 }
 
-/// As [`verify_inrelease`], for a repository of others than Debian, whose suite may call itself as it
-/// likes, and which need not have a readable date. The release's suite is `name`, which is only for messages and locks.
-///
-/// # Errors
-/// [`DebianReleaseError`] says what does not hold.
+/// Like [`verify_inrelease`], but for a third-party repository, which may use any suite name and
+/// need not have a parsable date. `name` becomes the release's suite and is only used in messages
+/// and locks.
 pub fn verify_foreign(
     signed: SignedRelease<'_>,
     keyring: &Keyring,
@@ -225,7 +221,8 @@ impl SignedRelease<'_> {
         let (text, all) = match self {
             Self::Inline(bytes) => {
                 let (message, _) = CleartextSignedMessage::from_armor(bytes).map_err(malformed)?;
-                // What was signed has CRLF line ends (RFC 9580, 7.2); this is the text that is parsed.
+                // Parse exactly the text that was signed, which has CRLF line endings (RFC 9580,
+                // 7.2).
                 let text = message.signed_text().into_bytes();
                 (text, message.signatures().to_vec())
             }
@@ -338,40 +335,41 @@ impl DebianRelease {
         Ok(())
     }
 
-    /// The suite as it was asked for.
+    /// Returns the suite name as requested.
     #[must_use]
     pub const fn suite(&self) -> &SuiteName {
         &self.suite
     }
 
-    /// When the release was made. Only [`verify_foreign`] accepts one without a date.
+    /// Returns the release date. Only [`verify_foreign`] accepts a release without one.
     pub const fn date(&self) -> Option<Epoch> {
         self.date
     }
 
-    /// Until when it may be used, where it says so.
+    /// Returns the expiry time, if the release has one.
     #[must_use]
     pub const fn valid_until(&self) -> Option<Epoch> {
         self.valid_until
     }
 
-    /// The pinned keys by which it is validly signed; at least one.
+    /// Returns the trusted keys that made a valid signature. Never empty.
     #[must_use]
     pub fn signed_by(&self) -> &[PgpFingerprint] {
         &self.signed_by
     }
 
-    /// A field of the signed text, as in `Version` or `Codename`.
+    /// Returns a field of the signed text, such as `Version` or `Codename`.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&str> {
         self.stanza.get(name)
     }
 
-    /// The list of binary packages of a component, in its smallest form and in the others that the
-    /// archive has. All have the same content; a mirror may lack some.
+    /// Returns the binary package index of a component: its smallest compressed form, and the
+    /// alternatives in the archive. All have the same content, but a mirror may lack some.
     ///
     /// # Errors
-    /// [`DebianReleaseError::NoIndex`] when the release has no such component or architecture.
+    /// Returns [`DebianReleaseError::NoIndex`] if the release has no such component or
+    /// architecture.
     pub fn index(
         &self,
         component: &Component,
@@ -380,8 +378,8 @@ impl DebianRelease {
         self.index_in(&format!("{component}/binary-{arch}/"), component)
     }
 
-    /// The list of a component's packages for all architectures, where the release has it apart from the
-    /// others'.
+    /// Returns the index of a component's architecture-independent packages, if the release lists
+    /// them separately.
     #[must_use]
     pub fn index_for_all(&self, component: &Component) -> Option<(IndexRef, Vec<IndexRef>)> {
         let field = |name| self.stanza.get(name).unwrap_or_default();
@@ -393,10 +391,10 @@ impl DebianRelease {
         apart.then(index)?.ok()
     }
 
-    /// The list of all packages of a repository without suites.
+    /// Returns the package index of a flat repository.
     ///
     /// # Errors
-    /// [`DebianReleaseError::NoIndex`] when the release has none.
+    /// Returns [`DebianReleaseError::NoIndex`] if the release lists none.
     pub fn flat_index(
         &self,
         component: &Component,
@@ -404,7 +402,7 @@ impl DebianRelease {
         self.index_in("", component)
     }
 
-    /// The index in a directory, which is empty or ends with a slash.
+    /// Finds the index in `dir`, which must be empty or end with a slash.
     fn index_in(
         &self,
         dir: &str,

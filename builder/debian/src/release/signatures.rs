@@ -5,7 +5,7 @@ use imgbuild_base::Epoch;
 use pgp::crypto::hash::HashAlgorithm;
 use pgp::packet::{Signature, SignatureType};
 
-/// The trusted keys by which the text is validly signed.
+/// Returns the trusted keys that made a valid signature over `text`.
 pub(super) fn valid_signatures(
     all: &[Signature],
     text: &[u8],
@@ -56,7 +56,8 @@ fn has_strong_hash(signature: &Signature) -> bool {
     )
 }
 
-/// Explains why [`valid_signatures`] found none. Only for messages: it decides nothing.
+/// Explains why [`valid_signatures`] found none. Only used for error messages, never for trust
+/// decisions.
 pub(super) fn diagnose(
     all: &[Signature],
     text: &[u8],

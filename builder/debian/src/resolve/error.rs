@@ -1,4 +1,4 @@
-//! Errors of resolving dependencies.
+//! Dependency resolution errors.
 
 use crate::lock::SuiteName;
 use crate::relation::PackageName;
@@ -13,7 +13,7 @@ pub enum ResolveError {
     Unknown {
         wanted: String,
         suites: String,
-        /// Names that may have been meant.
+        /// Similar package names to suggest.
         similar: Vec<String>,
     },
     #[error("{0} is both wanted and excluded")]
@@ -26,7 +26,7 @@ pub enum ResolveError {
         package: String,
         source: VersionError,
     },
-    /// A chosen package's stanza has a field that cannot go into a lock.
+    /// A selected package has a field that cannot be stored in a lock.
     #[error("in the index of {suite}: package {package} cannot be used: {why}")]
     Record {
         suite: SuiteName,

@@ -1,26 +1,26 @@
 //! Explains in a sentence why packages cannot be installed together.
 //!
-//! The solver proves that there is no answer; its proof lists every choice that was tried. People
-//! want to know which of their wishes collide, and where. So the wishes that no answer depends on
-//! are left out first, and then the packages are followed that apt would take for the others,
-//! until one of them is not available or conflicts with another.
+//! When there is no solution, the solver's proof lists every choice it tried, but users only need
+//! to know which requests conflict and where. Requests that do not contribute to the conflict are
+//! dropped first. Then we follow the packages that apt would select for the rest, until one is
+//! unavailable or conflicts with another.
 
 use super::universe::Universe;
 use super::universe::queries::PreferredVersions;
 use crate::relation::{Dependency, parse_list};
 use std::collections::{HashMap, VecDeque};
 
-/// No explanation is worth more steps.
-const MOST: usize = 4000;
+/// Maximum number of packages to visit for an explanation.
+const MAX_STEPS: usize = 4000;
 
-/// A package on the way, and the wish that led to it.
+/// A visited package and the request that pulled it in.
 struct DependencyLink {
     package: usize,
     wish: usize,
 }
 
-/// What stands in the way of `wishes`, none of which can be left out; nothing where it is not a
-/// single conflict.
+/// Explains why `wishes`, a minimal unsatisfiable set, cannot be installed. Returns `None` if no
+/// single conflict is the cause.
 pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option<String> {
     let mut steps: Vec<DependencyLink> = Vec::new();
     let mut seen: HashMap<usize, usize> = HashMap::new();
@@ -33,7 +33,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
         match universe.best(&dependency) {
             PreferredVersions::Anything => {}
             PreferredVersions::Nothing => {
-                let there = there(universe, &dependency);
+                let there = describe_available(universe, &dependency);
                 return Some(match by {
                     None => format!("{dependency} cannot be installed: {there}"),
                     Some(by) => format!(
@@ -44,7 +44,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
                 });
             }
             PreferredVersions::Package(package) => {
-                if seen.contains_key(&package) || steps.len() > MOST {
+                if seen.contains_key(&package) || steps.len() > MAX_STEPS {
                     continue;
                 }
                 seen.insert(package, steps.len());
@@ -61,8 +61,8 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
         .find_map(|step| conflict(universe, wishes, &steps, &seen, step))
 }
 
-/// The alternatives to an unavailable package.
-fn there(universe: &Universe<'_>, dependency: &Dependency) -> String {
+/// Describes the available alternatives to an unavailable package.
+fn describe_available(universe: &Universe<'_>, dependency: &Dependency) -> String {
     let versions = universe.versions(dependency);
     let only = format!("there is only {}", versions.join(", "));
     match (universe.ruled_out(dependency), versions.is_empty()) {
@@ -72,7 +72,7 @@ fn there(universe: &Universe<'_>, dependency: &Dependency) -> String {
     }
 }
 
-/// The first package that this one does not go together with.
+/// Describes the first conflict between `step` and another visited package.
 fn conflict(
     universe: &Universe<'_>,
     wishes: &[&Dependency],
@@ -114,7 +114,7 @@ fn conflict(
     None
 }
 
-/// The package, and which requested one needs it.
+/// Formats a package name, along with the request that pulled it in.
 fn name(universe: &Universe<'_>, wishes: &[&Dependency], step: &DependencyLink) -> String {
     let name = universe.package(step.package).record.name;
     let wish = wishes[step.wish].to_string();

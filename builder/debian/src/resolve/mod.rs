@@ -1,11 +1,10 @@
-//! Resolves dependencies: which packages are needed for the requested ones, and in which versions.
+//! Dependency resolution: selects the packages and versions that the requested packages need.
 //!
-//! The question is put to a SAT solver ([`resolvo`]), so an answer is found whenever there is
-//! one. Among several answers it takes, like apt: the first alternative of a dependency that
-//! will do; the package of that name before those that only provide it, and these by their
-//! priority, then name; the newest version; a suite that is not automatic (backports) only
-//! where it is pinned or nothing else will do. `Recommends` are not followed, and essential
-//! packages are not added by themselves.
+//! Resolution uses a SAT solver ([`resolvo`]), so a solution is found whenever one exists. The
+//! preferences match apt's: the first viable alternative of a dependency; a real package over its
+//! providers, which are ordered by priority and then name; the newest version; and non-automatic
+//! suites (backports) only when pinned or as a last resort. `Recommends` are not followed, and
+//! essential packages are not added automatically.
 
 mod error;
 mod explain;
@@ -26,11 +25,10 @@ use resolvo::{ConditionalRequirement, DenseIndex, Problem, Solver, UnsolvableOrC
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use universe::Universe;
 
-/// Chooses packages that meet every wish, and what they depend on.
+/// Selects packages that satisfy every request, along with their dependencies.
 ///
-/// The indexes may be of several suites and components; of one version found in several, the
-/// first index's is taken. The answer is sorted by name and depends on nothing but the
-/// arguments.
+/// The indexes may span several suites and components. If a version appears in more than one, the
+/// first index wins. The result is sorted by name and depends only on the arguments.
 ///
 /// # Errors
 /// [`ResolveError`]: a wish nothing can meet, wishes that contradict each other (explained in
@@ -100,7 +98,7 @@ pub fn resolve(
     })
 }
 
-/// The wishes without which there would be an answer: each of them is left out once.
+/// Returns a minimal unsatisfiable subset of the requests, found by dropping each one in turn.
 fn core(
     solver: &mut Solver<Universe<'_>>,
     requirements: &[Option<ConditionalRequirement>],

@@ -9,25 +9,25 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Constraints on the resolution.
 #[derive(Clone, Debug)]
 pub struct ResolveOptions {
-    /// The architecture packages are chosen for.
+    /// The target architecture.
     pub arch: Arch,
-    /// Names left out on purpose: these packages are never chosen, and a dependency that
-    /// names one of them among its alternatives, or that only they could meet, counts as met.
+    /// Packages that are never selected. A dependency counts as satisfied if one of its
+    /// alternatives is excluded, or if only excluded packages could satisfy it.
     pub exclude: BTreeSet<PackageName>,
-    /// Packages that are to come in one version or from one suite.
+    /// Packages pinned to a version or suite.
     pub pins: BTreeMap<PackageName, Pin>,
 }
 
-/// What a pinned package must be.
+/// The version or suite that a package is pinned to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pin {
     Version(Version),
-    /// The newest version of this suite.
+    /// The newest version in this suite.
     Suite(SuiteName),
 }
 
 impl ResolveOptions {
-    /// No exclusions and no pins.
+    /// Creates options with no exclusions or pins.
     #[must_use]
     pub const fn new(arch: Arch) -> Self {
         Self {
@@ -37,14 +37,14 @@ impl ResolveOptions {
         }
     }
 
-    /// Whether packages are pinned to a version.
+    /// Whether any package is pinned to a version.
     #[must_use]
     pub fn has_versions(&self) -> bool {
         let mut pins = self.pins.values();
         pins.any(|pin| matches!(pin, Pin::Version(_)))
     }
 
-    /// Takes back what pins packages to a version.
+    /// Removes all version pins.
     pub fn forget_versions(&mut self) {
         self.pins.retain(|_, pin| !matches!(pin, Pin::Version(_)));
     }

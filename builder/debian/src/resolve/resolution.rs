@@ -1,23 +1,23 @@
-//! The packages chosen, and which of them need which.
+//! The selected packages and the dependencies between them.
 
 use crate::index::Index;
 use crate::lock::LockedPackage;
 use crate::relation::{Dependency, PackageName, parse_list};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The chosen packages.
+/// The selected packages.
 #[derive(Clone, Debug)]
 pub struct Resolution {
     pub packages: Vec<LockedPackage>,
-    /// For each wish, in their order, what meets it.
+    /// The packages that satisfy each request, in request order.
     pub(super) met: Vec<BTreeSet<PackageName>>,
-    /// For each package, what meets its dependencies.
+    /// The resolved direct dependencies of each package.
     pub(super) needs: BTreeMap<PackageName, BTreeSet<PackageName>>,
 }
 
 impl Resolution {
-    /// What meets the wishes from the first to before the one with this number, and all that
-    /// these packages need.
+    /// Returns the packages that satisfy the first `wishes` requests, plus their transitive
+    /// dependencies.
     #[must_use]
     pub fn needed_by_first(&self, wishes: usize) -> BTreeSet<PackageName> {
         let mut found = BTreeSet::new();
@@ -30,8 +30,9 @@ impl Resolution {
         found
     }
 
-    /// Packages that those of `own` recommend, that are not chosen yet, and that matter. Of several that
-    /// will do it is the first; where one of them is there, nothing is missing.
+    /// Returns the packages recommended by `own` that are not selected yet and pass the `matters`
+    /// filter. Picks the first viable alternative, and skips a recommendation if any of its
+    /// alternatives is already selected.
     #[must_use]
     pub fn recommended(
         &self,
@@ -46,7 +47,7 @@ impl Resolution {
         let known: BTreeSet<&str> = records.clone().map(|record| record.name).collect();
         let mut further = BTreeSet::new();
         for record in records.filter(|record| chosen.contains(&(record.name, record.sha256))) {
-            // What cannot be read is not a reason to go without the rest.
+            // Skip a malformed field instead of losing the other recommendations.
             for wish in parse_list(record.recommends).unwrap_or_default() {
                 let mut names = wish.alternatives().iter().map(|relation| &relation.name);
                 if !names.clone().any(is_chosen) {

@@ -1,12 +1,12 @@
-//! Suggestions for names that no package has.
+//! Suggestions for unknown package names.
 
 use crate::index::Index;
 use std::collections::BTreeSet;
 
-/// No more than this many names are of help.
-const MOST: usize = 3;
+/// Maximum number of suggestions.
+const MAX_SUGGESTIONS: usize = 3;
 
-/// Names of packages like `wanted`, the most likely first.
+/// Returns package names similar to `wanted`, best match first.
 pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
     let records = indexes.iter().flat_map(|index| &index.records);
     let names: BTreeSet<&str> = records.map(|record| record.name).collect();
@@ -15,11 +15,11 @@ pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
         .filter_map(|name| Some((distance(name, wanted)?, name.len(), name)))
         .collect();
     likely.sort_unstable();
-    let likely = likely.into_iter().take(MOST);
+    let likely = likely.into_iter().take(MAX_SUGGESTIONS);
     likely.map(|(.., name)| name.to_owned()).collect()
 }
 
-/// How far a name is from what was written; `None`: too far.
+/// Returns the distance between `name` and `wanted`, or `None` if they are too different.
 fn distance(name: &str, wanted: &str) -> Option<usize> {
     let typos = 1 + wanted.len() / 8;
     if name.len().abs_diff(wanted.len()) <= typos {
@@ -28,7 +28,7 @@ fn distance(name: &str, wanted: &str) -> Option<usize> {
             return Some(distance);
         }
     }
-    // Debian's own words around the name that upstream uses: default-mysql-server, postgresql.
+    // Debian often adds a prefix or suffix to the upstream name: default-mysql-server, postgresql.
     let at = name.find(wanted).filter(|_| wanted.len() >= 4)?;
     let before = name[..at].is_empty() || name[..at].ends_with('-');
     before.then_some(typos + 1)

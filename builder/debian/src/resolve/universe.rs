@@ -1,10 +1,10 @@
-//! The packages of all indexes, in the solver's terms.
+//! The packages of all indexes, modelled for the solver.
 //!
-//! A solvable is a package of one version; its number is its place in [`Universe::packages`].
-//! A name is the name of a real package. Virtual packages need no name: a relation becomes a
-//! choice between *version sets*, one for each real package that meets it, and a version set
-//! is simply the list of solvables that will do. A conflict becomes, for each package it
-//! hits, the set of that package's other versions.
+//! A solvable is one version of a package, identified by its index in [`Universe::packages`]. Names
+//! refer to real packages only. Virtual packages need no name, because a relation becomes a choice
+//! between *version sets*, one for each real package that satisfies it. A version set is just the
+//! list of matching solvables. A conflict becomes, for each affected package, the set of that
+//! package's other versions.
 
 pub(super) mod queries;
 mod solver;
@@ -32,13 +32,13 @@ pub(super) struct PackageVersion<'a> {
     name: usize,
 }
 
-/// One package that provides a name.
+/// A package that provides a virtual name.
 struct Provider {
     package: usize,
     version: Option<Version>,
 }
 
-/// Some of a package's versions, and how to speak of them.
+/// A subset of a package's versions, with its display text.
 struct VersionSet {
     name: usize,
     packages: Vec<usize>,
@@ -49,17 +49,17 @@ pub(super) struct Universe<'a> {
     arch: Arch,
     packages: Vec<PackageVersion<'a>>,
     by_name: HashMap<&'a str, usize>,
-    /// Each name's packages, the preferred one first.
+    /// The versions of each name, in order of preference.
     of_name: Vec<Vec<usize>>,
-    /// The preference of each package among those of its name.
+    /// The rank of each package among the versions of its name.
     rank: Vec<usize>,
     /// Packages that a pin rules out, and why.
     ruled_out: HashMap<usize, StringId>,
     providers: HashMap<&'a str, Vec<Provider>>,
-    /// Names that may be missing: excluded, or provided by something excluded.
+    /// Names that may be missing because they are excluded or provided by an excluded package.
     excluded: HashSet<String>,
     excluded_provides: HashSet<&'a str>,
-    /// Real names, then those asked for that nothing has.
+    /// Real package names, followed by requested names that do not exist.
     names: RefCell<Vec<String>>,
     sets: RefCell<Vec<VersionSet>>,
     unions: RefCell<Vec<Vec<VersionSetId>>>,
@@ -106,7 +106,7 @@ impl<'a> Universe<'a> {
         if record.architecture != "all" && record.architecture != self.arch.debian() {
             return Ok(());
         }
-        // A malformed Provides provides nothing; the error appears where it is needed.
+        // Treat a malformed `Provides` as empty. The error surfaces when a package depends on it.
         let provides = || parse_list(record.provides).unwrap_or_default();
         if self.excluded.contains(record.name) {
             for (name, _) in raw_names(record.provides) {
@@ -130,7 +130,7 @@ impl<'a> Universe<'a> {
         let known = self.of_name[name]
             .iter()
             .any(|&other| self.packages[other].version == version);
-        // The package of another suite may have the same version, and is not meant.
+        // Another suite may have the same version, but a suite pin must select this one.
         let is_meant = || {
             let mut pins = options.pins.iter();
             pins.any(|(pinned, pin)| {
@@ -165,7 +165,7 @@ impl<'a> Universe<'a> {
         Ok(())
     }
 
-    /// Sorts each name's packages by preference.
+    /// Sorts the versions of each name by preference.
     fn order(&mut self, indexes: &[Index<'_>]) {
         let packages = &self.packages;
         self.rank = vec![0; packages.len()];
@@ -211,7 +211,7 @@ impl<'a> Universe<'a> {
         &self.packages[number]
     }
 
-    /// Whether any package is or provides one of the names.
+    /// Whether any alternative of `wish` exists as a real or virtual package.
     pub(super) fn knows(&self, wish: &Dependency) -> bool {
         wish.alternatives().iter().any(|relation| {
             let name = relation.name.as_str();
@@ -219,8 +219,8 @@ impl<'a> Universe<'a> {
         })
     }
 
-    /// A dependency as the solver wants it; `None` when it does not apply to this
-    /// architecture, or what would meet it was left out on purpose.
+    /// Converts a dependency to a solver requirement. Returns `None` if it does not apply to this
+    /// architecture or would be satisfied by an excluded package.
     pub(super) fn requirement(&self, wish: &Dependency) -> Option<ConditionalRequirement> {
         let relations: Vec<&Relation> = wish
             .alternatives()
@@ -262,8 +262,8 @@ impl<'a> Universe<'a> {
         Some(requirement.into())
     }
 
-    /// The packages that meet a relation, by name: the one of that name, then its providers,
-    /// the most important first, and of these Debian's default first.
+    /// Returns the packages that satisfy a relation, grouped by name. The real package comes first,
+    /// then its providers by priority, with ties going to Debian's default.
     fn matching(&self, relation: &Relation) -> Vec<(usize, Vec<usize>)> {
         let foreign = relation
             .qualifier
@@ -289,7 +289,7 @@ impl<'a> Universe<'a> {
         for provider in providers.into_iter().flatten() {
             let package = &self.packages[provider.package];
             if Some(package.name) != own && relation.accepts(provider.version.as_ref()) {
-                // The preferred version's priority stands for all of them.
+                // Use the priority of the preferred version for all versions.
                 let best = self.of_name[package.name][0];
                 let priority = self.packages[best].record.priority;
                 let other = !is_default(self.packages[best].record);
@@ -304,7 +304,7 @@ impl<'a> Universe<'a> {
         found
     }
 
-    /// How to speak of the packages of `name` that meet `relation`.
+    /// Returns the display text for the versions of `name` that satisfy `relation`.
     fn shown(&self, name: usize, relation: &Relation) -> String {
         if self.names.borrow()[name] == relation.name.as_str() {
             return match &relation.version {
@@ -328,7 +328,7 @@ impl<'a> Universe<'a> {
         VersionSetId::from_index(sets.len() - 1)
     }
 
-    /// The number of a name, real or not.
+    /// Returns the ID of a name, allocating one if there is no such package.
     fn name(&self, name: &str) -> usize {
         if let Some(&number) = self.by_name.get(name) {
             return number;
@@ -363,8 +363,9 @@ impl<'a> Universe<'a> {
         Ok(known)
     }
 
-    /// A package does not conflict with itself, not even by a name it provides (Policy 7.4);
-    /// other versions of it cannot be chosen at the same time anyway.
+    /// Adds the constraints for a conflict. A package never conflicts with itself, even through a
+    /// name it provides (Policy 7.4), and its other versions cannot be selected at the same time
+    /// anyway.
     fn conflict(
         &self,
         package: &PackageVersion<'_>,
@@ -389,13 +390,14 @@ impl<'a> Universe<'a> {
     }
 }
 
-/// Whether Debian's own installation takes this provider: it then provides a second name for that,
-/// as exim4 provides `default-mta` next to `mail-transport-agent`.
+/// Whether this is Debian's default provider. Defaults provide a second name: exim4, for example,
+/// provides `default-mta` in addition to `mail-transport-agent`.
 fn is_default(record: &IndexRecord<'_>) -> bool {
     raw_names(record.provides).any(|(name, _)| name.starts_with("default-"))
 }
 
-/// The names in a `Provides` field, without parsing what else it says: most are never needed.
+/// Extracts the names from a `Provides` field without parsing the rest, since most are never
+/// needed.
 fn raw_names(field: &str) -> impl Iterator<Item = (&str, &str)> {
     field
         .split(',')

@@ -1,5 +1,5 @@
-//! Resolution of packages that people install, as apt resolves them: `data/sets.txt` has what
-//! apt's library chose for each set, `data/packages.txt` the part of trixie's index that it took.
+//! Compares the resolution of commonly installed packages with apt's. `data/sets.txt` records
+//! libapt's selection for each set, and `data/packages.txt` the relevant subset of trixie's index.
 
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_debian::release::{Compression, IndexRef};
@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 
 #[test]
-fn chooses_what_apt_chooses() {
-    // Another directory with such files serves for a larger comparison.
+fn resolution_matches_apt() {
+    // Set `APT_SETS` to a different directory to run a larger comparison.
     let dir = std::env::var("APT_SETS")
         .unwrap_or_else(|_| concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data").into());
-    // Where a package is does not matter here, but an index says it.
+    // The location of a package is irrelevant here, but an index requires these fields.
     let file = format!("Filename: x\nSize: 1\nSHA256: {}\n\n", Digest::of(b""));
     let packages = fs_err::read_to_string(format!("{dir}/packages.txt")).unwrap();
     let packages = packages.replace("\n\n", &format!("\n{file}")) + &file;

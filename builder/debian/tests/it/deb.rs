@@ -1,4 +1,4 @@
-//! Unpacking, judged by `dpkg-deb` and by hand-made hostile packages.
+//! Unpacking tests, using `dpkg-deb` as the reference and handcrafted malicious packages.
 
 use bytes::Bytes;
 use imgbuild_base::{Epoch, Kind, TreePath};
@@ -32,7 +32,7 @@ fn ar(members: &[(&str, &[u8])]) -> Vec<u8> {
     out
 }
 
-/// One tar entry: name as written, type, link target, body.
+/// A tar entry: raw name, type, link target and contents.
 type Item<'a> = (&'a str, EntryType, &'a str, &'a [u8]);
 
 fn tar_of(items: &[Item<'_>]) -> Vec<u8> {
@@ -105,7 +105,7 @@ fn run(command: &mut Command) -> Vec<u8> {
 }
 
 #[test]
-fn unpacks_what_dpkg_packs() {
+fn unpacks_packages_built_by_dpkg_deb() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("root");
     let put = |path: &str, body: &str| {
@@ -152,12 +152,12 @@ fn unpacks_what_dpkg_packs() {
             Kind::Symlink("x".repeat(150))
         );
         assert!(tree.at("bin").is_none() && tree.at("lib").is_none());
-        // Each body once: the hard link shares its first name's.
+        // Contents are stored once: the hard link shares them with its target.
         assert_eq!(
             unpacked.pack().len(),
             "conf".len() + "[Unit]\n#!/bin/sh\nlong".len()
         );
-        // dpkg's own list names the same files, but for merged /usr.
+        // dpkg lists the same files, apart from the merged-/usr rewrite.
         let list = run(Command::new("dpkg-deb").arg("--fsys-tarfile").arg(&file));
         let mut names: Vec<TreePath> = tar::Archive::new(list.as_slice())
             .entries()
@@ -179,7 +179,7 @@ fn unpacks_what_dpkg_packs() {
 }
 
 #[test]
-fn owners_devices_and_base_files_links() {
+fn preserves_owners_devices_and_base_files_symlinks() {
     let bytes = deb(&[
         ("./", DIR, "", b""),
         ("./bin", LINK, "usr/bin", b""),
@@ -204,7 +204,7 @@ fn owners_devices_and_base_files_links() {
 }
 
 #[test]
-fn what_is_not_wanted_leaves_no_trace() {
+fn filtered_entries_are_omitted_from_the_pack() {
     let bytes = deb(&[
         ("./a", FILE, "", b"aaaa"),
         ("./b", FILE, "", b"bb"),
@@ -218,7 +218,8 @@ fn what_is_not_wanted_leaves_no_trace() {
         (one.pack().as_ref(), one.tree().len()),
         (b"bb".as_slice(), 1)
     );
-    // A hard link outlives its first name, even over several steps.
+    // A hard link keeps its contents when its target is filtered out, even through a chain of
+    // links.
     for name in ["c", "d"] {
         let kept = only(name);
         assert_eq!(kept.pack().as_ref(), b"aaaa");
@@ -228,7 +229,7 @@ fn what_is_not_wanted_leaves_no_trace() {
 }
 
 #[test]
-fn many_blocks_decode_as_one() {
+fn decodes_multi_block_xz() {
     let body: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
     let tar = tar_of(&[("./big", FILE, "", &body), ("./small", FILE, "", b"s")]);
     for block in [0, 100_000] {
@@ -244,7 +245,7 @@ fn many_blocks_decode_as_one() {
 }
 
 #[test]
-fn hostile_entries_are_refused() {
+fn rejects_malicious_entries() {
     let error = |items: &[Item<'_>]| unpack(&deb(items), ALL).unwrap_err();
     assert!(matches!(
         error(&[("./../x", FILE, "", b"")]),
@@ -278,14 +279,14 @@ fn hostile_entries_are_refused() {
         below.to_string(),
         "the package holds x/passwd, but x is a symbolic link"
     );
-    // The same when the link itself is not kept.
+    // This also fails when the symlink itself is filtered out.
     let hidden = deb(&[("./x", LINK, "/etc", b""), ("./x/passwd", FILE, "", b"")]);
     let error = unpack(&hidden, &|path| path.as_str() != "x").unwrap_err();
     assert!(matches!(error, DebError::Below { .. }));
 }
 
 #[test]
-fn malformed_archives_are_refused() {
+fn rejects_malformed_archives() {
     let (c, d) = (control(), tar_of(&[]));
     let two = b"2.0\n".as_slice();
     let error = |members: &[(&str, &[u8])]| unpack(&ar(members), ALL).unwrap_err();
@@ -323,9 +324,9 @@ fn malformed_archives_are_refused() {
     ));
 }
 
-/// dpkg-deb still reads these two (deb(5)), but no longer writes them.
+/// dpkg-deb still reads both formats (deb(5)), but no longer writes them.
 #[test]
-fn data_may_be_bzip2_or_lzma() {
+fn supports_bzip2_and_lzma_data_members() {
     let dir = tempfile::tempdir().unwrap();
     let control = tar_of(&[("./control", FILE, "", b"Package: old\nVersion: 1\n")]);
     for (compressor, name) in [("bzip2", "data.tar.bz2"), ("lzma", "data.tar.lzma")] {
@@ -347,7 +348,7 @@ fn data_may_be_bzip2_or_lzma() {
     }
 }
 
-/// A small package compressed with xz, whose every part matters.
+/// Builds a small xz-compressed package with no redundant parts.
 fn sample() -> Vec<u8> {
     let data = tar_of(&[
         ("./etc/", DIR, "", b""),
@@ -382,7 +383,7 @@ fn every_truncation_is_an_error() {
 }
 
 #[test]
-fn a_package_comes_back_from_manifest_and_pack() {
+fn package_round_trips_through_manifest_and_pack() {
     let unpacked = unpack(&sample(), ALL).unwrap();
     let manifest = unpacked.encode_manifest();
     let whole = Bytes::from([&manifest, &unpacked.pack()[..]].concat());
@@ -412,7 +413,7 @@ proptest! {
     }
 
     #[test]
-    fn a_manifest_has_one_encoding(changes in prop::collection::vec((0_usize..1000, any::<u8>()), 1..4)) {
+    fn manifest_encoding_is_canonical(changes in prop::collection::vec((0_usize..1000, any::<u8>()), 1..4)) {
         let unpacked = unpack(&sample(), ALL).unwrap();
         let mut manifest = unpacked.encode_manifest();
         for (at, value) in changes {

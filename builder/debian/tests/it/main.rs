@@ -1,4 +1,4 @@
-//! Packages, signed releases and resolution, judged by dpkg, gpg and apt.
+//! Tests for packages, signed releases and resolution, checked against dpkg, gpg and apt.
 #![allow(
     clippy::unwrap_used,
     reason = "a test ends where something is not as it must be"

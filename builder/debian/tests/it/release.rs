@@ -1,4 +1,4 @@
-//! Signatures: Debian's own, and those of keys made on the spot.
+//! Signature tests, using Debian's real signatures and freshly generated keys.
 
 use imgbuild_base::{Arch, Digest, Epoch};
 use imgbuild_debian::index::PackageIndexError;
@@ -40,7 +40,7 @@ fn verify(bytes: &[u8], now: Epoch) -> Result<DebianRelease, DebianReleaseError>
 }
 
 #[test]
-fn debian_signed_it() {
+fn verifies_a_real_debian_release() {
     let release = verify(&updates(), NOW).unwrap();
     let by: Vec<&str> = release
         .signed_by()
@@ -81,7 +81,7 @@ fn debian_signed_it() {
 }
 
 #[test]
-fn one_changed_byte_is_enough() {
+fn rejects_a_tampered_release() {
     let whole = updates();
     let text = |needle: &str| {
         let at = whole
@@ -107,12 +107,12 @@ fn one_changed_byte_is_enough() {
             "byte {at}"
         );
     }
-    // A damaged signature no longer counts; what is left of the other one may.
+    // A corrupted signature no longer counts, though the other one may still be valid.
     let mut bytes = whole.clone();
     bytes[signature + 200] ^= 1;
     let left = verify(&bytes, NOW).map(|release| release.signed_by().len());
     assert!(!matches!(left, Ok(2)));
-    // Nothing unsigned gets in: neither before nor after the signed text.
+    // Unsigned text is rejected, both before and after the signed text.
     let before = [b"Origin: Me\n".as_slice(), &whole].concat();
     assert!(verify(&before, NOW).is_err());
     let after = [whole.as_slice(), b"Origin: Me\n"].concat();
@@ -124,14 +124,14 @@ fn one_changed_byte_is_enough() {
 }
 
 #[test]
-fn time_and_suite_are_judged() {
+fn validates_time_and_suite() {
     let bytes = updates();
     let late = Epoch::from_u32(1_795_659_175);
     assert!(matches!(
         verify(&bytes, late),
         Err(DebianReleaseError::Expired { until, .. }) if until == "Thu, 26 Nov 2026 02:12:54 UTC"
     ));
-    // Before the signatures were made they say nothing.
+    // Signatures are invalid before their creation time.
     let early = Epoch::from_u32(1_795_000_000);
     assert!(matches!(
         verify(&bytes, early),
@@ -140,7 +140,7 @@ fn time_and_suite_are_judged() {
             ..
         })
     ));
-    // After the last key has expired, too.
+    // They are also invalid once the last key has expired.
     let never = Epoch::from_u32(2_100_000_000);
     assert!(matches!(
         verify(&bytes, never),
@@ -157,9 +157,9 @@ fn time_and_suite_are_judged() {
     ));
 }
 
-/// gpgv, with the very keys that are built in, comes to the same verdict.
+/// gpgv reaches the same verdict when given the built-in keys.
 #[test]
-fn gpgv_agrees() {
+fn verification_matches_gpgv() {
     let dir = tempfile::tempdir().unwrap();
     let ring = dir.path().join("ring.pgp");
     let mut keys = Vec::new();
@@ -188,7 +188,7 @@ fn gpgv_agrees() {
     assert!(verify(&bytes, NOW).is_err());
 }
 
-/// A key whose subkey signs, as the archive's automatic keys do.
+/// Generates a key with a signing subkey, like the archive's automatic keys.
 fn own_key(seed: u64) -> SignedSecretKey {
     let made = Timestamp::from_secs(1_700_000_000);
     let subkey = SubkeyParamsBuilder::default()
@@ -219,8 +219,8 @@ fn ring(key: &SignedSecretKey) -> Keyring {
     Keyring::from_armored(&armored).unwrap()
 }
 
-/// Far after this machine's clock, which rPGP puts into the keys it makes.
-const FAR: Epoch = Epoch::from_u32(4_000_000_000);
+/// A time well after the system clock, which rPGP embeds in the keys it generates.
+const FAR_FUTURE: Epoch = Epoch::from_u32(4_000_000_000);
 
 fn sign(text: &str, key: &impl SigningKey, hash: HashAlgorithm) -> Vec<u8> {
     let mut config = SignatureConfig::v4(SignatureType::Text, key.algorithm(), hash);
@@ -246,19 +246,19 @@ fn text(until: &str) -> String {
 }
 
 #[test]
-fn an_own_mirror_can_be_trusted() {
+fn accepts_a_mirror_signed_with_a_custom_key() {
     let key = own_key(1);
     let signer = &key.secret_subkeys[0].key;
     let signed = sign(&text(""), signer, HashAlgorithm::Sha256);
-    let release = verify_inrelease(&signed, &ring(&key), FAR, &suite("own")).unwrap();
+    let release = verify_inrelease(&signed, &ring(&key), FAR_FUTURE, &suite("own")).unwrap();
     let (index, _) = release
         .index(&"main".parse().unwrap(), Arch::Amd64)
         .unwrap();
     assert_eq!(index.by_hash, None, "no by-hash unless announced");
-    // Another key, or the built-in ones, do not vouch for it.
+    // Verification fails with a different key or the built-in ones.
     for keys in [ring(&own_key(2)), Keyring::builtin().unwrap()] {
         assert!(matches!(
-            verify_inrelease(&signed, &keys, FAR, &suite("own")),
+            verify_inrelease(&signed, &keys, FAR_FUTURE, &suite("own")),
             Err(DebianReleaseError::Untrusted {
                 signatures: 1,
                 fault: SignatureFault::UnknownKey,
@@ -269,19 +269,19 @@ fn an_own_mirror_can_be_trusted() {
 }
 
 #[test]
-fn a_key_may_only_do_what_it_says() {
+fn enforces_key_flags_and_subkey_bindings() {
     let key = own_key(1);
     let (keys, own) = (ring(&key), suite("own"));
-    // The primary key certifies and does not sign.
+    // The primary key may certify but not sign.
     let by_primary = sign(&text(""), &key.primary_key, HashAlgorithm::Sha256);
     assert!(matches!(
-        verify_inrelease(&by_primary, &keys, FAR, &own),
+        verify_inrelease(&by_primary, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Untrusted {
             fault: SignatureFault::Unusable,
             ..
         })
     ));
-    // A subkey without its binding is nobody's.
+    // A subkey without a valid binding is not trusted.
     let mut stranger = key.to_public_key();
     stranger.public_subkeys[0].signatures = own_key(3).to_public_key().public_subkeys[0]
         .signatures
@@ -290,33 +290,34 @@ fn a_key_may_only_do_what_it_says() {
     let keys = Keyring::from_armored(&armored).unwrap();
     let signed = sign(&text(""), &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
     assert!(matches!(
-        verify_inrelease(&signed, &keys, FAR, &own),
+        verify_inrelease(&signed, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Untrusted { .. })
     ));
 }
 
 #[test]
-fn every_byte_that_was_signed_matters() {
+fn changing_any_signed_byte_fails_verification() {
     let key = own_key(1);
     let keys = ring(&key);
     let signed = sign(&text(""), &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
     let shown = String::from_utf8(signed.clone()).unwrap();
     let body = shown.find("Suite:").unwrap()..shown.find("\n-----BEGIN PGP SIG").unwrap();
-    // The armour's last line holds padding bits and a checksum: they sign nothing.
+    // Skip the last line of the armour: its padding bits and checksum are not part of the
+    // signature.
     let begin = shown.find("SIGNATURE-----\n\n").unwrap() + 16;
     let end = begin + shown[begin..].find('\n').unwrap();
     for at in body.chain(begin..end) {
         let mut bytes = signed.clone();
         bytes[at] ^= 1;
         assert!(
-            verify_inrelease(&bytes, &keys, FAR, &suite("own")).is_err(),
+            verify_inrelease(&bytes, &keys, FAR_FUTURE, &suite("own")).is_err(),
             "byte {at}"
         );
     }
 }
 
 #[test]
-fn weak_hashes_do_not_count() {
+fn rejects_weak_hashes() {
     let key = SecretKeyParamsBuilder::default()
         .key_type(KeyType::Rsa(2048))
         .can_certify(true)
@@ -329,7 +330,7 @@ fn weak_hashes_do_not_count() {
         .unwrap();
     let judge = |hash| {
         let signed = sign(&text(""), &key.primary_key, hash);
-        verify_inrelease(&signed, &ring(&key), FAR, &suite("own"))
+        verify_inrelease(&signed, &ring(&key), FAR_FUTURE, &suite("own"))
     };
     assert!(judge(HashAlgorithm::Sha256).is_ok());
     for weak in [HashAlgorithm::Sha1, HashAlgorithm::Sha224] {
@@ -344,11 +345,11 @@ fn weak_hashes_do_not_count() {
 }
 
 #[test]
-fn dates_of_a_signed_release_are_read_exactly() {
+fn rejects_expired_future_and_malformed_dates() {
     let key = own_key(1);
     let check = |text: &str| {
         let signed = sign(text, &key.secret_subkeys[0].key, HashAlgorithm::Sha512);
-        verify_inrelease(&signed, &ring(&key), FAR, &suite("own"))
+        verify_inrelease(&signed, &ring(&key), FAR_FUTURE, &suite("own"))
     };
     let expired = check(&text("Valid-Until: Wed, 02 Jan 2030 00:00:00 UTC\n"));
     assert!(matches!(expired, Err(DebianReleaseError::Expired { .. })));
@@ -368,13 +369,13 @@ fn dates_of_a_signed_release_are_read_exactly() {
 }
 
 #[test]
-fn only_other_makers_may_omit_the_date() {
+fn only_third_party_releases_may_omit_the_date() {
     let key = own_key(1);
     let text = text("").replace("Date: Tue, 1 Jan 2030 00:00:00 UTC\n", "");
     let signed = sign(&text, &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
     let (keys, own) = (ring(&key), suite("own"));
     assert!(matches!(
-        verify_inrelease(&signed, &keys, FAR, &own),
+        verify_inrelease(&signed, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Date { field: "Date", .. })
     ));
     let foreign = |now| {
@@ -391,7 +392,7 @@ fn only_other_makers_may_omit_the_date() {
 }
 
 #[test]
-fn keys_are_read_strictly() {
+fn keyring_parsing_is_strict() {
     assert_eq!(Keyring::builtin().unwrap().fingerprints().count(), 6);
     assert!(matches!(
         Keyring::from_armored(b"hello"),

@@ -1,4 +1,4 @@
-//! Resolution on small made-up archives.
+//! Resolution tests on small synthetic archives.
 
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_debian::index::{PackageIndexError, VerifiedIndex};
@@ -8,7 +8,7 @@ use imgbuild_debian::release::{Compression, IndexRef};
 use imgbuild_debian::resolve::{Pin, ResolveError, ResolveOptions, resolve};
 use std::io::Read;
 
-/// An index from lines `name version | Field: value | …`.
+/// Builds an index from lines of the form `name version | Field: value | …`.
 fn index(suite: &str, lines: &str) -> VerifiedIndex {
     let mut text = String::new();
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -63,10 +63,10 @@ fn names(answer: Result<Vec<LockedPackage>, ResolveError>) -> Vec<String> {
     answer.unwrap().iter().map(shown).collect()
 }
 
-const NOTHING: fn(&mut ResolveOptions) = |_| {};
+const DEFAULT_OPTIONS: fn(&mut ResolveOptions) = |_| {};
 
 #[test]
-fn newest_versions_and_transitive_dependencies() {
+fn selects_newest_versions_and_transitive_dependencies() {
     let main = index(
         "trixie",
         "aa 1 | Depends: bb (>= 2), cc:any | Recommends: zz
@@ -78,12 +78,12 @@ fn newest_versions_and_transitive_dependencies() {
          dd 1
          zz 1",
     );
-    let answer = solve(&[main], &["aa"], NOTHING);
+    let answer = solve(&[main], &["aa"], DEFAULT_OPTIONS);
     assert_eq!(names(answer), ["aa 1", "bb 3~rc1", "cc 1", "dd 1"]);
 }
 
 #[test]
-fn alternatives_and_providers_in_order() {
+fn picks_alternatives_and_providers_in_preference_order() {
     let main = index(
         "trixie",
         "aa 1 | Depends: nosuch / bb / cc
@@ -103,15 +103,15 @@ fn alternatives_and_providers_in_order() {
     let answer = solve(
         std::slice::from_ref(&main),
         &["aa", "base", "libx"],
-        NOTHING,
+        DEFAULT_OPTIONS,
     );
     assert_eq!(
         names(answer),
         ["aa 1", "base 1", "bb 1", "libx 1", "mawk 1", "new 1"]
     );
-    let answer = solve(std::slice::from_ref(&main), &["base", "gawk"], NOTHING);
+    let answer = solve(std::slice::from_ref(&main), &["base", "gawk"], DEFAULT_OPTIONS);
     assert_eq!(names(answer), ["base 1", "gawk 1"]);
-    let answer = solve(&[main], &["cron"], NOTHING);
+    let answer = solve(&[main], &["cron"], DEFAULT_OPTIONS);
     assert_eq!(names(answer), ["cron 1", "exim 1"], "Debian's default");
 }
 
@@ -129,22 +129,22 @@ fn conflicts_are_avoided_or_explained() {
     );
     let main = std::slice::from_ref(&main);
     assert_eq!(
-        names(solve(main, &["aa", "dd"], NOTHING)),
+        names(solve(main, &["aa", "dd"], DEFAULT_OPTIONS)),
         ["aa 1", "cc 1", "dd 1"]
     );
-    assert_eq!(names(solve(main, &["mta1"], NOTHING)), ["mta1 1"]);
-    let Err(ResolveError::Conflict(words)) = solve(main, &["mta1", "mta2"], NOTHING) else {
+    assert_eq!(names(solve(main, &["mta1"], DEFAULT_OPTIONS)), ["mta1 1"]);
+    let Err(ResolveError::Conflict(words)) = solve(main, &["mta1", "mta2"], DEFAULT_OPTIONS) else {
         panic!("a conflict")
     };
     assert!(words.contains("mta1") && words.contains("mta2"), "{words}");
-    let Err(ResolveError::Conflict(words)) = solve(main, &["ee", "cc"], NOTHING) else {
+    let Err(ResolveError::Conflict(words)) = solve(main, &["ee", "cc"], DEFAULT_OPTIONS) else {
         panic!("a conflict")
     };
     assert!(words.contains("cc (<< 2)"), "{words}");
 }
 
 #[test]
-fn suites_and_pins() {
+fn respects_suite_preference_and_pins() {
     let indexes = [
         index("trixie", "aa 1 | Depends: bb\nbb 1\nkk 1"),
         index("trixie-security", "bb 1+deb13u1\naa 1"),
@@ -153,13 +153,13 @@ fn suites_and_pins() {
             "bb 2\nkk 2 | Depends: bb (>= 2)\nonly 1",
         ),
     ];
-    let answer = solve(&indexes, &["aa"], NOTHING).unwrap();
+    let answer = solve(&indexes, &["aa"], DEFAULT_OPTIONS).unwrap();
     assert_eq!(answer[0].suite.as_str(), "trixie");
     assert_eq!(answer[1].version.as_str(), "1+deb13u1");
     assert_eq!(answer[1].suite.as_str(), "trixie-security");
     assert_eq!(answer[1].path.as_str(), "pool/bb_1+deb13u1.deb");
-    // Backports only where nothing else will do, or pinned.
-    assert_eq!(names(solve(&indexes, &["only"], NOTHING)), ["only 1"]);
+    // Backports are only used as a last resort or when pinned.
+    assert_eq!(names(solve(&indexes, &["only"], DEFAULT_OPTIONS)), ["only 1"]);
     let pinned = |pin: Pin| {
         names(solve(&indexes, &["kk"], |options| {
             options.pins.insert("kk".parse().unwrap(), pin.clone());
@@ -181,7 +181,7 @@ fn suites_and_pins() {
 }
 
 #[test]
-fn safe_cuts() {
+fn dependencies_on_excluded_packages_are_dropped() {
     let main = index(
         "trixie",
         "aa 1 | Depends: adduser, debconf-2.0, cc
@@ -204,7 +204,7 @@ fn safe_cuts() {
 }
 
 #[test]
-fn what_a_wish_needs_is_told_apart() {
+fn tracks_dependencies_per_request() {
     let main = index(
         "trixie",
         "sudo 1 | Depends: libpam / libother, mta
@@ -228,7 +228,7 @@ fn what_a_wish_needs_is_told_apart() {
 }
 
 #[test]
-fn conflicts_are_told_in_a_sentence() {
+fn explains_conflicts_in_one_sentence() {
     let main = index(
         "trixie",
         "exim4 1 | Depends: exim4-daemon
@@ -241,7 +241,7 @@ fn conflicts_are_told_in_a_sentence() {
          htop 1",
     );
     let why = |wanted: &[&str]| {
-        let error = solve(std::slice::from_ref(&main), wanted, NOTHING).unwrap_err();
+        let error = solve(std::slice::from_ref(&main), wanted, DEFAULT_OPTIONS).unwrap_err();
         error.to_string()
     };
     assert_eq!(
@@ -264,14 +264,14 @@ fn conflicts_are_told_in_a_sentence() {
 }
 
 #[test]
-fn what_cannot_be_met_is_named() {
+fn error_names_the_unsatisfiable_dependency() {
     let main = index("trixie", "aa 1 | Depends: bb (>= 2)\nbb 1");
     let main = std::slice::from_ref(&main);
-    let Err(ResolveError::Conflict(words)) = solve(main, &["aa"], NOTHING) else {
+    let Err(ResolveError::Conflict(words)) = solve(main, &["aa"], DEFAULT_OPTIONS) else {
         panic!("a conflict")
     };
     assert!(words.contains("bb (>= 2)"), "{words}");
-    let error = solve(main, &["typo"], NOTHING).unwrap_err();
+    let error = solve(main, &["typo"], DEFAULT_OPTIONS).unwrap_err();
     assert_eq!(
         error.to_string(),
         "no package named \"typo\", or providing it, in trixie: check the name and the architecture"
@@ -279,7 +279,7 @@ fn what_cannot_be_met_is_named() {
 }
 
 #[test]
-fn malformed_indexes_name_the_line() {
+fn malformed_index_reports_the_line() {
     let error = |text: &str| {
         raw("trixie", text)
             .unwrap()
@@ -298,7 +298,7 @@ fn malformed_indexes_name_the_line() {
 }
 
 #[test]
-fn recommended_packages_come_along_where_they_matter() {
+fn recommends_only_missing_packages_that_pass_the_filter() {
     let main = index(
         "trixie",
         "curl 1 | Depends: libcurl

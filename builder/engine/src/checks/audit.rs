@@ -1,5 +1,5 @@
-//! Whether those who fill a shared cache tell the truth: some of the results that were taken over
-//! from it are made again here, from the inputs that the lock names, and compared.
+//! Audits a shared cache: rebuilds a sample of the imported results locally, from the inputs pinned
+//! in the lock, and compares them.
 
 use crate::checks::compare::Differences;
 use crate::project::request::Request;
@@ -10,35 +10,35 @@ use imgbuild_store::{StepKey, StepResult, Store, StoreError};
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
-/// Which results are made again.
+/// Parameters for choosing the results to rebuild.
 #[derive(Clone, Debug)]
 pub struct Sample {
-    /// How many at most.
+    /// Maximum number of results.
     pub count: NonZeroUsize,
-    /// Decides which: the same text picks the same ones.
+    /// The same seed always selects the same results.
     pub seed: String,
 }
 
 #[derive(Debug)]
 pub struct AuditReport {
-    /// How many results of this recipe the store took over from caches.
+    /// Number of this recipe's results that the store imported from caches.
     pub taken_over: usize,
-    /// Those that were made again.
+    /// The results that were rebuilt.
     pub checked: Vec<RebuiltResult>,
 }
 
-/// A result that was made again.
+/// The outcome of rebuilding a cached result.
 #[derive(Debug)]
 pub struct RebuiltResult {
-    /// The step, as `imgbuild graph` names it.
+    /// Step name, as shown by `imgbuild graph`.
     pub step: String,
     /// The ID of the key that signed the result.
     pub signer: String,
-    /// In what it is not what the step gives here, a line each.
+    /// Differences from the local rebuild, one per line.
     pub differences: Vec<String>,
 }
 
-/// A result that was taken over.
+/// A result imported from a cache.
 struct CachedResult {
     key: StepKey,
     step: String,
@@ -46,7 +46,7 @@ struct CachedResult {
     result: StepResult,
 }
 
-/// Makes some of the results again that a build of this request uses and a cache gave.
+/// Rebuilds a sample of the results that this request uses and that came from a cache.
 pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError> {
     let plan = request.plan()?;
     let store = &request.resources.store;
@@ -64,7 +64,7 @@ pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError
         }
     }
     let taken_over = taken.len();
-    taken.sort_by_key(|one| lot(&sample.seed, &one.key));
+    taken.sort_by_key(|one| sample_order(&sample.seed, &one.key));
     taken.truncate(sample.count.get());
     if taken.is_empty() {
         return Ok(AuditReport {
@@ -101,19 +101,19 @@ pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError
     })
 }
 
-/// A step's place in the order of a seed.
-fn lot(seed: &str, key: &StepKey) -> Digest {
+/// Returns a step's pseudo-random sort key for `seed`.
+fn sample_order(seed: &str, key: &StepKey) -> Digest {
     let mut hasher = Hasher::new();
     hasher.field(seed).field(key.to_string());
     hasher.finish()
 }
 
-/// In what a result of the cache is not the one of this machine.
+/// Lists the differences between a cached result and its local rebuild.
 fn compare(store: &Store, taken: &CachedResult, own: &Store) -> Result<Vec<String>, StoreError> {
     let CachedResult {
         key, step, result, ..
     } = taken;
-    // Made a moment ago; without it everything is a difference.
+    // This was just built. If it is missing, everything is reported as a difference.
     let made = own.result(key)?.unwrap_or_default();
     let mut found = Differences::between("the cache's", "the local rebuild");
     let names: BTreeSet<&String> = result.outputs.keys().chain(made.outputs.keys()).collect();
@@ -148,11 +148,11 @@ mod tests {
     use imgbuild_store::StepKind;
 
     #[test]
-    fn a_seed_decides_the_order() {
+    fn seed_determines_sample_order() {
         let key = |text: &str| StepKey::new(StepKind::known("etcd"), Digest::of(text.as_bytes()));
         let order = |seed: &str| {
             let mut names: Vec<&str> = vec!["a", "b", "c", "d", "e"];
-            names.sort_by_key(|name| lot(seed, &key(name)));
+            names.sort_by_key(|name| sample_order(seed, &key(name)));
             names
         };
         assert_eq!(order("2026-12-22"), order("2026-12-22"));

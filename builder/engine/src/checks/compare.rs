@@ -1,5 +1,4 @@
-//! Two builds of one thing held side by side; a difference is named by image or archive, layer
-//! and path.
+//! Compares two builds and reports each difference by image or archive, layer and path.
 
 use crate::built::{Built, BuiltImage};
 use crate::images::archive;
@@ -12,8 +11,8 @@ use imgbuild_recipe::resolved::Format;
 use std::io;
 use std::path::Path;
 
-/// How many differing paths of one layer are named.
-const MOST_PATHS: usize = 20;
+/// Maximum number of differing paths reported per layer.
+const MAX_REPORTED_PATHS: usize = 20;
 
 /// Compares all images and archives of two builds.
 pub(crate) fn images(first: &Built, second: &Built) -> Result<(), AnyError> {
@@ -35,7 +34,7 @@ pub(crate) fn images(first: &Built, second: &Built) -> Result<(), AnyError> {
     }
 }
 
-/// What differs between two sides, a line each.
+/// Differences between two sides, one per line.
 #[derive(Debug)]
 pub(crate) struct Differences {
     sides: [&'static str; 2],
@@ -43,7 +42,7 @@ pub(crate) struct Differences {
 }
 
 impl Differences {
-    /// None are known yet.
+    /// Creates an empty list with a label for each side.
     pub(crate) const fn between(one: &'static str, two: &'static str) -> Self {
         Self {
             sides: [one, two],
@@ -55,7 +54,7 @@ impl Differences {
         self.lines.push(line);
     }
 
-    /// Names the paths that two trees do not have alike.
+    /// Records the paths that differ between two trees.
     fn trees(&mut self, place: &str, one: &Tree, two: &Tree) {
         let mut paths: Vec<_> = one.iter().chain(two.iter()).map(|(path, _)| path).collect();
         paths.sort();
@@ -67,7 +66,7 @@ impl Differences {
                 continue;
             }
             found += 1;
-            if found > MOST_PATHS {
+            if found > MAX_REPORTED_PATHS {
                 return self.add(format!("{place}: and other differences"));
             }
             let (Some(a), Some(b)) = (a, b) else {
@@ -89,7 +88,7 @@ impl Differences {
         }
     }
 
-    /// Two files that differ; a layer is looked into.
+    /// Records how two files differ, descending into them if they are layers.
     fn files(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         match place.ends_with(".squashfs") {
             true => self.layers(place, one, two),
@@ -97,7 +96,7 @@ impl Differences {
         }
     }
 
-    /// Two layers that differ.
+    /// Records how two layers differ.
     fn layers(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         let [first, second] = self.sides;
         match (squashfs::read(one), squashfs::read(two)) {
@@ -109,7 +108,7 @@ impl Differences {
         self.bytes(place, one, two);
     }
 
-    /// Two objects of steps that differ, whatever they are.
+    /// Records how two step outputs differ, detecting their format.
     pub(crate) fn objects(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         if squashfs::read(two).is_ok() {
             return self.layers(place, one, two);
@@ -120,14 +119,14 @@ impl Differences {
         }
     }
 
-    /// Something that only one side has: the first, or the second.
+    /// Records an item that exists on only one side.
     pub(crate) fn only(&mut self, place: &str, in_first: bool) {
         let [first, second] = self.sides;
         let which = if in_first { first } else { second };
         self.add(format!("{place}: only in {which}"));
     }
 
-    /// Two files that differ and are not looked into.
+    /// Records the first difference between two files, treated as opaque bytes.
     fn bytes(&mut self, place: &str, one: &[u8], two: &[u8]) {
         self.add(format!("{place}: {}", first_difference(one, two)));
     }
@@ -147,13 +146,13 @@ fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> i
     let inside = match one.format {
         Format::Img => boot_files,
         Format::Overlay => archived,
-        // Of no other format is the inside looked at.
+        // Other formats are not unpacked.
         _ => {
             found.files(&one.name, &a, &b);
             return Ok(());
         }
     };
-    // Under the node's name.
+    // Report paths under the node's name.
     let name = one
         .name
         .split_once('.')
@@ -173,12 +172,12 @@ fn read(path: &Path) -> io::Result<Bytes> {
     fs_err::read(path).map(Bytes::from)
 }
 
-/// An archive's files; nothing when it is too damaged to have any.
+/// Returns the files in an archive, or `None` if it is too corrupt to read.
 fn archived(archive: &Bytes) -> Option<Tree> {
     archive::read(archive).ok()
 }
 
-/// The boot partition's files; nothing when the image is too damaged to have any.
+/// Returns the files on the boot partition, or `None` if the image is too corrupt to read.
 fn boot_files(image: &Bytes) -> Option<Tree> {
     let (first, sectors) = match mbr::MbrTable::read(image) {
         Ok(table) => {
@@ -204,8 +203,7 @@ fn boot_files(image: &Bytes) -> Option<Tree> {
     Some(files)
 }
 
-/// A layer's file is named by its content: without that part of the name, a layer that differs
-/// meets its counterpart.
+/// Strips the content digest from a layer's file name, so that differing layers can be paired up.
 fn without_digest(path: TreePath, entry: Entry) -> (TreePath, Entry) {
     let name = path.as_str().strip_suffix(".squashfs");
     let plain = name
@@ -226,7 +224,7 @@ mod tests {
     use super::*;
     use imgbuild_base::{Digest, Epoch, Meta};
 
-    /// An archive with one file of this content.
+    /// Creates an archive with a single file containing `content`.
     fn archive_of(dir: &Path, name: &str, content: &str) -> BuiltImage {
         let mut tree = Tree::new();
         let file = TreePath::new("etc/etcd/key").unwrap();
@@ -249,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_between_archives_is_named_by_its_path() {
+    fn archive_difference_is_reported_by_path() {
         let dir = tempfile::tempdir().unwrap();
         let one = archive_of(dir.path(), "a", "same");
         let mut found = Differences::between("one", "the other");

@@ -1,4 +1,4 @@
-//! Comparisons of results: with other builds, with upstream, with what a cache gave.
+//! Checks of build results against other builds, upstream and caches.
 
 pub mod audit;
 pub mod compare;

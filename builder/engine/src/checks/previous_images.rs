@@ -12,13 +12,14 @@ use imgbuild_base::AnyError;
 use imgbuild_recipe::resolved::{Format, Node};
 use std::path::PathBuf;
 
-/// The images of the nodes wanted, if something would have to be created again for them and every
-/// one lies in the output directory as this request would make it.
+/// Returns the existing images of the selected nodes if a build would have to rerun a step, and all
+/// of them are up to date in the output directory.
 ///
 /// # Errors
-/// When the plan, the secret or the store cannot be read.
+/// Fails if the plan, the secret or the store cannot be read.
 pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
-    // A passphrase is in no plan and in no certificate; nor is a signing key, which may have been revoked.
+    // Neither the plan nor the certificates cover a passphrase, or a signing key, which may have
+    // been revoked.
     let recipe = &request.project.recipe;
     if recipe.has_wifi() || recipe.image.secure_boot.is_own() {
         return Ok(None);
@@ -38,7 +39,7 @@ pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
     Ok(found.collect())
 }
 
-/// Whether the last build's certificates are signed by the CA that the secret now makes.
+/// Whether the last build's certificates were signed by the CA derived from the current secret.
 fn is_same_authority(request: &Request) -> Result<bool, AnyError> {
     let secret = request
         .secret()

@@ -1,8 +1,8 @@
-//! Whether upstream's etcd comes out of upstream's source: the list of verbs.
+//! Checks that upstream's etcd binaries can be reproduced from upstream's source.
 //!
-//! Upstream's archive says how it was built ([`Upstream`]); with the same Go, from the same
-//! modules, by the same flags the programs are built here, in the same sandbox as those of
-//! `etcd.source = "build"`, and compared. What is got and built is kept in the store.
+//! Upstream's archive records how it was built ([`Upstream`]). The binaries are rebuilt with the
+//! same Go version, modules and flags, in the sandbox used for `etcd.source = "build"`, and then
+//! compared. Downloads and build results are kept in the store.
 
 use crate::graph::{StepGraph, StepHandle};
 use crate::lock::{EtcdLock, Lock};
@@ -19,12 +19,12 @@ use imgbuild_etcd::reproduce::{BinaryComparison, Upstream};
 use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock, release};
 use imgbuild_golang::{GoVersion, HostPlatform};
 
-const ELSEWHERE: &str =
+const MIRROR_HINT: &str =
     "this needs upstream's archive; to fetch it from another location, pass --etcd-mirror URL";
 
 pub struct Reproduced {
     pub version: EtcdVersion,
-    /// The file name of upstream's archive, and its SHA-256.
+    /// File name and SHA-256 of upstream's archive.
     pub archive: (String, Digest),
     pub upstream: Upstream,
     pub programs: Vec<BinaryComparison>,
@@ -37,7 +37,7 @@ impl Reproduced {
     }
 }
 
-/// Fetches upstream's release, builds the same here, compares.
+/// Fetches upstream's release, rebuilds it locally and compares the binaries.
 pub fn reproduce(
     lock: &Lock,
     arch: Arch,
@@ -45,7 +45,7 @@ pub fn reproduce(
     events: &Events,
 ) -> Result<Reproduced, AnyError> {
     let lock = built_from_source(lock)?;
-    let release = release_of_today(lock.version, arch, resources)?;
+    let release = resolve_current_release(lock.version, arch, resources)?;
     let run = Realisation::new(resources, events);
     let mut graph = StepGraph::default();
     let unusable = |error| Failure::Verify.error(error);
@@ -60,7 +60,7 @@ pub fn reproduce(
     let file = file.map_err(|error| {
         let error = AnyError::from(error);
         match error.class().failure {
-            Failure::Fetch => error.hint(ELSEWHERE),
+            Failure::Fetch => error.hint(MIRROR_HINT),
             _ => error,
         }
     })?;
@@ -82,10 +82,10 @@ pub fn reproduce(
     })
 }
 
-/// The cost of steps of which each waits for the one before.
+/// Placeholder cost. These steps run sequentially, so it does not affect scheduling.
 const ANY_COST: u64 = 1;
 
-/// The lock of the etcd that is built from source; where nodes build several, the first.
+/// Returns the lock of the first etcd that is built from source.
 fn built_from_source(lock: &Lock) -> Result<&BuildLock, AnyError> {
     let built = lock.etcds().find_map(|etcd| match etcd {
         EtcdLock::Build(lock) => Some(lock),
@@ -101,8 +101,8 @@ fn built_from_source(lock: &Lock) -> Result<&BuildLock, AnyError> {
     })
 }
 
-/// The archive that upstream's checksums name today.
-fn release_of_today(
+/// Resolves the release archive against upstream's current checksums.
+fn resolve_current_release(
     version: EtcdVersion,
     arch: Arch,
     resources: &Resources,
@@ -114,11 +114,11 @@ fn release_of_today(
         EtcdReleaseError::NoArchive(arch) => Failure::Recipe
             .error(format!("upstream releases no etcd for {arch}"))
             .hint("only recipes for amd64 and arm64 can be compared with upstream"),
-        error => Failure::Fetch.error(error).hint(ELSEWHERE),
+        error => Failure::Fetch.error(error).hint(MIRROR_HINT),
     })
 }
 
-/// The steps that compile etcd as upstream compiled it.
+/// Adds the steps that compile etcd the way upstream did.
 fn plan(
     graph: &mut StepGraph,
     lock: &BuildLock,
@@ -142,8 +142,8 @@ fn plan(
     Ok(graph.add(lock.version.to_string(), ANY_COST, compile))
 }
 
-/// The compiler: the lock's where it is upstream's, otherwise one that Go's checksum database
-/// vouches for.
+/// Selects the Go toolchain: the locked one if it matches upstream's version, otherwise one
+/// verified against Go's checksum database.
 fn toolchain(
     graph: &mut StepGraph,
     lock: &BuildLock,

@@ -1,4 +1,4 @@
-//! What decides a step's result, and the key made of it.
+//! The parameters and inputs that determine a step's result, and the key derived from them.
 
 use super::kind::Kind;
 use super::name::StepName;
@@ -7,15 +7,15 @@ use imgbuild_store::StepKey;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// A step's parameters and inputs: the step describes itself once, and both its key and what
-/// `imgbuild why` shows are made from that.
+/// A step's parameters and inputs. Both the step's key and the output of `imgbuild why` are derived
+/// from this one description.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
     all: Vec<(&'static str, Fact)>,
     tools: Vec<Input>,
 }
 
-/// One thing that decides a result.
+/// A single parameter or group of inputs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fact {
     Text(String),
@@ -24,7 +24,7 @@ enum Fact {
     Inputs(Vec<Input>),
 }
 
-/// A step whose result another one works on.
+/// A step whose result is an input to another step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Input {
     pub name: StepName,
@@ -32,12 +32,12 @@ pub struct Input {
 }
 
 impl Facts {
-    /// A parameter that is one value.
+    /// Adds a single-valued parameter.
     pub fn text(&mut self, name: &'static str, value: impl Display) -> &mut Self {
         self.add(name, Fact::Text(value.to_string()))
     }
 
-    /// A parameter that is any number of values, in an order that matters.
+    /// Adds an ordered list parameter.
     pub fn list(
         &mut self,
         name: &'static str,
@@ -47,12 +47,12 @@ impl Facts {
         self.add(name, Fact::List(values.collect()))
     }
 
-    /// Content that is known by its digest.
+    /// Adds content identified by its digest.
     pub fn digest(&mut self, name: &'static str, digest: Digest) -> &mut Self {
         self.add(name, Fact::Digest(digest))
     }
 
-    /// Steps whose results are worked on, in an order that matters.
+    /// Adds an ordered list of input steps.
     pub fn inputs(
         &mut self,
         role: &'static str,
@@ -66,14 +66,14 @@ impl Facts {
         self
     }
 
-    /// A step that has to be done before, but does not decide the result: what must come out is
-    /// known anyway.
+    /// Adds a step that must run first but does not affect the key, because the expected result is
+    /// already known.
     pub fn tool(&mut self, input: Input) -> &mut Self {
         self.tools.push(input);
         self
     }
 
-    /// Every step that has to be done before.
+    /// Iterates over all steps that must run first.
     pub fn all_inputs(&self) -> impl Iterator<Item = &Input> {
         let inputs = self.all.iter().flat_map(|(_, fact)| match fact {
             Fact::Inputs(inputs) => &inputs[..],
@@ -82,8 +82,8 @@ impl Facts {
         inputs.chain(&self.tools)
     }
 
-    /// The key of a step of this kind: the SHA-256 of the following fields, each in the
-    /// encoding of [`Hasher::field`] (its length, then its bytes), numbers as decimal text.
+    /// Returns the key for a step of this kind: the SHA-256 of the following fields, each encoded
+    /// with [`Hasher::field`] (length, then bytes). Numbers are written as decimal text.
     ///
     /// - `imgbuild step 2`
     /// - the kind's name, the kind's version
@@ -94,9 +94,9 @@ impl Facts {
     ///   - `inputs`, the number of inputs, and for each input its kind's name and the 32 bytes
     ///     of its key.
     ///
-    /// Every field has its length before it and every list its number, so that no two
-    /// descriptions share an encoding. A change of the encoding is a new number in the first
-    /// field, and makes every result again.
+    /// Fields and lists are length-prefixed, so no two descriptions have the same encoding.
+    /// Changing the encoding requires bumping the number in the first field, which invalidates
+    /// every result.
     pub(super) fn key(&self, kind: Kind) -> StepKey {
         let mut hasher = Hasher::new();
         hasher
@@ -132,7 +132,7 @@ impl Facts {
         StepKey::new(kind.store_kind(), hasher.finish())
     }
 
-    /// All of it for people: parameters by their names, inputs' keys by the inputs' names.
+    /// Returns the facts for display: parameter values and input keys, by name.
     pub fn shown(&self) -> BTreeMap<String, String> {
         let mut shown = BTreeMap::new();
         for (name, fact) in &self.all {
@@ -177,10 +177,10 @@ mod tests {
         }
     }
 
-    /// Stores and shared caches find their results by these keys: another encoding would make
-    /// every user build everything again.
+    /// Stores and shared caches look up results by these keys, so changing the encoding would force
+    /// every user to rebuild everything.
     #[test]
-    fn keys_are_those_of_released_versions() {
+    fn keys_are_stable_across_releases() {
         let key = key(|facts| {
             facts
                 .text("board", "vm")
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn no_two_descriptions_share_a_key() {
+    fn distinct_descriptions_have_distinct_keys() {
         let digest = Digest::of(b"x");
         let as_text = String::from_utf8_lossy(digest.as_bytes()).into_owned();
         let keys = [
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_kind_is_part_of_the_key_and_the_name_of_an_input_is_not() {
+    fn key_depends_on_kind_but_not_on_input_names() {
         let facts = Facts::default();
         assert_ne!(
             facts.key(FetchPackage::KIND),
@@ -246,7 +246,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn lists_keep_their_boundaries(
+        fn list_encoding_is_unambiguous(
             one in proptest::collection::vec("[a-c ]{0,3}", 0..4),
             two in proptest::collection::vec("[a-c ]{0,3}", 0..4),
         ) {

@@ -1,4 +1,4 @@
-//! A step in its place: its work, what it is called, and the key of its result.
+//! Handles to the steps in a graph: their work, name and result key.
 
 use super::facts::{Facts, Input};
 use super::kind::Kind;
@@ -6,7 +6,7 @@ use super::name::StepName;
 use imgbuild_store::StepKey;
 use std::sync::Arc;
 
-/// A step of a graph. Cheap to clone; equal when the keys are.
+/// A step in a graph. Cheap to clone, and compared by key.
 #[derive(Debug)]
 pub struct StepHandle<W>(Arc<Inner<W>>);
 
@@ -19,25 +19,24 @@ struct Inner<W> {
     cost: u64,
 }
 
-/// What can be said of every step.
+/// A type-erased view of a step.
 #[derive(Clone, Copy, Debug)]
 pub struct StepView<'a> {
     pub name: &'a StepName,
     pub key: &'a StepKey,
     pub facts: &'a Facts,
-    /// How much work it is, in bytes.
+    /// Estimated amount of work, in bytes.
     pub cost: u64,
 }
 
 impl StepView<'_> {
-    /// What sort of work it is.
     pub fn kind(&self) -> Kind {
         self.name.kind()
     }
 }
 
 impl<W> StepHandle<W> {
-    /// A step of about `cost` bytes of work, with what decides its result.
+    /// Creates a handle. `cost` is the estimated amount of work in bytes.
     pub(super) fn new(work: W, cost: u64, facts: Facts, name: StepName, key: StepKey) -> Self {
         Self(Arc::new(Inner {
             work,
@@ -52,17 +51,16 @@ impl<W> StepHandle<W> {
         &self.0.work
     }
 
-    /// What decides the result.
+    /// Returns the parameters and inputs that determine the result.
     pub fn facts(&self) -> &Facts {
         &self.0.facts
     }
 
-    /// What it is called.
     pub fn name(&self) -> &StepName {
         &self.0.name
     }
 
-    /// What its result is called.
+    /// Returns the key of the step's result.
     pub fn key(&self) -> &StepKey {
         &self.0.key
     }
@@ -76,7 +74,7 @@ impl<W> StepHandle<W> {
         }
     }
 
-    /// The step as an input of another one.
+    /// Returns a reference to this step for use as an input.
     pub fn input(&self) -> Input {
         Input {
             name: self.0.name.clone(),

@@ -1,29 +1,30 @@
-//! The kinds of steps.
+//! Step kinds.
 
 use imgbuild_store::StepKind;
 
-/// A sort of work. Steps of one kind are counted and shown together; each kind is stated beside its step.
+/// A category of step. Steps of one kind are counted and displayed together. Each kind is defined
+/// next to its step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Kind {
-    /// Its name in `graph`, `why` and the store.
+    /// Name used in `graph`, `why` and the store.
     pub(crate) name: &'static str,
-    /// Increased when the same parameters and inputs would give different bytes: every stored result of
-    /// the kind is stale then, so that an upgraded imgbuild does not use what it would not make.
+    /// Bump this when the same parameters and inputs would produce different bytes. That
+    /// invalidates all stored results of this kind, so an upgraded imgbuild never uses stale ones.
     pub(crate) version: u32,
-    /// What steps do, as a gerund with its object: all of this kind together, and one, where `{}` stands
-    /// for its subject.
+    /// Progress messages, as gerund phrases: one for all steps of this kind, and one for a single
+    /// step, with `{}` for its subject.
     pub(crate) doing: (&'static str, &'static str),
     pub(crate) kept: ResultStorage,
-    /// Whether results are worth sharing with other machines: those that take long to make, or that
-    /// images consist of.
+    /// Whether results are worth sharing with other machines, because they are slow to build or are
+    /// part of an image.
     pub(crate) is_shared: bool,
 }
 
-/// Where results are kept.
+/// The location in which a step's results are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResultStorage {
     Store,
-    /// Nowhere: made again when something that needs it is made.
+    /// Not persisted. Recomputed whenever a dependent step runs.
     Memory,
     /// In the output directory.
     Output,
@@ -34,12 +35,12 @@ impl Kind {
         self.name
     }
 
-    /// What steps of this kind do, all together.
+    /// Returns the progress message for all steps of this kind.
     pub const fn doing(self) -> &'static str {
         self.doing.0
     }
 
-    /// The kind as the store names it.
+    /// Returns the store's name for this kind.
     pub const fn store_kind(self) -> StepKind {
         StepKind::known(self.name)
     }

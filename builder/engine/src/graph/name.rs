@@ -1,4 +1,4 @@
-//! What steps are called.
+//! Step names.
 
 use super::kind::Kind;
 use std::fmt;
@@ -11,7 +11,6 @@ pub struct StepName {
 }
 
 impl StepName {
-    /// The name of a step of that kind about a subject.
     pub fn new(kind: Kind, subject: impl Into<String>) -> Self {
         Self {
             kind,
@@ -19,17 +18,16 @@ impl StepName {
         }
     }
 
-    /// What sort of work it is.
     pub const fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// What it is about: a package, an architecture, a node.
+    /// Returns the step's subject, such as a package, an architecture or a node.
     pub fn subject(&self) -> &str {
         &self.subject
     }
 
-    /// What running the step does, as a gerund with its object.
+    /// Returns the step's progress message, as a gerund phrase.
     pub fn doing(&self) -> String {
         self.kind.doing.1.replace("{}", &self.subject)
     }

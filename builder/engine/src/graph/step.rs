@@ -1,4 +1,4 @@
-//! What a step is: work whose result can be kept, since everything that decides it is known before.
+//! Steps: units of work whose results can be cached because all their inputs are known in advance.
 
 use super::facts::Facts;
 use super::handle::{StepHandle, StepView};
@@ -10,10 +10,9 @@ use imgbuild_store::StepKey;
 use std::any::Any;
 use std::fmt::Debug;
 
-/// Work that a step does: its fields are all that running it takes, and its inputs are named by
-/// fields of their own types. Its result holds nothing secret: it may be stored and published.
+/// A unit of work. Its fields hold everything needed to run it, including typed handles to its
+/// inputs. The result must not contain secrets, since it may be stored and published.
 pub trait Step: Debug + Send + Sync + Sized + 'static {
-    /// What sort of work it is.
     const KIND: Kind;
 
     /// [`Self::KIND`], with another label where that depends on the step.
@@ -21,25 +20,25 @@ pub trait Step: Debug + Send + Sync + Sized + 'static {
         Self::KIND
     }
 
-    /// Says everything that decides the result, besides the kind: parameters and inputs.
+    /// Records every parameter and input that determines the result, apart from the kind.
     fn describe(&self, facts: &mut Facts);
 
-    /// How the store keeps the result on this machine.
+    /// Returns how the result is kept in the local store.
     fn stored_as(&self) -> StoredAs {
         StoredAs::Result
     }
 
-    /// Does the work, unless another imgbuild has done so meanwhile.
+    /// Runs the step, unless another imgbuild process has already done so.
     ///
     /// # Errors
-    /// When it or one of its inputs fails.
+    /// Fails if the step or one of its inputs fails.
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError>;
 }
 
-/// How the store keeps a step's result.
+/// The form in which a step's result is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredAs {
-    /// As an object that the lock names.
+    /// An object whose digest is pinned in the lock.
     Object {
         digest: Digest,
         len: Option<u64>,
@@ -49,34 +48,31 @@ pub enum StoredAs {
         digest: Digest,
         key: StepKey,
     },
-    /// Under the step's key.
+    /// A result indexed by the step's key.
     Result,
     Nothing,
 }
 
 impl StoredAs {
-    /// The object that the lock names for a step.
+    /// Returns the object that the lock pins for a step.
     pub(crate) fn locked_object(step: &impl FixedOutput) -> Self {
         match step.expected() {
             Ok((digest, len)) => Self::Object { digest, len },
-            // A compiler that does not run on this machine.
+            // The toolchain does not run on this machine.
             Err(_) => Self::Nothing,
         }
     }
 }
 
-/// A step of a graph, whatever it does: a [`StepHandle`] of a [`Step`].
+/// A type-erased [`StepHandle`] of any [`Step`].
 pub trait SharedStep: Debug + Send + Sync {
-    /// What can be said of every step.
+    /// Returns the step's name, key, facts and cost.
     fn view(&self) -> StepView<'_>;
 
     /// See [`Step::stored_as`].
     fn stored_as(&self) -> StoredAs;
 
     /// See [`Step::run`].
-    ///
-    /// # Errors
-    /// When the step or one of its inputs fails.
     fn run(&self, run: &Realisation) -> Result<(), StepError>;
 
     /// The [`Step`] itself, for code that treats one type of step specially.

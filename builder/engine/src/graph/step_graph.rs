@@ -1,4 +1,4 @@
-//! All steps of a build, and which of them have to run.
+//! The dependency graph of a build's steps.
 
 use super::facts::{Facts, Input};
 use super::handle::{StepHandle, StepView};
@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// All steps of a build, each key once. Inputs come before what uses them, since a step is made
-/// from its inputs; so there is no circle.
+/// The steps of a build, deduplicated by key. A step can only be created after its inputs, so the
+/// graph is acyclic and topologically sorted.
 #[derive(Clone, Debug, Default)]
 pub struct StepGraph {
     shared: Vec<Arc<dyn SharedStep>>,
@@ -21,8 +21,8 @@ pub struct StepGraph {
 }
 
 impl StepGraph {
-    /// Adds a step about `subject`, of about `cost` bytes of work. If a step with the same key
-    /// already exists, it is that one, with its name.
+    /// Adds a step for `subject`, with an estimated `cost` in bytes. If a step with the same key
+    /// exists, returns that step under its original name.
     pub fn add<S: Step>(
         &mut self,
         subject: impl Into<String>,
@@ -39,8 +39,8 @@ impl StepGraph {
         step
     }
 
-    /// Adds a step of one node, whose result holds keys or goes to the output directory: it never enters
-    /// the store, and is in the graph only to be shown.
+    /// Adds a per-node step. Its result contains keys or goes to the output directory, so it is
+    /// never stored and is in the graph only for display.
     pub fn add_for_node(&mut self, kind: Kind, node: &NodeName, facts: Facts) -> Input {
         let name = StepName::new(kind, node.as_str());
         let (step, is_new) = self.named(name, 0, facts, ());
@@ -51,7 +51,7 @@ impl StepGraph {
         input
     }
 
-    /// The step, under the name that its key has in this graph, and whether the key is new.
+    /// Returns a handle under the name registered for its key, and whether the key is new.
     fn named<W>(
         &mut self,
         name: StepName,
@@ -65,12 +65,12 @@ impl StepGraph {
         (StepHandle::new(work, cost, facts, name, key), is_new)
     }
 
-    /// The shared steps, inputs first.
+    /// Returns the shared steps in dependency order.
     pub fn shared(&self) -> &[Arc<dyn SharedStep>] {
         &self.shared
     }
 
-    /// All steps, inputs first.
+    /// Iterates over all steps in dependency order.
     pub fn views(&self) -> impl Iterator<Item = StepView<'_>> {
         let shared = self.shared.iter().map(|step| step.view());
         shared.chain(self.node.iter().map(StepHandle::view))
@@ -80,7 +80,8 @@ impl StepGraph {
         self.views().find(|step| step.name.to_string() == name)
     }
 
-    /// The shared steps that have to run for `goals` when these are available, inputs first.
+    /// Returns the shared steps that must run for `goals`, in dependency order, given that the
+    /// results in `at_hand` are available.
     pub fn needed_beside(
         &self,
         goals: &BTreeSet<StepKey>,
@@ -94,12 +95,12 @@ impl StepGraph {
         needed
     }
 
-    /// The shared steps that have to run for `goals`, inputs first: walks down from the goals and
-    /// stops at what is available. `are_at_hand` is asked about each step once, about all of the
-    /// same distance from the goals together; about others it is not asked.
+    /// Returns the shared steps that must run for `goals`, in dependency order. Walks breadth-first
+    /// from the goals and stops at available results. `are_at_hand` is called once per level, and
+    /// sees each visited step exactly once.
     ///
     /// # Errors
-    /// What `are_at_hand` says.
+    /// Propagates errors from `are_at_hand`.
     pub fn needed<E>(
         &self,
         goals: &BTreeSet<StepKey>,
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_at_hand_hides_what_it_was_made_of() {
+    fn inputs_of_available_results_are_not_needed() {
         let (graph, fetch, unpack) = testing::fetch_and_unpack("libc6", 1);
         let needed = |at_hand: &[&StepKey]| {
             let goals = [unpack.key().clone()].into();
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_steps_are_one() {
+    fn identical_steps_are_deduplicated() {
         let (mut graph, fetch, unpack) = testing::fetch_and_unpack("libc6", 1);
         let again = graph.add("another name", 7, testing::package("libc6", 1));
         assert_eq!(again, fetch);
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_follow_parameters_and_inputs() {
+    fn keys_depend_on_parameters_and_inputs() {
         let key = |version| testing::fetch_and_unpack("libc6", version).2.key().clone();
         assert_eq!(key(1), key(1));
         assert_ne!(key(1), key(2));

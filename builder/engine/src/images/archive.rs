@@ -1,9 +1,8 @@
-//! Trees as tar archives, compressed with gzip, the same bytes for the same tree.
+//! Deterministic gzip-compressed tar archives of trees.
 //!
-//! An archive is written in parts, each a gzip member of its own (RFC 1952 2.2): what all nodes
-//! of a build share is compressed once. Every reader of gzip takes them for one stream. A part
-//! has no name, no time and no system in its header, and entries have no numbers of users: all
-//! is root's.
+//! An archive is written in parts, each a separate gzip member (RFC 1952 2.2), so content shared by
+//! all nodes is compressed only once. Any gzip reader treats the members as one stream. Member
+//! headers carry no name, timestamp or OS, and every entry is owned by root.
 
 use flate2::{Compression, GzBuilder};
 use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
@@ -13,12 +12,12 @@ use tar::{EntryType, Header};
 /// Two blocks of zeros end an archive (POSIX.1-2024, pax, "ustar Interchange Format").
 const END: [u8; 1024] = [0; 1024];
 
-/// The entries of a tree, in path order. Another part must follow.
+/// Compresses a tree's entries in path order. Another part must follow.
 pub(crate) fn part(tree: &Tree) -> io::Result<Vec<u8>> {
     compress(&entries(tree)?)
 }
 
-/// The entries of a tree, and the archive's end.
+/// Compresses a tree's entries, followed by the end-of-archive marker.
 pub(crate) fn last_part(tree: &Tree) -> io::Result<Vec<u8>> {
     let mut bytes = entries(tree)?;
     bytes.extend(END);
@@ -88,7 +87,7 @@ fn append(tar: &mut tar::Builder<Vec<u8>>, path: &TreePath, entry: &Entry) -> io
     }
 }
 
-/// The tree that an archive holds.
+/// Reads an archive into a tree.
 pub(crate) fn read(bytes: &[u8]) -> io::Result<Tree> {
     let mut tree = Tree::new();
     let mut archive = tar::Archive::new(flate2::bufread::MultiGzDecoder::new(bytes));
@@ -135,19 +134,19 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_one_archive() {
+    fn concatenated_parts_form_one_archive() {
         let mut archive = part(&tree("a")).unwrap();
         archive.extend(last_part(&tree("b")).unwrap());
         let mut both = tree("a");
         both.merge(tree("b")).unwrap();
         assert_eq!(read(&archive).unwrap(), both);
-        // No name, time or system in a header (RFC 1952 2.3.1).
+        // The header has no name, timestamp or OS (RFC 1952 2.3.1).
         assert_eq!(archive[..8], [0x1f, 0x8b, 8, 0, 0, 0, 0, 0]);
         assert_eq!(archive[9], 255);
     }
 
     #[test]
-    fn what_is_not_roots_is_refused() {
+    fn rejects_files_not_owned_by_root() {
         let mut tree = tree("a");
         for (_, entry) in tree.iter_mut() {
             entry.meta.uid = 7;

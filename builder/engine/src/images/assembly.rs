@@ -1,8 +1,8 @@
-//! What a build puts together before it writes anything: the layers that nodes share, and the disks
-//! that these and each node's own layer make.
+//! Assembles the shared layers, and combines them with each node layer into disks, before any
+//! output is written.
 //!
-//! What is shared is in the store, and is read when a disk is put together. What needs no secret
-//! ([`Assembly::realise`], [`Assembly::shared_disks`]) asks for none.
+//! Shared content lives in the store and is read when a disk is assembled. [`Assembly::realise`]
+//! and [`Assembly::shared_disks`] work without the cluster secret.
 
 use crate::graph::StepName;
 use crate::images::layout::LayerFile;
@@ -20,26 +20,26 @@ use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// All that nodes share, made and in the store.
+/// All content shared between nodes, built and available in the store.
 #[derive(Debug)]
 pub struct Assembly<'a> {
     request: &'a Request,
     plan: Plan,
     run: Arc<Realisation>,
-    /// In the order of the plan's platforms.
+    /// In the same order as the plan's platforms.
     shared: Vec<Arc<SharedDisk>>,
-    /// The layer with etcd's programs that a node has.
+    /// Each node's etcd layer.
     etcd: BTreeMap<NodeName, SharedLayer>,
     boot_keys: Option<Arc<BootKeys>>,
     steps: StepCount,
 }
 
 impl<'a> Assembly<'a> {
-    /// Makes what the plan asks for and the store does not have, and has the store keep it. `boot_keys`
-    /// sign the disks; nothing in the store depends on them.
+    /// Runs the planned steps that are missing from the store and protects the results from garbage
+    /// collection. `boot_keys` sign the disks; nothing in the store depends on them.
     ///
     /// # Errors
-    /// The first step that fails.
+    /// Returns the error of the first step that fails.
     pub fn realise(
         request: &'a Request,
         plan: Plan,
@@ -76,17 +76,16 @@ impl<'a> Assembly<'a> {
         self.boot_keys.as_deref()
     }
 
-    /// The steps that led here.
     pub const fn plan(&self) -> &Plan {
         &self.plan
     }
 
-    /// How many steps were done, and how many found.
+    /// Returns the number of steps run and reused.
     pub const fn steps(&self) -> StepCount {
         self.steps
     }
 
-    /// What nodes' disks have in common, one for each platform.
+    /// Returns the shared part of the nodes' disks, one per platform.
     pub fn shared_disks(&self) -> &[Arc<SharedDisk>] {
         &self.shared
     }
@@ -105,40 +104,40 @@ impl<'a> Assembly<'a> {
         nodes
     }
 
-    /// The layers on these disks by name, each once.
+    /// Returns the distinct layers on these disks, by name.
     pub fn disk_layers(&self) -> BTreeMap<&str, &SharedLayer> {
         let layers = self.shared.iter().flat_map(|disk| &disk.layers);
         layers.map(|layer| (layer.name.as_str(), layer)).collect()
     }
 
-    /// The layer with etcd's programs that a node has.
+    /// Returns a node's etcd layer.
     ///
     /// # Errors
-    /// When the build does not cover the node.
+    /// Fails if the node is not part of this build.
     pub(crate) fn etcd_layer(&self, node: &NodeName) -> Result<&SharedLayer, StepError> {
         let found = self.etcd.get(node);
         found.ok_or_else(|| StepError::NotPlanned { node: node.clone() })
     }
 
-    /// Every shared layer by its name, with its digest; lowest first.
+    /// Returns the name and digest of every shared layer, lowest first.
     pub(crate) fn list_layers(&self) -> Vec<(String, String)> {
         let all = self.disk_layers().into_values().chain(self.etcd.values());
         let named = all.map(|layer| (layer.name.clone(), layer.digest.to_string()));
         named.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Reads a layer. One that is damaged is made again.
+    /// Reads a layer, rebuilding it if it is corrupt.
     ///
     /// # Errors
-    /// When that fails, or gives another layer.
+    /// Fails if the rebuild fails or produces a different layer.
     pub fn read(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
         self.run.layer(layer)
     }
 
-    /// The disks of the nodes wanted.
+    /// Assembles the disks of the selected nodes.
     ///
     /// # Errors
-    /// When a node's layer cannot be made.
+    /// Fails if a node layer cannot be built.
     pub fn node_disks(
         &self,
         composer: &Composer<'_>,

@@ -1,13 +1,13 @@
-//! Arranging a node's layers on a disk.
+//! Disk layout for a node's layers.
 //!
-//! A disk is a partition table and one FAT partition, `BOOT`, that holds what the board starts
-//! from and the layers. VMs get a GPT with the partition at 1 MiB, Raspberry Pis an MBR with
-//! it at 4 MiB; the `state` partition behind it is made by the node itself.
+//! A disk consists of a partition table and one FAT partition, `BOOT`, which holds the boot files
+//! and the layers. VMs use a GPT with the partition at 1 MiB, and Raspberry Pis an MBR with it at 4
+//! MiB. The node itself creates the `state` partition after it.
 //!
-//! The images of a cluster are alike up to the end of the boot partition, where the node's
-//! layer lies and the listing that names it: all that comes before is hashed once for all.
-//! That is why volume ids, GUIDs and signatures follow from the cluster, as those of disks
-//! that are copies of one image, and why the nodes' layers have one length.
+//! A cluster's images are identical except at the end of the boot partition, which holds the node
+//! layer and its directory entry, so the common prefix is hashed only once. This is why volume IDs,
+//! GUIDs and signatures are derived from the cluster, as if the disks were clones of one image, and
+//! why all node layers have the same length.
 
 use imgbuild_base::tree::Body;
 use imgbuild_base::{
@@ -24,19 +24,20 @@ use imgbuild_system::boot::CORE_SECTOR;
 use std::error::Error;
 use std::ops::Range;
 
-/// What is wrong with a part of a disk: a fault of the builder's, since the recipe decides none of them.
+/// An error in laying out part of a disk. These indicate a bug in the builder, since the recipe
+/// cannot cause them.
 type LayoutFault = Box<dyn Error + Send + Sync>;
 
-/// Where the boot partition begins.
+/// Returns the offset of the boot partition.
 const fn boot_start(board: Board) -> ByteSize {
     match board {
         Board::Vm => ByteSize::mib(1),
-        // Room for what some firmware writes before the first partition.
+        // Leave space for data that some firmware writes before the first partition.
         Board::RaspberryPi => ByteSize::mib(4),
     }
 }
 
-/// Room behind the boot partition that a GPT needs for its backup.
+/// Returns the space needed after the boot partition for the backup GPT.
 const fn tail(board: Board) -> ByteSize {
     match board {
         Board::Vm => ByteSize::mib(1),
@@ -44,24 +45,24 @@ const fn tail(board: Board) -> ByteSize {
     }
 }
 
-/// A layer as a file of the boot partition.
+/// A layer file on the boot partition.
 #[derive(Clone, Debug)]
 pub struct LayerFile {
-    /// The file's name below `layers/`; layers are stacked in the order of their names.
+    /// File name under `layers/`. Layers are stacked in name order.
     pub name: String,
-    /// Its name in messages, such as "kernel modules".
+    /// Name used in messages, such as "kernel modules".
     pub label: String,
     pub body: Body,
 }
 
-/// Nodes' layers are filled up to a multiple of this many bytes, so that those of a cluster
-/// are equally long. One has about 12 KiB.
-const OWN_LAYER: usize = 64 << 10;
+/// Node layers are padded to a multiple of this many bytes, so that they have the same length
+/// across a cluster. A typical one is about 12 KiB.
+const NODE_LAYER_ALIGNMENT: usize = 64 << 10;
 
 impl LayerFile {
-    /// A node's own layer.
+    /// Creates a padded node layer.
     pub fn own(name: String, mut squashfs: Vec<u8>) -> Self {
-        squashfs.resize(squashfs.len().next_multiple_of(OWN_LAYER), 0);
+        squashfs.resize(squashfs.len().next_multiple_of(NODE_LAYER_ALIGNMENT), 0);
         Self {
             name,
             label: "node layer".to_owned(),
@@ -70,20 +71,19 @@ impl LayerFile {
     }
 }
 
-/// A node's disk, described.
+/// The layout of a node's disk.
 #[derive(Clone, Debug)]
 pub struct Disk {
     pub image: DiskImage,
-    /// Where the node's own part begins, in bytes: what comes before is the same for every
-    /// node of a cluster.
+    /// Byte offset of the node-specific part. Everything before it is identical for all nodes of a
+    /// cluster.
     pub own: u64,
 }
 
-/// What is free beside the space for a second system: for nodes' layers and lists of what belongs
-/// together.
+/// Free space for node layers and their listings, in addition to the space for a second system.
 const SPARE: ByteSize = ByteSize::mib(16);
 
-/// What decides how a disk is arranged, besides what is on it.
+/// Settings that determine a disk's layout, apart from its content.
 #[derive(Clone, Debug)]
 pub struct LayoutOptions {
     pub cluster: ClusterName,
@@ -94,18 +94,18 @@ pub struct LayoutOptions {
     pub epoch: Epoch,
 }
 
-/// What disks hold besides the nodes' own layers, in memory.
+/// In-memory disk content, excluding the node layer.
 #[derive(Debug)]
 pub struct SharedContent {
     /// The layers, lowest first.
     pub layers: Vec<LayerFile>,
-    /// What the board starts from.
+    /// The board's boot files.
     pub boot: Tree,
-    /// What a PC's BIOS starts, where the recipe wants it.
+    /// BIOS boot loader, if the recipe enables it.
     pub loader: Option<GrubLoader>,
 }
 
-/// The disk of the node whose layer is `own`; without one, a disk that has the space for it.
+/// Lays out a disk with the node layer `own`, or with space reserved for one if `own` is `None`.
 pub fn disk(
     options: &LayoutOptions,
     shared: &SharedContent,
@@ -127,7 +127,7 @@ pub fn disk(
     })
 }
 
-/// The boot partition, and its size.
+/// Lays out the boot partition and returns it with its size.
 fn volume(
     options: &LayoutOptions,
     shared: &SharedContent,
@@ -136,7 +136,7 @@ fn volume(
     let (files, last) = files(options, shared, own)?;
     let room = match own {
         Some(_) => 0,
-        None => OWN_LAYER as u64,
+        None => NODE_LAYER_ALIGNMENT as u64,
     };
     let room = ByteSize::bytes(reserve(options, shared).get() + room);
     let size = fat::min_size(&files, room)?;
@@ -154,8 +154,8 @@ fn volume(
     Ok((size, layout))
 }
 
-/// Room for what comes later: what the recipe says, or enough for all of it once more, so that a
-/// newer system fits beside the one that runs.
+/// Returns the space reserved for updates. Unless the recipe sets it, this is enough for a second
+/// copy of the system, so that a new one fits next to the running one.
 fn reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
     let boot = shared.boot.iter().map(|(_, entry)| match &entry.kind {
         Kind::File(body) => body.bytes().len(),
@@ -167,8 +167,8 @@ fn reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
     options.image.boot_reserve.unwrap_or(again)
 }
 
-/// The boot partition's files, and what of them is the node's own: the directory of the layers
-/// and the node's layer.
+/// Returns the boot partition's files, and its node-specific paths: the layer directory and the
+/// node layer.
 fn files(
     options: &LayoutOptions,
     shared: &SharedContent,
@@ -220,9 +220,8 @@ fn table(
     }
 }
 
-/// The GPT of a VM: the boot partition and, where a BIOS shall start it as well, one around the
-/// loader's core, in what is left before the boot partition. It comes second, so that the boot
-/// partition is the first of every disk.
+/// Builds a VM's GPT. For BIOS boot, a partition for the loader's core image is added in the gap
+/// before the boot partition. It is listed second so that the boot partition is always partition 1.
 fn gpt(
     size: ByteSize,
     boot: Range<u64>,
@@ -253,7 +252,7 @@ fn gpt(
     Ok(extents)
 }
 
-/// What a cluster's disks are recognised by.
+/// Returns the digest from which a cluster's disk identifiers are derived.
 fn identity(cluster: &ClusterName) -> Digest {
     let mut hasher = Hasher::new();
     hasher.field("imgbuild disk").field(cluster.as_str());

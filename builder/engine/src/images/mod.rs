@@ -1,4 +1,4 @@
-//! Layers put together to disks, and the files of every format.
+//! Assembles layers into disks and writes them in each output format.
 
 pub(crate) mod archive;
 pub mod assembly;

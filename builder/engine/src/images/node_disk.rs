@@ -1,6 +1,6 @@
-//! A node's disk: its own layer, which holds its keys, on top of what it shares with others.
+//! A node's disk: the node layer, which holds its keys, on top of the shared layers.
 //!
-//! It is in memory only, and written to the user's output and nowhere else.
+//! The disk is kept in memory and is only ever written to the output directory.
 
 use crate::images::layout::{Disk, LayerFile};
 use crate::images::node_layer::{self, NodeLayerError};
@@ -21,39 +21,39 @@ use std::sync::{Arc, OnceLock};
 #[derive(Debug)]
 pub struct NodeDisk<'a> {
     pub node: &'a Node,
-    /// The node's own layer.
+    /// The node layer.
     pub layer: LayerFile,
-    /// The content of that layer.
+    /// Content of the node layer.
     tree: Tree,
-    /// What the disk is made from, as a digest that only the secret's holder can compute.
+    /// Digest of the disk's inputs, keyed with the cluster secret.
     pub(crate) key: Digest,
     shared: Arc<SharedDisk>,
-    /// Once something was written from it.
+    /// Assembled on first use.
     disk: OnceLock<Disk>,
     digest: OnceLock<Digest>,
     block_map: OnceLock<String>,
 }
 
-/// What a node runs, in the parts that its boot partition has.
+/// The system that a node runs, as stored on its boot partition.
 #[derive(Clone, Debug)]
 pub struct NodeSystem {
     pub node: NodeName,
     pub boot: Tree,
-    /// The keys that have signed it; `None` if Debian's have.
+    /// The keys that signed the system, or `None` if Debian signed it.
     pub boot_keys: Option<Arc<BootKeys>>,
     pub encrypt: Encryption,
-    /// The layers, lowest first; the node's own is the last one.
+    /// The layers, lowest first, ending with the node layer.
     pub layers: Vec<LayerFile>,
-    /// The content of the node's own layer.
+    /// Content of the node layer.
     pub own: Tree,
-    /// The files in it that etcd alone reads, and only when it starts.
+    /// Files in the node layer that are read only by etcd, and only at startup.
     pub settings: BTreeSet<String>,
-    /// The users of the operating system, by name.
+    /// Operating system users, by name.
     pub users: BTreeMap<String, u32>,
 }
 
 impl<'a> NodeDisk<'a> {
-    /// Makes the node's layer. Nothing else of the disk is read yet.
+    /// Builds the node layer. The rest of the disk is not read yet.
     pub(super) fn new(
         project: &Project,
         node: &'a Node,
@@ -81,10 +81,10 @@ impl<'a> NodeDisk<'a> {
         })
     }
 
-    /// The disk, which is put together once. See [`SharedDisk::content`].
+    /// Returns the disk, assembling it on first use. See [`SharedDisk::content`].
     ///
     /// # Errors
-    /// When the recipe makes it too small, or its content cannot be read.
+    /// Fails if the size in the recipe is too small or the content cannot be read.
     pub fn disk(&self) -> Result<&Disk, AnyError> {
         if let Some(disk) = self.disk.get() {
             return Ok(disk);
@@ -99,7 +99,7 @@ impl<'a> NodeDisk<'a> {
         Ok(*self.digest.get_or_init(|| disk.image.digest()))
     }
 
-    /// The disk, made larger to the size that `rounded` says.
+    /// Returns the disk, grown to the size computed by `rounded`.
     pub(crate) fn rounded(
         &self,
         rounded: impl FnOnce(ByteSize) -> ByteSize,
@@ -112,15 +112,15 @@ impl<'a> NodeDisk<'a> {
         Ok(self.shared.with_node(&self.layer, Some(size))?.image)
     }
 
-    /// The files that its board starts from.
+    /// Returns the board's boot files.
     pub(super) fn boot(&self) -> Result<&Tree, StepError> {
         Ok(&self.shared.content()?.boot)
     }
 
-    /// What the node runs.
+    /// Returns the system that the node runs.
     ///
     /// # Errors
-    /// When its content cannot be read.
+    /// Fails if the content cannot be read.
     pub fn system(&self) -> Result<NodeSystem, StepError> {
         let content = self.shared.content()?;
         let layers = content.layers.iter().chain([&self.layer]);
@@ -136,7 +136,7 @@ impl<'a> NodeDisk<'a> {
                 None => BTreeSet::new(),
             },
             users: {
-                // A layer has all of them, or none.
+                // A layer defines either all users or none.
                 let mut users = self.shared.users().clone();
                 users.extend(imgbuild_cluster::users(&self.tree));
                 users
@@ -144,8 +144,8 @@ impl<'a> NodeDisk<'a> {
         })
     }
 
-    /// What the disk's file in a format is made from; `version` tells apart what the same disk
-    /// was and is written as.
+    /// Returns the key of this disk's file in `format`. `version` distinguishes revisions of the
+    /// writer.
     pub(super) fn key_of(&self, format: Format, version: &str) -> Digest {
         let mut hasher = Hasher::new();
         hasher
@@ -156,8 +156,8 @@ impl<'a> NodeDisk<'a> {
     }
 }
 
-/// Puts disks together from which something has to be written: what they share is read from the
-/// store, once, which is why nothing is read for files that already exist.
+/// Assembles the disks that need to be written. Shared content is read from the store once, and
+/// only here, so up-to-date files cause no reads.
 pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>, AnyError> {
     for one in disks {
         one.shared.content()?;

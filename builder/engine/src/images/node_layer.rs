@@ -1,4 +1,4 @@
-//! A node's own layer: composed, and checked against the layers below it.
+//! Composes a node layer and checks it against the layers below.
 
 use crate::images::layout::LayerFile;
 use crate::project::Project;
@@ -15,7 +15,7 @@ use imgbuild_system::check::{self, CheckError};
 use imgbuild_system::with_accounts;
 use std::io::Cursor;
 
-/// Why a node has no layer.
+/// An error building a node layer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NodeLayerError {
     #[error(transparent)]
@@ -28,7 +28,7 @@ pub(crate) enum NodeLayerError {
     Accounts(String),
     #[error(transparent)]
     Check(#[from] CheckError),
-    /// Its clock would start at a time at which its certificates do not hold.
+    /// The node's clock would start outside the validity period of its certificates.
     #[error(transparent)]
     Clock(#[from] ClockError),
     #[error(transparent)]
@@ -46,8 +46,8 @@ impl Classified for NodeLayerError {
     }
 }
 
-/// The content of a node's layer, which must go with what lies below it: `outline` is the base layer's,
-/// and `below` the same in the form that layers are made with.
+/// Composes the content of a node layer and checks it against the lower layers. `outline` is the
+/// base layer's outline, and `below` is that outline prepared for composing.
 pub(crate) fn compose(
     project: &Project,
     composer: &Composer<'_>,
@@ -82,7 +82,7 @@ pub(crate) fn compose(
             let below = LowerLayers::new(outline)?;
             let mut tree = composed(&below)?;
             for (path, entry) in made.iter() {
-                // One with passwords already exists.
+                // Keep an existing file, which contains the passwords.
                 if tree.get(path).is_none() {
                     tree.put(path.clone(), entry.clone());
                 }
@@ -97,7 +97,7 @@ pub(crate) fn compose(
         .collect::<Result<_, _>>()
         .map_err(StepError::Path)?;
     let own = check::NodeFiles::new(outline, &programs, &tree);
-    // Without files and units of the recipe there is nothing that it could have wrong.
+    // The recipe can only be at fault if it defines files or units.
     let system = &node.system;
     if (!system.files.is_empty() || !system.units.is_empty())
         && let Some(mistakes) = project.underline(&node.name, &own.mistakes())
@@ -109,7 +109,7 @@ pub(crate) fn compose(
     Ok(tree)
 }
 
-/// The layer with this content, as a file called `name`.
+/// Packs `tree` into a squashfs layer file called `name`.
 pub(super) fn squash(
     name: String,
     tree: &Tree,

@@ -1,6 +1,6 @@
-//! What the disks of nodes have in common that run the same system: all but the nodes' own layers.
+//! Disk content shared by nodes that run the same system: everything except the node layers.
 //!
-//! It is known by its digests. Its content is read, and hashed, only when something is written from it.
+//! The content is identified by digests. It is read and hashed only when an output file needs it.
 
 use crate::graph::StepHandle;
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
@@ -23,25 +23,26 @@ pub struct SharedDisk {
     pub nodes: Vec<NodeName>,
     /// The layers, lowest first.
     pub layers: Vec<SharedLayer>,
-    /// What the disk is made from, as a digest.
+    /// Digest of the disk's inputs.
     pub key: Digest,
     /// The Raspberry Pi models that it boots, in words.
     pub boards: Option<String>,
-    /// The base layer's paths, with the content that tells of users and units.
+    /// The base layer's paths, with content only for files that define users and units.
     pub(super) outline: Tree,
-    /// The same in the form that node layers are made with.
+    /// `outline`, prepared for composing node layers.
     pub(super) below: LowerLayers,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
     boot: StepHandle<MakeBootFiles>,
     boot_digests: BootDigests,
     run: Arc<Realisation>,
-    /// Once it was read.
+    /// Read on first use.
     content: OnceLock<SharedContent>,
 }
 
 impl SharedDisk {
-    /// Describes the disk of the plan's platform with this number, whose steps are done.
+    /// Describes the disk for platform `number` of the plan. The platform's steps must have
+    /// finished.
     pub(super) fn new(
         recipe: &Recipe,
         plan: &Plan,
@@ -85,21 +86,21 @@ impl SharedDisk {
         })
     }
 
-    /// The users of the operating system, by name.
+    /// Returns the operating system's users, by name.
     pub fn users(&self) -> &BTreeMap<String, u32> {
         self.below.users()
     }
 
-    /// A disk that lacks a node's layer: it can be published. A node's layer, put below
-    /// `layers/` on the boot partition, completes it.
+    /// Returns a disk without a node layer, which is safe to publish. Adding a node layer under
+    /// `layers/` on the boot partition completes it.
     ///
     /// # Errors
-    /// When the recipe makes the disk too small, or its content cannot be read.
+    /// Fails if the size in the recipe is too small or the content cannot be read.
     pub fn without_node(&self) -> Result<Disk, AnyError> {
         layout::disk(&self.options, self.content()?, None)
     }
 
-    /// The disk of the node with this layer; `size` replaces the recipe's.
+    /// Returns the disk with the node layer `own`. `size` overrides the size in the recipe.
     pub(super) fn with_node(
         &self,
         own: &LayerFile,
@@ -113,11 +114,11 @@ impl SharedDisk {
         layout::disk(&options, self.content()?, Some(own))
     }
 
-    /// Everything on the disk, which is read once. What is damaged in the store is made again, which may
-    /// take long: the first call must not be on rayon's threads.
+    /// Returns the disk's content, reading it on first use. Corrupt store objects are rebuilt,
+    /// which can be slow, so the first call must not run on a rayon thread.
     ///
     /// # Errors
-    /// When something cannot be read or made again.
+    /// Fails if an object can be neither read nor rebuilt.
     pub fn content(&self) -> Result<&SharedContent, StepError> {
         if let Some(content) = self.content.get() {
             return Ok(content);
@@ -160,7 +161,7 @@ impl SharedDisk {
     }
 }
 
-/// The digest of what a PC's BIOS starts, where the recipe wants it.
+/// Returns the digest of the BIOS boot loader, if the recipe enables it.
 fn loader(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> {
     match options.image.firmware {
         Firmware::Hybrid => boot.loader,
@@ -168,9 +169,9 @@ fn loader(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> 
     }
 }
 
-/// A digest of all that a disk is made from, for telling whether an image is still what it would
-/// become. The compressor of nodes' layers belongs to it: their content is known by other digests, their
-/// bytes by none.
+/// Hashes all of a disk's inputs, to detect whether an image is up to date. The compressor version
+/// is included because other digests cover the content of node layers, but not their compressed
+/// bytes.
 fn key(
     options: &layout::LayoutOptions,
     layers: &[SharedLayer],

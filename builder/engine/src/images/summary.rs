@@ -1,4 +1,4 @@
-//! What a build says of itself: checksums and a description next to the images.
+//! Writes the checksums and the build description next to the images.
 
 use crate::graph::StepView;
 use crate::images::assembly::Assembly;
@@ -10,31 +10,30 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 
-/// Steps by their names.
+/// Step records by step name.
 pub type Steps = BTreeMap<String, StepRecord>;
 
-/// A step: its key, and what decided it.
+/// A step's key and the values that it was derived from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepRecord {
-    /// The step's key: its kind, and a SHA-256 over its parameters and inputs.
+    /// The step's kind and a SHA-256 of its parameters and inputs.
     pub key: String,
-    /// Parameters, and the keys of the inputs, by name.
+    /// Parameters and input keys, by name.
     pub decided_by: BTreeMap<String, String>,
 }
 
-/// What was built from what, for `imgbuild why` and for pipelines.
+/// A build's inputs and results, for `imgbuild why` and CI pipelines.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Description {
     pub version: u32,
     pub recipe: String,
-    /// By what the cluster's secret is recognised.
+    /// Identifies the cluster secret.
     #[serde(default)]
     pub secret_fingerprint: Option<String>,
-    /// The time that stood for "now".
+    /// The timestamp used as the current time.
     pub epoch: Epoch,
-    /// The shared layers by file name, lowest first, with their SHA-256.
+    /// File name and SHA-256 of each shared layer, lowest first.
     pub layers: Vec<(String, String)>,
-    /// Every step: its key, and what decided it.
     pub steps: Steps,
 }
 
@@ -52,7 +51,7 @@ pub fn record(step: StepView<'_>) -> StepRecord {
     }
 }
 
-/// Writes checksums and description into the output directory.
+/// Writes the checksums and the description to the output directory.
 pub fn write(
     assembly: &Assembly<'_>,
     secret: SecretFingerprint,

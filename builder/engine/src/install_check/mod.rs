@@ -1,7 +1,7 @@
 //! Test-installs newly pinned packages before the lock is written, so that errors and warnings
 //! appear when locking, not when building.
 //!
-//! The packages are fetched for it, which the build that follows needs not do again.
+//! This fetches the packages, so the next build does not have to.
 
 mod remedies;
 
@@ -22,8 +22,8 @@ use remedies::PackageSuggestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Adds which packages should have what is missing, if any do.
-fn naming(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
+/// Adds a hint that suggests `packages`, if there are any.
+fn with_package_hint(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
     let names: Vec<String> = packages.iter().map(|one| format!("\"{one}\"")).collect();
     match names.is_empty() {
         true => error,
@@ -34,11 +34,11 @@ fn naming(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
     }
 }
 
-/// Installs the packages of a new lock and notes in it what came of that. `archive` has the name of
-/// every package that there is.
+/// Test-installs the packages of a new lock and records the resulting services and script problems
+/// in it. `archive` lists all available package names.
 ///
 /// # Errors
-/// Where a build would fail.
+/// Fails if a build would fail.
 pub fn install(
     project: &Project,
     mut lock: Lock,
@@ -79,7 +79,7 @@ pub fn install(
     Ok(lock)
 }
 
-/// Each answer of the recipe must be to a question of some node's packages.
+/// Checks that every debconf answer in the recipe matches a question in some node's packages.
 fn check_answers(bases: &[Arc<BaseSystem>]) -> Result<(), AnyError> {
     let Some((first, others)) = bases.split_first() else {
         return Ok(());
@@ -111,7 +111,8 @@ fn check_system(
 ) -> Result<(), AnyError> {
     match check::check(&base.tree, system.base.work().arch) {
         Ok(warnings) => {
-            // A package that runs without something is Debian's choice; what the image was cut by is ours.
+            // Missing optional dependencies are Debian's choice, but files that we stripped are our
+            // responsibility.
             for warning in warnings.into_iter().filter(|one| remedies.matters(one)) {
                 let packages = remedies.of(std::iter::once(&warning));
                 let packages: Vec<String> = packages.into_iter().collect();
@@ -127,12 +128,12 @@ fn check_system(
         }
         Err(incomplete) => {
             let packages = remedies.of(incomplete.0.iter());
-            Err(naming(Failure::Recipe.error(incomplete), &packages))
+            Err(with_package_hint(Failure::Recipe.error(incomplete), &packages))
         }
     }
 }
 
-/// Lays the nodes' own layers over the system, as a build does, with keys that are used nowhere.
+/// Composes each node layer on top of the system, as a build would, using throwaway keys.
 fn check_nodes(
     project: &Project,
     lock: &Lock,
@@ -145,9 +146,9 @@ fn check_nodes(
     let below = LowerLayers::new(outline.clone()).map_err(StepError::from)?;
     let mut recipe = project.recipe.clone();
     with_quick_keys(&mut recipe);
-    // Whether a CA of the user's own signs all of it is asked elsewhere, and only where its files are.
+    // A user-supplied CA is checked elsewhere, and only where its files are available.
     let leaves = recipe.nodes.iter().map(|node| node.pki.leaf.days);
-    let others = recipe.pki.further_leaves().map(|leaf| leaf.days);
+    let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     let longest = leaves.chain(others).max().unwrap_or_default();
     recipe.pki.authority = PkiAuthority::Derived {
         common_name: "trial",
@@ -179,7 +180,7 @@ fn check_nodes(
                 _ => BTreeSet::new(),
             };
             let error = AnyError::from(error).while_doing(own.name.as_str());
-            return Err(naming(error, &packages));
+            return Err(with_package_hint(error, &packages));
         }
     }
     Ok(())

@@ -4,23 +4,26 @@ use imgbuild_base::TreePath;
 use imgbuild_system::check::Finding;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is known of packages.
+/// Package data used to make suggestions.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PackageSuggestions<'a> {
-    /// The name of every package that there is.
+    /// Names of all available packages.
     pub(super) archive: &'a BTreeSet<String>,
-    /// Files of the image's own packages that it goes without, because the recipe names none of these.
+    /// Files stripped from the image, with their packages, which the recipe does not list
+    /// explicitly.
     pub(super) cut: &'a BTreeMap<TreePath, String>,
 }
 
 impl PackageSuggestions<'_> {
-    /// Packages that have what is missing, or by Debian's names for packages should have it.
+    /// Returns the packages that provide the missing items, or should do so by Debian's naming
+    /// conventions.
     pub(super) fn of<'f>(&self, findings: impl Iterator<Item = &'f Finding>) -> BTreeSet<String> {
         findings.filter_map(|finding| self.one(finding)).collect()
     }
 
-    /// Whether a warning is worth a word. Scripts and plugins whose interpreter or library no package asks
-    /// for are used by few: Debian leaves it to the administrator to install that.
+    /// Whether a warning is worth reporting. Scripts and plugins whose interpreter or library is
+    /// not a package dependency are rarely used, and Debian leaves installing it to the
+    /// administrator.
     pub(super) fn matters(&self, finding: &Finding) -> bool {
         match finding {
             Finding::Script { interpreter, .. } => self.cut_from(interpreter).is_some(),
@@ -50,7 +53,7 @@ impl PackageSuggestions<'_> {
         names.into_iter().find(|name| self.archive.contains(name))
     }
 
-    /// The package from which a file was cut: by its path, or by its name alone.
+    /// Returns the package that a file was stripped from, matching by path or by file name.
     fn cut_from(&self, file: &str) -> Option<String> {
         let is_it = |path: &TreePath| match file.strip_prefix('/') {
             Some(file) => path.as_str() == file || path.as_str().strip_prefix("usr/") == Some(file),
@@ -62,9 +65,9 @@ impl PackageSuggestions<'_> {
     }
 }
 
-/// Names for the package of a shared library, from its soname (Debian Policy 8.1): `libz.so.1` is in
-/// `libz1`, `libjson-1.so.2` would be in `libjson-1-2`. Those that were built again for 64-bit times
-/// end with `t64`.
+/// Guesses a shared library's package from its soname (Debian Policy 8.1): `libz.so.1` maps to
+/// `libz1`, and `libjson-1.so.2` to `libjson-1-2`. Packages rebuilt for 64-bit time have a `t64`
+/// suffix.
 fn library_packages(soname: &str) -> Vec<String> {
     let Some((name, version)) = soname.split_once(".so") else {
         return Vec::new();
@@ -80,13 +83,13 @@ fn library_packages(soname: &str) -> Vec<String> {
     vec![format!("{plain}t64"), plain]
 }
 
-/// A program is often in a package of its name.
+/// Guesses that a program's package has the same name.
 fn program_packages(path: &str) -> Vec<String> {
     let name = path.rsplit('/').next().unwrap_or_default();
     vec![name.to_owned()]
 }
 
-/// `pam_mount.so` is in `libpam-mount`.
+/// Guesses a PAM module's package: `pam_mount.so` maps to `libpam-mount`.
 fn pam_packages(module: &str) -> Vec<String> {
     let name = module.rsplit('/').next().unwrap_or_default();
     let name = name.strip_suffix(".so").unwrap_or(name);
@@ -94,8 +97,8 @@ fn pam_packages(module: &str) -> Vec<String> {
     vec![format!("libpam-{name}")]
 }
 
-/// A service is often in a package of its name, as that is or for a daemon: `ssh` in `openssh-server`
-/// is an exception that people know.
+/// Guesses a unit's package from its name and common daemon variants of it. Well-known exceptions,
+/// such as `ssh` in `openssh-server`, are not covered.
 fn unit_packages(unit: &str) -> Vec<String> {
     let name = unit.split(['.', '@']).next().unwrap_or_default();
     let short = name.strip_suffix('d').unwrap_or(name);
@@ -114,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packages_are_found_by_debians_names_and_by_what_was_cut() {
+    fn suggests_packages_from_naming_conventions_and_stripped_files() {
         let archive = [
             "libssl3t64",
             "zlib1g",

@@ -1,4 +1,4 @@
-//! Locking a recipe: its inputs are pinned, and installed once to see that they go together.
+//! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
 use super::diff::{LockChange, diff};
 use super::format::Lock;
@@ -17,27 +17,27 @@ use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What is asked of a lock.
+/// Options for locking a recipe.
 #[derive(Clone, Debug)]
 pub struct LockOptions {
     /// The packages to update.
     pub update: UpdatePolicy,
-    /// Whether the time is set to now even if nothing else changes.
+    /// Whether to update the timestamp even if nothing else changes.
     pub renew: bool,
-    /// Suites to leave out.
+    /// Suites to skip.
     pub skip: Vec<String>,
-    /// The keys that may sign Debian's archive, instead of its own.
+    /// Keyring for verifying the Debian archive, instead of the built-in keys.
     pub keyring: Option<PathBuf>,
-    /// Whether the lock is only compared, not written.
+    /// Whether to report changes without writing the lock.
     pub diff_only: bool,
 }
 
-/// How a new lock differs from the one before, and what happens to the file.
+/// The changes from the previous lock, and whether the file is written.
 #[derive(Clone, Debug)]
 pub struct LockReport {
     pub path: PathBuf,
     pub outcome: LockOutcome,
-    /// How many Debian packages it pins.
+    /// Number of pinned Debian packages.
     pub packages: usize,
     pub changes: Vec<LockChange>,
 }
@@ -46,11 +46,11 @@ pub struct LockReport {
 pub enum LockOutcome {
     Written,
     UpToDate,
-    /// It differs, but was only to be compared.
+    /// The lock has changes, but only a diff was requested.
     LeftAsItIs,
 }
 
-/// A lock that is not written yet.
+/// A lock that has not been written yet.
 #[derive(Clone, Debug)]
 pub struct NewLock {
     pub lock: Lock,
@@ -59,7 +59,7 @@ pub struct NewLock {
 }
 
 impl NewLock {
-    /// Locks a recipe. Nothing but the store is written.
+    /// Locks a recipe. Writes only to the store.
     pub fn create(
         project: &Project,
         resources: &ResourceOptions,
@@ -69,7 +69,7 @@ impl NewLock {
         let path = project.lock_path()?;
         let old = project.lock()?;
         let resource_options = ResourceOptions {
-            // A trial installation for a lock is not a reusable result.
+            // The trial installation does not produce reusable results.
             cache: None,
             ..resources.clone()
         };
@@ -118,7 +118,7 @@ impl NewLock {
         })
     }
 
-    /// Writes it, where it differs from the one that is there.
+    /// Writes the lock if it differs from the existing file.
     pub fn write(&self) -> io::Result<()> {
         match self.report.outcome {
             LockOutcome::Written => put_text(&self.report.path, &self.text),
@@ -127,7 +127,7 @@ impl NewLock {
     }
 }
 
-/// The keys that may sign the archive: the pinned ones, or those of a file.
+/// Loads the archive signing keys from `file`, or the built-in ones by default.
 fn keyring(file: Option<&Path>) -> Result<Keyring, AnyError> {
     let wrong = |error: &dyn Error| Failure::Verify.error(with_causes(error));
     let keyring = match file {

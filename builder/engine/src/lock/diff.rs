@@ -1,10 +1,10 @@
-//! How two locks differ, for the user's eyes.
+//! Human-readable differences between two locks.
 
 use super::format::{EtcdLock, Lock};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// One input that is new, gone or another.
+/// An input that was added, removed or changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockChange {
     pub what: String,
@@ -12,7 +12,7 @@ pub struct LockChange {
     pub new: Option<String>,
 }
 
-/// What changed, sorted by name.
+/// Returns the changes, sorted by name.
 pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
     let before = old.map(versions).unwrap_or_default();
     let after = versions(new);
@@ -30,14 +30,14 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
         .collect()
 }
 
-/// Every input and its version. Equal versions of other bytes are told apart by their digest.
+/// Maps each input to its version. Digests distinguish different content with the same version.
 fn versions(lock: &Lock) -> BTreeMap<String, String> {
     let packages = lock.debian.packages.iter().map(|package| {
         let version = format!("{} ({})", package.version, package.sha256.short());
         (package.name.to_string(), version)
     });
     let etcd = lock.etcds().enumerate().flat_map(|(at, etcd)| {
-        // Where nodes have several, their versions tell the further ones apart.
+        // If nodes use several etcd versions, label all but the first with their version.
         let of = |version: &dyn fmt::Display| match at {
             0 => String::new(),
             _ => format!(" {version}"),

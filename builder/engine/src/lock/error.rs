@@ -1,4 +1,4 @@
-//! What can be wrong with a lock.
+//! Errors in reading or using a lock.
 
 use imgbuild_base::{Classified, ErrorClass, Failure, quoted};
 use imgbuild_recipe::InputDifference;
@@ -14,7 +14,7 @@ pub enum LockError {
     Version {
         name: String,
         found: u32,
-        /// The version that can be read.
+        /// The supported format version.
         expected: u32,
     },
     #[error(transparent)]
@@ -27,7 +27,7 @@ pub enum LockError {
     )]
     NoEtcd {
         version: Option<String>,
-        /// The word for its source in recipes.
+        /// The source as written in a recipe.
         source_key: &'static str,
     },
     #[error("the lock has no packages for nodes with {}", .0.join(", "))]
@@ -40,8 +40,8 @@ pub enum LockError {
     },
 }
 
-/// The command that moves a lock away.
-fn moved(name: &str) -> String {
+/// Returns a shell command that renames the lock to `NAME.old`.
+fn move_command(name: &str) -> String {
     format!("mv {} {}", quoted(name), quoted(format!("{name}.old")))
 }
 
@@ -57,7 +57,7 @@ impl Classified for LockError {
                 "restore the last good one from version control or a backup. To pin everything \
                  from scratch, move it away, {}, and run `imgbuild lock NAME`: certificates are \
                  then issued as for a new cluster",
-                moved(name)
+                move_command(name)
             )),
             Self::Version {
                 found, expected, ..
@@ -66,7 +66,7 @@ impl Classified for LockError {
             }
             Self::Version { name, .. } => Failure::Lock.hint(format!(
                 "move it away, {}, and run `imgbuild lock NAME`",
-                moved(name)
+                move_command(name)
             )),
             Self::NoEtcd { .. } | Self::NoSet(_) => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")

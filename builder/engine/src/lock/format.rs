@@ -1,4 +1,4 @@
-//! The lock's file: what it holds and how it is written.
+//! The lock file format.
 
 use super::error::LockError;
 use super::sets::PackageSet;
@@ -13,7 +13,7 @@ use imgbuild_system::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The version of the file's format.
+/// Version of the file format.
 const VERSION: u32 = 1;
 
 const HEAD: &str = "\
@@ -21,33 +21,34 @@ const HEAD: &str = "\
 # here by path and hash. Change it with `imgbuild lock`, not by hand.
 ";
 
-/// Everything that is pinned.
+/// All pinned inputs of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lock {
     version: u32,
-    /// The time of every file: when the packages were last pinned again.
+    /// Timestamp of every file: the time at which the packages were last pinned.
     pub epoch: Epoch,
-    /// By what the cluster's secret is recognised, if `imgbuild secret pin` was called.
+    /// Fingerprint of the cluster secret, set by `imgbuild secret pin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
-    /// The time from which certificates hold, unless it is the same.
+    /// Start of the certificates' validity, if different from `epoch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     certificates: Option<Epoch>,
-    /// The time from which those held that were replaced last: other machines may still have copies.
+    /// Start of validity of the most recently replaced certificates. Other machines may still have
+    /// copies of them.
     #[serde(
         rename = "certificates-before",
         default,
         skip_serializing_if = "Option::is_none"
     )]
     certificates_before: Option<Epoch>,
-    /// Which keys are in use, unless they are the first ones.
+    /// Key generations in use, unless they are the initial ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<KeyGenerations>,
-    /// The recipe's keys this was made for.
+    /// The recipe settings that this lock was created for.
     pub inputs: LockInputs,
     pub debian: Debian,
-    /// etcd, unless it is among the Debian packages; where nodes have several, the first.
+    /// The first pinned etcd. `None` if etcd comes from Debian.
     #[serde(skip_serializing_if = "Option::is_none")]
     etcd: Option<EtcdLock>,
     #[serde(
@@ -58,11 +59,11 @@ pub struct Lock {
     further_etcd: Vec<EtcdLock>,
 }
 
-/// What comes from Debian's archive.
+/// Inputs pinned from the Debian archive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Debian {
-    /// The newest index that was used, as the snapshot archive names times.
+    /// Time of the newest index used, in the snapshot archive's format.
     pub snapshot: String,
     /// An earlier time of the snapshot archive, which has the kernel that is held back for `[updates]`.
     #[serde(
@@ -71,21 +72,21 @@ pub struct Debian {
         skip_serializing_if = "Option::is_none"
     )]
     pub kernel_snapshot: Option<String>,
-    /// The suites that were looked into.
+    /// The suites that were searched.
     pub suites: Vec<SuiteName>,
     #[serde(rename = "package")]
     pub packages: Vec<LockedPackage>,
-    /// Those of them that the recipe names or that these need: nothing is cut from them but
-    /// documentation.
+    /// Packages listed in the recipe, and their dependencies. Only documentation is stripped from
+    /// these.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub whole: BTreeSet<PackageName>,
-    /// Which of them belong to which nodes, where not all have the same.
+    /// Per-node package sets, if the nodes differ.
     #[serde(rename = "set", default, skip_serializing_if = "Vec::is_empty")]
     pub(super) sets: Vec<PackageSet>,
-    /// Units that start because packages which the recipe names enable them.
+    /// Units enabled by packages listed in the recipe.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub services: BTreeSet<String>,
-    /// What the packages' scripts could not do.
+    /// Failures in the packages' maintainer scripts.
     #[serde(
         rename = "problem",
         default,
@@ -94,7 +95,7 @@ pub struct Debian {
     pub problems: BTreeSet<ScriptProblem>,
 }
 
-/// A part of a package that does not do in an image what it does on a Debian system.
+/// A part of a package that behaves differently in an image than on a Debian system.
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
 )]
@@ -108,18 +109,18 @@ pub struct ScriptProblem {
     pub package: String,
     /// `preinst`, `files`, `config` or `postinst`.
     pub part: String,
-    /// The script's line, the command, and what is wrong with it.
+    /// The script line, the command and the error.
     pub reason: String,
 }
 
-/// The package of Debian's boot loader that Microsoft has signed.
+/// Debian's package for the Microsoft-signed boot loader.
 const SHIM: &str = "shim-signed";
 
-/// Where dpkg has packages' scripts.
+/// Directory in which dpkg keeps maintainer scripts.
 const DPKG: &str = "/var/lib/dpkg/";
 
 impl ScriptProblem {
-    /// What came of an installation.
+    /// Converts a problem reported by an installation.
     pub fn of(problem: &Problem) -> Self {
         let Problem {
             package,
@@ -129,7 +130,7 @@ impl ScriptProblem {
         let reason = cause.to_string();
         let own = reason.strip_prefix(&format!("{package}: "));
         let own = own.unwrap_or(&reason);
-        // The script that stops is mostly the package's own, which is named already.
+        // The failing script is usually the package's own, which the message already names.
         let own = match own.split_once(", ") {
             Some((script, rest)) if script.starts_with(DPKG) && script.ends_with(part) => rest,
             _ => own,
@@ -142,7 +143,7 @@ impl ScriptProblem {
     }
 }
 
-/// Where etcd comes from.
+/// A pinned source of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EtcdLock {
@@ -151,7 +152,7 @@ pub enum EtcdLock {
 }
 
 impl Debian {
-    /// The packages of such a base layer.
+    /// Returns the packages of the given base layer.
     pub fn of(&self, base: &BaseSpec, board: Board) -> Result<Vec<&LockedPackage>, LockError> {
         if self.sets.is_empty() {
             return Ok(self.packages.iter().collect());
@@ -169,7 +170,7 @@ impl Debian {
 }
 
 impl EtcdLock {
-    /// Whether it is what a recipe means by this.
+    /// Whether this entry matches a recipe's etcd source.
     pub fn is(&self, source: EtcdSource) -> bool {
         let (version, pinned) = match (self, source) {
             (Self::Release(lock), EtcdSource::Release { version }) => (version, lock.version),
@@ -181,7 +182,7 @@ impl EtcdLock {
 }
 
 impl Lock {
-    /// A lock of what was resolved; `etcds` in the order of the nodes that have them first.
+    /// Creates a lock from resolved inputs. `etcds` is ordered by the first node that uses each.
     pub fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<EtcdLock>) -> Self {
         let mut etcds = etcds.into_iter();
         Self {
@@ -198,8 +199,8 @@ impl Lock {
         }
     }
 
-    /// The same with certificates that hold from `now` on. Apart from nodes' own layers everything
-    /// stays as it is, bit for bit.
+    /// Returns the lock with certificates valid from `now`. Everything except the node layers stays
+    /// bit-for-bit identical.
     #[must_use]
     pub fn renewed(self, now: Epoch) -> Self {
         Self {
@@ -209,7 +210,7 @@ impl Lock {
         }
     }
 
-    /// The same with other keys.
+    /// Returns the lock with the given key generations.
     #[must_use]
     pub fn with_keys(self, keys: KeyGenerations) -> Self {
         Self {
@@ -218,7 +219,7 @@ impl Lock {
         }
     }
 
-    /// The same with what an older lock of the cluster knows of its secret and its keys.
+    /// Carries over the secret fingerprint and key state from the cluster's previous lock.
     #[must_use]
     pub fn of_same_cluster(self, old: Option<&Self>) -> Self {
         Self {
@@ -229,14 +230,14 @@ impl Lock {
         }
     }
 
-    /// Which keys are in use.
+    /// Returns the key generations in use.
     #[must_use]
     pub fn keys(&self) -> KeyGenerations {
         self.keys.unwrap_or_default()
     }
 
-    /// The start of validity of the certificates that are replaced at `now`. Repeating an
-    /// interrupted renewal replaces none that are in use.
+    /// Returns the start of validity of the certificates replaced at `now`. Repeating an
+    /// interrupted renewal does not replace any that are in use.
     fn replaced_at(&self, now: Epoch) -> Option<Epoch> {
         const DAY: u64 = 24 * 60 * 60;
         let last = self.certificates();
@@ -246,24 +247,24 @@ impl Lock {
         }
     }
 
-    /// The time from which certificates held before they were last renewed.
+    /// Returns the start of the certificates' validity before their last renewal.
     #[must_use]
     pub const fn certificates_before(&self) -> Option<Epoch> {
         self.certificates_before
     }
 
-    /// The time from which certificates hold.
+    /// Returns the start of the certificates' validity.
     #[must_use]
     pub fn certificates(&self) -> Epoch {
         self.certificates.unwrap_or(self.epoch)
     }
 
-    /// Every etcd that is not among the Debian packages.
+    /// Iterates over every pinned etcd that does not come from Debian.
     pub fn etcds(&self) -> impl Iterator<Item = &EtcdLock> {
         self.etcd.iter().chain(&self.further_etcd)
     }
 
-    /// What is pinned of an etcd; nothing where it is among the Debian packages.
+    /// Returns the entry for an etcd source, or `None` if it is the Debian package.
     pub fn etcd(&self, source: EtcdSource) -> Result<Option<&EtcdLock>, LockError> {
         if source == EtcdSource::Debian {
             return Ok(None);
@@ -275,14 +276,14 @@ impl Lock {
         })
     }
 
-    /// Whether images have a boot loader that firmware with Secure Boot starts.
+    /// Whether the images have a boot loader that Secure Boot accepts.
     #[must_use]
     pub fn has_secure_boot(&self) -> bool {
         let mut packages = self.debian.packages.iter();
         packages.any(|package| package.name.as_str() == SHIM)
     }
 
-    /// Reads the text of the file `name`.
+    /// Parses a lock. `name` is the file name used in errors.
     pub fn parse(text: &str, name: &str) -> Result<Self, LockError> {
         let lock: Self = toml::from_str(text).map_err(|source| LockError::Parse {
             name: name.to_owned(),
@@ -303,7 +304,7 @@ impl Lock {
         Ok(format!("{HEAD}{body}"))
     }
 
-    /// Compares the lock with the recipe that it is to be for.
+    /// Checks that the lock matches `recipe`.
     pub fn check(&self, recipe: &Recipe) -> Result<(), LockError> {
         match LockInputs::of(recipe).differences(&self.inputs) {
             differences if differences.is_empty() => Ok(()),

@@ -1,5 +1,5 @@
-//! What Debian's archive has today: its signed releases and indexes, from the first mirror that can be
-//! trusted.
+//! Fetches the current signed releases and indexes of the Debian archive from the first mirror that
+//! passes verification.
 
 use super::locking::{InReleaseError, LockingError};
 use crate::resources::Resources;
@@ -15,12 +15,12 @@ use imgbuild_recipe::resolved::ArchiveComponent;
 /// The size limit of an InRelease file, in bytes.
 const MAX_INRELEASE: u64 = 4 << 20;
 
-/// Where indexes come from, and what they are checked with.
+/// Settings for fetching and verifying indexes.
 pub(super) struct IndexSource<'a> {
     pub(super) recipe: &'a Recipe,
-    /// Suites to leave out.
+    /// Suites to skip.
     pub(super) skip: &'a [String],
-    /// Keys that may sign the archive.
+    /// Keys trusted to sign the archive.
     pub(super) keyring: &'a Keyring,
     pub(super) resources: &'a Resources,
     /// The time at which signatures must be valid.
@@ -28,10 +28,10 @@ pub(super) struct IndexSource<'a> {
     pub(super) events: &'a Events,
 }
 
-/// What the archive has.
+/// The verified indexes of the archive.
 pub(super) struct Indexes {
     verified: Vec<VerifiedIndex>,
-    /// The time of the newest release.
+    /// Date of the newest release.
     pub(super) newest: Epoch,
     pub(super) suites: Vec<SuiteName>,
 }
@@ -43,7 +43,7 @@ impl Indexes {
 }
 
 impl IndexSource<'_> {
-    /// The indexes of these components in every suite.
+    /// Fetches the indexes of `components` in every suite.
     pub(super) fn indexes(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
         let mut all = Indexes {
             verified: Vec::new(),
@@ -75,7 +75,7 @@ impl IndexSource<'_> {
         Ok(all)
     }
 
-    /// A suite's release from the first mirror whose copy can be trusted.
+    /// Fetches a suite's release from the first mirror whose copy passes verification.
     fn release(&self, suite: &SuiteName, archive: Archive) -> Result<DebianRelease, LockingError> {
         let mut tries: Vec<(Location, InReleaseError)> = Vec::new();
         let mirrors = &self.resources.mirrors;
@@ -99,11 +99,11 @@ impl IndexSource<'_> {
         Err(LockingError::NoRelease { suite, tries })
     }
 
-    /// Reports why the snapshot archive had to stand in for the mirrors.
+    /// Reports why the snapshot archive was used instead of the mirrors.
     fn report_fallback(&self, archive: Archive, tries: &[(Location, InReleaseError)]) {
         for (place, error) in tries {
             match error {
-                // Most mirrors do not carry the security archive; its address was only a guess.
+                // Most mirrors do not carry the security archive, and its URL was only a guess.
                 InReleaseError::Fetch(error)
                     if archive == Archive::Security && error.is_missing() => {}
                 InReleaseError::Fetch(error) => self.events.warn(with_causes(error)),
@@ -130,7 +130,7 @@ impl IndexSource<'_> {
     }
 }
 
-/// An index, in another form where no place has the smallest.
+/// Fetches the smallest variant of an index, falling back to `others` if no mirror has it.
 pub(super) fn fetch_index(
     fetcher: &Fetcher,
     smallest: &IndexRef,
@@ -163,7 +163,7 @@ pub(super) fn fetch_index(
     Ok(form.verify(&bytes[0])?)
 }
 
-/// The suites a recipe's packages come from, with the archive that has them.
+/// Returns the suites that a recipe's packages come from, each with its archive.
 fn suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
     let suite = recipe.image.suite.as_str();
     let from_backports = recipe.bases().iter().any(|base| !base.backports.is_empty());

@@ -1,4 +1,4 @@
-//! Why a recipe's inputs cannot be pinned.
+//! Errors in pinning a recipe's inputs.
 
 use super::error::LockError;
 use crate::realise::StepError;
@@ -20,21 +20,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockingError {
-    /// What was resolved does not make a lock.
+    /// The resolved inputs do not form a valid lock.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// A suite or component that cannot be one.
+    /// An invalid suite or component name.
     #[error(transparent)]
     Name(#[from] NameError),
     #[error("--update {0}: no package of that name is locked")]
     NotLocked(String),
-    /// A mirror's address with a path that cannot be one.
+    /// A mirror URL with an invalid path.
     #[error(transparent)]
     Location(#[from] LocationError),
     #[error("the release of {suite} is on no mirror:{}", lines(tries))]
     NoRelease {
         suite: SuiteName,
-        /// What came of each mirror, in their order.
+        /// The error from each mirror, in the order tried.
         tries: Vec<(Location, InReleaseError)>,
     },
     /// The suite's release has no index for the recipe.
@@ -45,10 +45,10 @@ pub enum LockingError {
         suite: SuiteName,
         source: FetchError,
     },
-    /// An index is not what its release promises, or cannot be read.
+    /// An index does not match its release or cannot be read.
     #[error(transparent)]
     Index(#[from] PackageIndexError),
-    /// The built-in lists of packages cannot be read.
+    /// The built-in package lists cannot be read.
     #[error(transparent)]
     Selection(PackagesError),
     #[error(transparent)]
@@ -75,12 +75,12 @@ pub enum LockingError {
         version: EtcdVersion,
         source: AnyError,
     },
-    /// A toolchain or module that was fetched cannot be kept.
+    /// A downloaded toolchain or module cannot be stored.
     #[error(transparent)]
     Keep(StepError),
     #[error(transparent)]
     EtcdRelease(#[from] release::EtcdReleaseError),
-    /// The newest index is from a time that the snapshot archive cannot name.
+    /// The newest index has a date that the snapshot archive cannot represent.
     #[error("{0} is not a time of the snapshot archive's: expected one before the year 10000")]
     Snapshot(Epoch),
 }
@@ -128,8 +128,8 @@ impl Classified for LockingError {
             Self::FetchIndex { source, .. } if source.is_throttled() => {
                 Failure::Fetch.hint(fetch_hint(source))
             }
-            // A mirror that is being updated, or was updated badly, has another index than its
-            // release says: then only other mirrors, time, or doing without the suite help.
+            // A mirror that is mid-update or broken serves an index that does not match its
+            // release. The only remedies are to switch mirrors, wait or skip the suite.
             Self::FetchIndex { suite, source } => source.class().failure.hint(format!(
                 "the mirror's files do not match its signed release: try again later, use another \
                  with --mirror URL, or skip the suite with --skip-suite {suite}"
@@ -147,7 +147,7 @@ impl Classified for LockingError {
     }
 }
 
-/// Why a mirror's release of a suite was not taken.
+/// The reason that a mirror's release file was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum InReleaseError {
     #[error(transparent)]

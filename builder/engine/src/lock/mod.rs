@@ -1,8 +1,9 @@
-//! The lock: every input of a recipe, pinned.
+//! The lock file, which pins every input of a recipe.
 //!
-//! A lock is a TOML file next to its recipe. It holds paths and hashes, and no hosts but those that the
-//! recipe names in `[[repository]]`: where bytes come from does not matter, only what they are. [`Lock::parse`] reads it, [`create`] makes a new one with what
-//! [`resolve`] finds, [`diff`] says how two differ.
+//! A lock is a TOML file next to its recipe. It contains paths and hashes, but no hosts except
+//! those in the recipe's `[[repository]]` sections, since only the content of an input matters and
+//! not its origin. [`Lock::parse`] reads a lock, [`create`] builds a new one using [`resolve`], and
+//! [`diff`] compares two.
 
 pub(crate) mod selection;
 

@@ -1,5 +1,5 @@
-//! Debian packages of the user's own: files next to the recipe, which `[[package]]` names. To the resolver
-//! they are a suite of their own, and the store keeps them like those of mirrors.
+//! Local Debian packages: files next to the recipe, declared with `[[package]]`. The resolver
+//! treats them as a separate suite, and they are stored like packages from mirrors.
 
 use super::format::Lock;
 use crate::project::Project;
@@ -15,15 +15,15 @@ use imgbuild_store::ExpectedObject;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// A file of the user's.
+/// A local package file.
 struct OwnPackage<'a> {
     name: &'a PackageName,
     source: &'a SourcePath,
     file: PathBuf,
 }
 
-/// The packages that the recipe takes from files, on any node.
-fn named(project: &Project) -> Vec<OwnPackage<'_>> {
+/// Returns the local packages used by any node.
+fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
     let bases = project.recipe.bases().into_iter();
     let all: BTreeSet<_> = bases.flat_map(|base| &base.sources).collect();
     let all = all.into_iter().map(|(name, source)| OwnPackage {
@@ -34,16 +34,16 @@ fn named(project: &Project) -> Vec<OwnPackage<'_>> {
     all.collect()
 }
 
-/// The index of the user's packages, which are put into the store; nothing where there are none.
+/// Adds the local packages to the store and returns their index, or `None` if there are none.
 ///
 /// # Errors
-/// When a file is missing, or another package than the recipe says.
+/// Fails if a file is missing or contains a different package than the recipe declares.
 pub(super) fn index(
     project: &Project,
     resources: &Resources,
 ) -> Result<Option<VerifiedIndex>, AnyError> {
     let mut text = String::new();
-    for package in named(project) {
+    for package in local_packages(project) {
         let bytes = fs_err::read(&package.file).map_err(|error| Failure::Recipe.error(error))?;
         let unreadable = |error| Failure::Recipe.error(error).while_doing(reading(&package));
         let unpacked = deb::unpack(&bytes, &|_| false).map_err(unreadable)?;
@@ -82,7 +82,7 @@ fn reading(package: &OwnPackage<'_>) -> String {
     format!("reading {}", package.source)
 }
 
-/// The package must be what the recipe calls it, and for the machines of the recipe.
+/// Checks that the package's name and architecture match the recipe.
 fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Result<(), AnyError> {
     let OwnPackage { name, source, .. } = package;
     let field = |name| control.get(name).unwrap_or_default();
@@ -108,17 +108,17 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
     }
 }
 
-/// Puts the user's packages into the store, as far as they are next to the recipe. Otherwise, the store must
-/// have them from before.
+/// Adds the local packages found next to the recipe to the store. Any others must already be in the
+/// store.
 ///
 /// # Errors
-/// When a file is not the one that was locked, or is nowhere.
+/// Fails if a file does not match the lock or cannot be found.
 pub(crate) fn provide(
     project: &Project,
     lock: &Lock,
     resources: &Resources,
 ) -> Result<(), AnyError> {
-    for package in named(project) {
+    for package in local_packages(project) {
         let OwnPackage { name, source, file } = &package;
         let mut locked = lock.debian.packages.iter();
         let Some(locked) = locked.find(|one| one.name == **name) else {

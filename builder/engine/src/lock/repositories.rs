@@ -1,5 +1,6 @@
-//! Apt repositories of others than Debian: `[[repository]]`. To the resolver each is a suite that is asked
-//! only for what Debian lacks, or by name. In locks its packages have the repository's name as their suite.
+//! Third-party apt repositories, declared with `[[repository]]`. The resolver treats each as a
+//! suite that is used only for packages missing from Debian, or on explicit request. The lock
+//! records the repository name as the suite of its packages.
 
 use super::format::Lock;
 use super::indexes::fetch_index;
@@ -19,19 +20,19 @@ use imgbuild_fetch::{FetchError, Location, LocationError, Unverified};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Repository;
 
-/// The size limit of a signed list of files, in bytes.
+/// Size limit of a release file, in bytes.
 const MAX_RELEASE: u64 = 16 << 20;
 
-/// What a list of packages is called where there are no components.
+/// Component name used for repositories without components.
 const ONLY_COMPONENT: &str = "main";
 
-/// How many malformed stanzas of an index are listed.
+/// Maximum number of malformed stanzas reported per index.
 const MAX_SKIPPED_SHOWN: usize = 10;
 
 /// A repository that is being read.
 struct Site<'a> {
     repository: &'a Repository,
-    /// Its name, as locks have it.
+    /// The repository's suite name in the lock.
     name: SuiteName,
     base: Location,
     keyring: Keyring,
@@ -40,10 +41,10 @@ struct Site<'a> {
     now: Epoch,
 }
 
-/// What the repositories have today.
+/// Fetches the current indexes of all repositories.
 ///
 /// # Errors
-/// When one cannot be read, or is not signed by its key.
+/// Fails if a repository cannot be read or is not signed by its key.
 pub(super) fn indexes(
     project: &Project,
     resources: &Resources,
@@ -72,7 +73,7 @@ fn suite(repository: &Repository) -> Result<SuiteName, AnyError> {
     name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
-/// The keys that may sign a repository.
+/// Loads a repository's signing keys.
 fn keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyError> {
     let file = &repository.signed_by;
     let path = project.beside(&file.to_string());
@@ -121,7 +122,7 @@ impl Site<'_> {
                 release.index(&component, self.arch),
                 release.index_for_all(&component),
             ) {
-                // A repository of scripts or data need not list any real architecture.
+                // A repository of scripts or data may not list any real architecture.
                 (Err(_), Some(for_all)) => all.push(Ok(for_all)),
                 (native, for_all) => {
                     all.push(native);
@@ -157,7 +158,8 @@ impl Site<'_> {
         events.warn(text);
     }
 
-    /// A list of packages. None of them is taken unless Debian lacks it, or the recipe says so.
+    /// Fetches a package index. Its packages are used only if Debian lacks them or the recipe
+    /// requests them.
     fn index(&self, smallest: &IndexRef, others: &[IndexRef]) -> Result<VerifiedIndex, AnyError> {
         let by_name = |index: &IndexRef| IndexRef {
             not_automatic: true,
@@ -201,7 +203,7 @@ impl Site<'_> {
         Ok(bytes)
     }
 
-    /// The signed list of files, in one file or in two.
+    /// Fetches and verifies the release file, with an inline or detached signature.
     fn release(&self) -> Result<DebianRelease, AnyError> {
         let verify =
             |signed: SignedRelease<'_>| verify_foreign(signed, &self.keyring, self.now, &self.name);
@@ -255,7 +257,7 @@ impl Site<'_> {
         error.class().failure.error(with_causes(error)).hint(hint)
     }
 
-    /// What is wrong with the signed list, and what to do.
+    /// Converts a release error into a message with a hint.
     fn refused(&self, error: DebianReleaseError) -> AnyError {
         let Repository {
             name, signed_by, ..
@@ -312,7 +314,7 @@ fn component(name: &str) -> Result<Component, AnyError> {
     name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
-/// Says that packages which are new in a lock may not be available for ever.
+/// Warns that newly locked third-party packages may not stay available.
 pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, events: &Events) {
     for Repository { name, .. } in &recipe.repositories {
         let is_old = |digest| {

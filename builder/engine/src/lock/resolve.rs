@@ -1,4 +1,5 @@
-//! Pinning a recipe's inputs again: the only command that asks what is newest.
+//! Resolves a recipe's inputs to pinned versions. This is the only operation that looks up the
+//! latest versions.
 
 use super::format::{Debian, EtcdLock, Lock};
 use super::held_kernel;
@@ -25,12 +26,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-/// The versions to update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpdatePolicy {
-    /// Only what is no longer available.
+    /// Update only versions that are no longer available.
     Keep,
-    /// These packages (or `etcd`) as well.
+    /// Also update these packages (or `etcd`).
     Update(BTreeSet<String>),
     All,
 }
@@ -45,46 +45,46 @@ impl UpdatePolicy {
     }
 }
 
-/// What resolving works with.
+/// Inputs to dependency resolution.
 pub struct Resolver<'a> {
     pub recipe: &'a Recipe,
-    /// What is not Debian's: other repositories, and files of the user's.
+    /// Indexes from outside Debian: third-party repositories and local packages.
     pub others: &'a [VerifiedIndex],
     pub old: Option<&'a Lock>,
-    /// The versions to update.
     pub update: &'a UpdatePolicy,
-    /// Whether certificates are to hold from now on even if nothing else changed.
+    /// Whether to reissue certificates even if nothing else changed.
     pub renew: bool,
-    /// Suites to leave out.
+    /// Suites to skip.
     pub skip: &'a [String],
-    /// Keys that may sign the archive.
+    /// Keys trusted to sign the archive.
     pub keyring: &'a Keyring,
     pub resources: &'a Resources,
-    /// The clock: what may be trusted today, and the new lock's times.
+    /// Current time, used to verify signatures and to timestamp the new lock.
     pub now: Epoch,
     pub events: &'a Events,
 }
 
-/// What came of resolving.
+/// The result of resolution.
 #[derive(Debug)]
 pub struct Locked {
-    /// The lock. What its packages come to is not known yet, unless it is the old one.
+    /// Unless this is the old lock, its services and script problems are not filled in yet.
     pub lock: Lock,
-    /// The name of every package in the archive.
+    /// Names of all packages in the archive.
     pub archive: BTreeSet<String>,
 }
 
-/// Whether a package has a kernel as Debian builds it, before it is signed.
+/// Whether a package is one of Debian's unsigned kernels.
 fn is_unsigned_kernel(package: &str) -> bool {
     package.starts_with("linux-") && package.ends_with("-unsigned")
 }
 
 impl Resolver<'_> {
-    /// Pins everything. Where nothing changed the old lock comes back, times and all, unless
-    /// certificates must be renewed. Every other lock renews them too: it costs a few KiB.
+    /// Pins all inputs. If nothing changed and no renewal was requested, returns the old lock,
+    /// including its timestamps. Any new lock also renews the certificates, which costs only a few
+    /// KiB.
     ///
-    /// The time of files stays as long as the packages do, so that neither a renewal nor a newer
-    /// etcd changes the layers below.
+    /// The file timestamp changes only with the packages, so neither a renewal nor an etcd upgrade
+    /// affects the lower layers.
     pub fn lock(&self) -> Result<Locked, LockingError> {
         let (debian, archive) = self.debian()?;
         if self.recipe.image.board == Board::Vm {
@@ -127,7 +127,7 @@ impl Resolver<'_> {
         Ok(lock.of_same_cluster(Some(old)))
     }
 
-    /// What is to be newer must be something that the lock pins, or pinned so far.
+    /// Checks that every name to update is in the new or the previous lock.
     fn check_names(&self, debian: &Debian) -> Result<(), LockingError> {
         let UpdatePolicy::Update(names) = self.update else {
             return Ok(());
@@ -144,7 +144,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// The packages, and the names of all that there are.
+    /// Resolves the Debian packages. Also returns the names of all available packages.
     fn debian(&self) -> Result<(Debian, BTreeSet<String>), LockingError> {
         let archive = self.archive(&self.recipe.image.components)?;
         let task = self.events.start("resolving packages", None, Unit::Items);
@@ -183,7 +183,7 @@ impl Resolver<'_> {
         Ok((debian, names))
     }
 
-    /// What Debian's archive has, and the others.
+    /// Parses the Debian indexes and the additional ones.
     fn parse<'i>(&'i self, archive: &'i Indexes) -> Result<Vec<Index<'i>>, LockingError> {
         let mut indexes = archive.parse()?;
         for other in self.others {
@@ -197,13 +197,14 @@ impl Resolver<'_> {
         Ok(indexes)
     }
 
-    /// Whether a suite is a repository of the recipe.
+    /// Whether a suite is one of the recipe's third-party repositories.
     fn is_foreign(&self, suite: &SuiteName) -> bool {
         let mut repositories = self.recipe.repositories.iter();
         repositories.any(|one| one.name.as_str() == suite.as_str())
     }
 
-    /// Whether everything would be available if the recipe had additional components.
+    /// Returns an error naming the missing components, if enabling them would make all packages
+    /// available.
     fn in_other_components(&self) -> Option<LockingError> {
         let own = &self.recipe.image.components;
         let archive = self.archive(&ArchiveComponent::ALL).ok()?;
@@ -227,7 +228,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// The indexes of these components in every suite.
+    /// Fetches the indexes of `components` in every suite.
     fn archive(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
         let source = IndexSource {
             recipe: self.recipe,
@@ -240,11 +241,11 @@ impl Resolver<'_> {
         source.indexes(components)
     }
 
-    /// The packages of a base layer.
+    /// Resolves the packages of a base layer.
     ///
-    /// What the builder asks for is cut as the built-in lists say; what the recipe names, and
-    /// what that needs, is not. So all of it is resolved once without cuts, to see what belongs
-    /// to the recipe's wishes, and once more with the cuts that are left.
+    /// The built-in exclusions apply to the builder's own packages, but not to those in the recipe
+    /// or their dependencies. Resolution therefore runs twice: first without exclusions, to find
+    /// what the recipe's packages need, and then with the exclusions that remain.
     fn packages(
         &self,
         indexes: &[Index<'_>],
@@ -257,7 +258,7 @@ impl Resolver<'_> {
         let essential = of_debian
             .flat_map(|index| &index.records)
             .filter(|record| record.essential);
-        let (mut wished, named) = wishes(essential, base)?;
+        let (mut wished, named) = requested_packages(essential, base)?;
         let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
         let mut roots: BTreeSet<PackageName> = selection
             .roots
@@ -292,7 +293,7 @@ impl Resolver<'_> {
                 if further.is_empty() {
                     break;
                 }
-                // They go first, with those that the recipe names: they may recommend others.
+                // Put them first, with the recipe's packages, since they may recommend more.
                 own += further.len();
                 wished.splice(0..0, further);
             }
@@ -325,7 +326,7 @@ impl Resolver<'_> {
     ) -> Result<Resolution, LockingError> {
         match solve(indexes, wanted, options) {
             Err(ResolveError::Conflict(_)) if options.has_versions() => {
-                // What was pinned no longer goes together with what is new.
+                // The pinned versions conflict with the new packages.
                 self.events
                     .note("the locked versions are no longer compatible: updating them");
                 options.forget_versions();
@@ -335,7 +336,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// The locked versions that are still available, and what the recipe takes from backports or from files.
+    /// Returns pins for the locked versions that are still available, and for packages that the
+    /// recipe takes from backports, repositories or files.
     fn pins(
         &self,
         indexes: &[Index<'_>],
@@ -375,7 +377,7 @@ impl Resolver<'_> {
         Ok(pins)
     }
 
-    /// Pins one etcd; nothing where it is among the Debian packages.
+    /// Pins one etcd source. Returns `None` for the Debian package.
     fn etcd(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
         let Some(version) = source.version() else {
             return Ok(None);
@@ -432,9 +434,9 @@ impl Resolver<'_> {
     }
 }
 
-/// What a base layer has for the recipe's sake: the packages that it names, whose number comes with
-/// them, and behind these Debian's Essential ones.
-fn wishes<'i>(
+/// Returns the packages that the recipe lists, followed by Debian's Essential packages, along with
+/// the number of listed ones.
+fn requested_packages<'i>(
     essential: impl Iterator<Item = &'i IndexRecord<'i>>,
     base: &BaseSpec,
 ) -> Result<(Vec<Dependency>, usize), LockingError> {
@@ -447,7 +449,7 @@ fn wishes<'i>(
     Ok((wishes.map_err(LockingError::Wanted)?, named.len()))
 }
 
-/// A time as the snapshot archive names its directories.
+/// Formats a time as a directory name of the snapshot archive.
 pub(super) fn snapshot_time(epoch: Epoch) -> Result<String, LockingError> {
     let format = format_description!("[year][month][day]T[hour][minute][second]Z");
     i64::try_from(epoch.seconds())
@@ -462,7 +464,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn snapshot_times_have_the_archives_form() {
+    fn formats_time_like_the_snapshot_archive() {
         let time = snapshot_time(Epoch::from_u32(1_794_622_501)).unwrap();
         assert_eq!(time, "20261114T021501Z");
     }

@@ -6,7 +6,7 @@ use imgbuild_system::Overlays;
 use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection, PackagesError};
 use std::collections::BTreeSet;
 
-/// What a recipe asks for that takes additional packages.
+/// Returns the recipe's features that need additional packages.
 pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
     let all = [
         (Feature::Ssh, recipe.any_ssh()),
@@ -18,17 +18,17 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
         (Feature::Updates, recipe.updates.is_some()),
         (Feature::Upload, recipe.has_upload()),
         (Feature::Verified, recipe.image.secure_boot.is_own()),
-        (Feature::Encrypted, recipe.most_encryption().is_on()),
-        (Feature::Tpm, recipe.most_encryption() == Encryption::Tpm2),
+        (Feature::Encrypted, recipe.max_encryption().is_on()),
+        (Feature::Tpm, recipe.max_encryption() == Encryption::Tpm2),
     ];
     let asked = all.into_iter().filter(|(_, is_asked)| *is_asked);
     asked.map(|(feature, _)| feature).collect()
 }
 
-/// The packages a recipe's board and features take, for such a base layer.
+/// Returns the packages that a base layer needs for the recipe's board and features.
 ///
 /// # Errors
-/// When the built-in lists cannot be read.
+/// Fails if the built-in lists cannot be read.
 pub(crate) fn selection(
     recipe: &Recipe,
     base: &BaseSpec,

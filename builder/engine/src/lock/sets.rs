@@ -1,8 +1,8 @@
-//! Which of a lock's packages belong to which nodes.
+//! Maps a lock's packages to the nodes that use them.
 //!
-//! Where nodes have additional packages of their own, each distinct set of wishes is resolved by
-//! itself and makes its own base layer. The lock has every package once, and for each set of wishes
-//! the names that came of it. Where all nodes are the same there are no sets.
+//! If nodes request different additional packages, each distinct request is resolved separately and
+//! gets its own base layer. The lock lists each package once, plus the resolved names for each
+//! request. If all nodes are the same, the lock has no sets.
 
 use super::error::LockError;
 use imgbuild_debian::lock::LockedPackage;
@@ -12,15 +12,15 @@ use imgbuild_recipe::resolved::{BaseSpec, Board};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What nodes with certain additional packages are made of.
+/// The resolved packages for nodes that request the same additional packages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PackageSet {
-    /// The additional packages of these nodes, the cluster's included.
+    /// Additional packages requested for these nodes, including cluster-wide ones.
     pub(super) wished: Vec<String>,
     #[serde(default, skip_serializing_if = "LockInputs::is_empty")]
     inputs: LockInputs,
-    /// Every package of theirs.
+    /// All packages installed on these nodes.
     pub(super) packages: BTreeSet<PackageName>,
 }
 
@@ -33,21 +33,21 @@ impl PackageSet {
         }
     }
 
-    /// Whether it is the set of such base layers.
+    /// Whether this set belongs to the given base layer.
     pub(super) fn is_of(&self, base: &BaseSpec, board: Board) -> bool {
         let own = Self::new(base, board, BTreeSet::new());
         (&own.wished, &own.inputs) == (&self.wished, &self.inputs)
     }
 }
 
-/// What a base layer's wishes came to.
+/// The resolved packages of a base layer.
 pub(super) struct BasePackages {
     pub(super) packages: Vec<LockedPackage>,
-    /// Those of them that are there for the recipe's sake.
+    /// The packages that were requested by the recipe, directly or as dependencies.
     pub(super) whole: BTreeSet<PackageName>,
 }
 
-/// The packages of all base layers, as a lock has them.
+/// The packages of all base layers, as stored in the lock.
 #[derive(Default)]
 pub(super) struct Combined {
     pub(super) packages: Vec<LockedPackage>,
@@ -55,7 +55,7 @@ pub(super) struct Combined {
     pub(super) sets: Vec<PackageSet>,
 }
 
-/// Puts together what each base layer came to.
+/// Merges the resolved packages of all base layers.
 pub(super) fn combine(
     board: Board,
     resolved: Vec<(&BaseSpec, BasePackages)>,
@@ -63,7 +63,7 @@ pub(super) fn combine(
     let mut all: BTreeMap<PackageName, LockedPackage> = BTreeMap::new();
     let mut combined = Combined::default();
     for (base, BasePackages { packages, whole }) in resolved {
-        // Base layers of the same packages may be set up in different ways.
+        // Base layers with the same packages may differ in configuration.
         if combined.sets.iter().any(|set| set.is_of(base, board)) {
             continue;
         }

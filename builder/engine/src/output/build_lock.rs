@@ -1,11 +1,12 @@
-//! Locks that keep two imgbuild processes from writing to the same place.
+//! File locks that stop two imgbuild processes from writing to the same location.
 
 use imgbuild_base::Events;
 use std::fs::{File, TryLockError};
 use std::io;
 
-/// Takes the exclusive lock of `file`, which is held while `what` is written. Waiting for another
-/// process is reported. The lock ends with the file (`flock(2)`), also when the process is killed.
+/// Takes an exclusive lock on `file` for writing `what`, and reports if it has to wait for another
+/// process. The lock is released when the file is closed (`flock(2)`), even if the process is
+/// killed.
 pub fn lock(file: &File, what: &str, events: &Events) -> io::Result<()> {
     match file.try_lock() {
         Ok(()) => Ok(()),
@@ -27,7 +28,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_process_that_waits_reports_it_and_gets_the_lock() {
+    fn blocked_process_reports_waiting_then_acquires_lock() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         let first = fs_err::File::create(&path).unwrap().into_parts().0;

@@ -4,7 +4,7 @@ use crate::realise::StepError;
 use imgbuild_base::{AnyError, ByteSize, Failure, is_full};
 use std::path::Path;
 
-/// How much this user may still write where a directory is; `None` where the system does not say.
+/// Returns the space available to this user on the file system of `dir`, if known.
 pub(crate) fn free(dir: &Path) -> Option<ByteSize> {
     let about = rustix::fs::statvfs(dir).ok()?;
     Some(ByteSize::bytes(
@@ -12,10 +12,10 @@ pub(crate) fn free(dir: &Path) -> Option<ByteSize> {
     ))
 }
 
-/// What is to be said of `error` where it is that the disk under the output directory is full.
-/// `needed` is what was still to be written, if that is known.
+/// Replaces a disk-full error in the output directory with a more helpful message. `needed` is the
+/// amount left to write, if known.
 pub(crate) fn explained(error: AnyError, dir: &Path, needed: Option<ByteSize>) -> AnyError {
-    // A step writes to the store, which may be on another disk.
+    // Steps write to the store, which may be on a different disk.
     if !is_full(&*error) || error.is::<StepError>() {
         return error;
     }

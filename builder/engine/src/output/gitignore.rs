@@ -1,8 +1,8 @@
 //! Adds secrets, images with keys and admin bundles to .gitignore.
 //!
-//! Whether a path is ignored is decided as gitignore(5) says: the pattern nearest to the path
-//! counts, then `info/exclude`, then the user's own file; below an ignored directory everything is
-//! ignored. No git is needed for it. What is not ignored gets a line in the nearest `.gitignore`.
+//! Ignore rules follow gitignore(5): the pattern nearest to the path wins, then `info/exclude`,
+//! then the user's global file, and everything under an ignored directory is ignored. Git does not
+//! need to be installed. Paths that are not ignored yet are added to the nearest `.gitignore`.
 
 use crate::output::permissions::word;
 use crate::output::put_file;
@@ -15,16 +15,16 @@ use std::path::{Path, PathBuf};
 
 const FILE: &str = ".gitignore";
 
-/// What must not be committed.
+/// A path that must not be committed.
 #[derive(Clone, Copy, Debug)]
 pub enum PrivateFile<'a> {
     File(&'a Path),
-    /// A directory with all that is in it.
+    /// A directory, including its contents.
     Directory(&'a Path),
 }
 
-/// Makes git ignore `private`, if it is in a git checkout, and says what was done. What cannot be
-/// done is a warning that names the line.
+/// Makes git ignore `private` if it is in a checkout, and reports the change. On failure, emits a
+/// warning with the line to add manually.
 pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     let (PrivateFile::File(given) | PrivateFile::Directory(given)) = private;
     let Some(place) = CheckoutPath::find(private) else {
@@ -33,7 +33,7 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     if place.is_ignored() {
         return;
     }
-    let (file, line) = place.remedy();
+    let (file, line) = place.file_and_line_to_add();
     match place.add(&file, &line) {
         Ok(()) => events.note(format!(
             "added `{line}` to {1}, so that git ignores {0}, which contains private keys",
@@ -53,9 +53,9 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
 /// A path in a git checkout.
 struct CheckoutPath {
     top: PathBuf,
-    /// The directory of git's own that all checkouts of the repository share.
+    /// The git directory shared by all worktrees of the repository.
     git: PathBuf,
-    /// The path, seen from the top.
+    /// Relative to the checkout root.
     path: PathBuf,
     is_dir: bool,
 }
@@ -79,7 +79,7 @@ impl CheckoutPath {
 
     fn is_ignored(&self) -> bool {
         let mut prefixes: Vec<&Path> = self.path.ancestors().collect();
-        // The last one is empty: the top itself.
+        // The last ancestor is the empty path, which is the checkout root.
         prefixes.pop();
         prefixes.into_iter().rev().any(|prefix| {
             let is_dir = self.is_dir || prefix != self.path;
@@ -87,7 +87,7 @@ impl CheckoutPath {
         })
     }
 
-    /// Whether the patterns that reach this one path, and none above it, ignore it.
+    /// Whether this exact path matches an ignore pattern, regardless of whether its parents do.
     fn is_matched(&self, path: &Path, is_dir: bool) -> bool {
         let dirs = path.ancestors().skip(1).map(|dir| self.top.join(dir));
         let nearest_first = dirs.map(|dir| patterns(&dir, &dir.join(FILE)));
@@ -104,8 +104,9 @@ impl CheckoutPath {
         false
     }
 
-    /// The file to add to, and the line: the nearest file that is there, or one at the top.
-    fn remedy(&self) -> (PathBuf, String) {
+    /// Returns the `.gitignore` to edit and the line to add. Uses the nearest existing file, or
+    /// else one at the checkout root.
+    fn file_and_line_to_add(&self) -> (PathBuf, String) {
         let dirs = self.path.ancestors().skip(1);
         let with_file = dirs.filter(|dir| self.top.join(dir).join(FILE).exists());
         let dir = with_file.into_iter().next().unwrap_or(Path::new(""));
@@ -120,7 +121,7 @@ impl CheckoutPath {
 
     fn add(&self, file: &Path, line: &str) -> io::Result<()> {
         let (mut text, mode) = match fs_err::symlink_metadata(file) {
-            // git does not follow it.
+            // Git does not follow a symlinked `.gitignore`.
             Ok(about) if about.is_symlink() => {
                 return Err(io::Error::other("it is a symbolic link"));
             }
@@ -143,7 +144,7 @@ impl CheckoutPath {
     }
 }
 
-/// The path without links, though its end need not exist yet.
+/// Canonicalizes a path whose last components may not exist yet.
 fn resolve(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let there = path.ancestors().skip(1).find(|above| above.exists())?;
@@ -151,8 +152,8 @@ fn resolve(path: &Path) -> Option<PathBuf> {
     Some(fs_err::canonicalize(there).ok()?.join(rest))
 }
 
-/// Where git keeps the repository of the checkout whose top `dir` is, if it is one. In submodules
-/// and further worktrees `.git` is a file that names the place (gitrepository-layout(5)).
+/// Returns the git directory if `dir` is the root of a checkout. In submodules and linked
+/// worktrees, `.git` is a file that points to it (gitrepository-layout(5)).
 fn git_dir(dir: &Path) -> Option<PathBuf> {
     let dot_git = dir.join(".git");
     let own = match fs_err::metadata(&dot_git).ok()?.is_dir() {
@@ -162,7 +163,7 @@ fn git_dir(dir: &Path) -> Option<PathBuf> {
             dir.join(text.strip_prefix("gitdir:")?.trim())
         }
     };
-    // git itself asks for this file before it takes a directory for a repository.
+    // Git also requires this file to recognise a repository.
     own.join("HEAD").exists().then_some(())?;
     match fs_err::read_to_string(own.join("commondir")) {
         Ok(common) => Some(own.join(common.trim())),
@@ -170,18 +171,18 @@ fn git_dir(dir: &Path) -> Option<PathBuf> {
     }
 }
 
-/// The patterns of a file, which hold below `dir`; none where it is missing or a link.
+/// Loads the patterns in `file`, relative to `dir`. A missing file or a symlink yields none.
 fn patterns(dir: &Path, file: &Path) -> Gitignore {
     let mut builder = GitignoreBuilder::new(dir);
     let is_file = fs_err::symlink_metadata(file).is_ok_and(|about| about.is_file());
     if is_file {
-        // A pattern that cannot be read matches nothing, for git as well.
+        // As in git, an invalid pattern matches nothing.
         let _ = builder.add(file);
     }
     builder.build().unwrap_or_else(|_| Gitignore::empty())
 }
 
-/// A path as a pattern that matches it alone.
+/// Escapes a path so that it matches literally as a pattern.
 fn escaped(path: &Path) -> String {
     let mut text = String::new();
     for char in path.to_string_lossy().chars() {
@@ -200,7 +201,7 @@ mod tests {
     use std::process::Command;
     use std::sync::mpsc;
 
-    /// git without the user's own settings.
+    /// Runs git with a test configuration.
     fn git(dir: &Path, args: &[&str]) -> std::process::Output {
         let mut git = Command::new("git");
         git.arg("-C").arg(dir).args(["-c", "user.name=t"]);
@@ -214,9 +215,9 @@ mod tests {
     }
 
     /// Whether git itself ignores the path.
-    fn judge(path: &Path, is_dir: bool) -> bool {
+    fn git_ignores(path: &Path, is_dir: bool) -> bool {
         let dir = path.ancestors().skip(1).find(|above| above.exists());
-        // git tells directories that are not there by their end.
+        // Git needs a trailing slash to treat a nonexistent path as a directory.
         let end = if is_dir { "/" } else { "" };
         let name = format!("{}{end}", path.display());
         let output = git(dir.unwrap(), &["check-ignore", "-q", &name]);
@@ -227,8 +228,8 @@ mod tests {
         }
     }
 
-    /// Has the path ignored; gives what was said of it.
-    fn care(private: PrivateFile<'_>) -> Vec<Event> {
+    /// Calls `keep_out_of_git` and returns the events it emitted.
+    fn ignore_and_collect_events(private: PrivateFile<'_>) -> Vec<Event> {
         let (sender, said) = mpsc::channel();
         let events = Events::new(move |event| sender.send(event).unwrap());
         keep_out_of_git(private, &events);
@@ -237,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn git_agrees_on_what_is_ignored() {
+    fn ignore_matching_agrees_with_git() {
         let dir = tempfile::tempdir().unwrap();
         repository(dir.path());
         fs_err::create_dir_all(dir.path().join("recipes/old")).unwrap();
@@ -272,13 +273,13 @@ mod tests {
                 };
                 let place = CheckoutPath::find(private).unwrap();
                 let case = format!("{top:?} {below:?} {exclude:?} {}", path.display());
-                assert_eq!(place.is_ignored(), judge(&path, is_dir), "{case}");
+                assert_eq!(place.is_ignored(), git_ignores(&path, is_dir), "{case}");
             }
         }
     }
 
     #[test]
-    fn what_is_not_ignored_gets_a_line_that_git_obeys() {
+    fn adds_a_working_pattern_for_unignored_paths() {
         for before in [
             None,
             Some("target"),
@@ -299,31 +300,31 @@ mod tests {
                 (PrivateFile::Directory(&images), &images, true),
                 (PrivateFile::File(&passphrase), &passphrase, false),
             ] {
-                assert!(!judge(path, is_dir));
-                let said = care(private);
+                assert!(!git_ignores(path, is_dir));
+                let said = ignore_and_collect_events(private);
                 assert!(matches!(&said[..], [Event::Note(_)]), "{said:?}");
-                assert!(judge(path, is_dir), "{before:?}: {}", path.display());
+                assert!(git_ignores(path, is_dir), "{before:?}: {}", path.display());
                 assert!(
-                    care(private).is_empty(),
+                    ignore_and_collect_events(private).is_empty(),
                     "a second time there is nothing to do"
                 );
             }
             let text = fs_err::read_to_string(&file).unwrap();
             assert!(text.starts_with(before.unwrap_or_default()), "{text:?}");
-            // Nothing but these is ignored.
+            // No other paths are ignored.
             for other in ["images/my o x", "recipes/x.toml", "targets"] {
-                assert!(!judge(&dir.path().join(other), false), "{other}");
+                assert!(!git_ignores(&dir.path().join(other), false), "{other}");
             }
         }
     }
 
     #[test]
-    fn submodules_and_worktrees_are_checkouts_and_other_directories_are_not() {
+    fn detects_submodules_and_worktrees_but_not_plain_directories() {
         let dir = tempfile::tempdir().unwrap();
         let secret = dir.path().join("a.secret");
-        assert!(care(PrivateFile::File(&secret)).is_empty());
+        assert!(ignore_and_collect_events(PrivateFile::File(&secret)).is_empty());
         fs_err::create_dir(dir.path().join(".git")).unwrap();
-        assert!(care(PrivateFile::File(&secret)).is_empty(), "no repository");
+        assert!(ignore_and_collect_events(PrivateFile::File(&secret)).is_empty(), "no repository");
         assert!(!dir.path().join(FILE).exists());
 
         let main = dir.path().join("main");
@@ -340,26 +341,26 @@ mod tests {
         fs_err::create_dir(&other).unwrap();
         repository(&other);
         run(&other, &["submodule", "--quiet", "add", "../main", "sub"]);
-        // What all worktrees share.
+        // `info/exclude` is shared by all worktrees.
         fs_err::write(main.join(".git/info/exclude"), "known.secret\n").unwrap();
         let known = dir.path().join("tree/known.secret");
-        assert!(judge(&known, false) && care(PrivateFile::File(&known)).is_empty());
+        assert!(git_ignores(&known, false) && ignore_and_collect_events(PrivateFile::File(&known)).is_empty());
         for checkout in [dir.path().join("tree"), other.join("sub")] {
             let secret = checkout.join("a.secret");
-            let said = care(PrivateFile::File(&secret));
+            let said = ignore_and_collect_events(PrivateFile::File(&secret));
             assert!(matches!(&said[..], [Event::Note(_)]), "{said:?}");
-            assert!(checkout.join(FILE).exists() && judge(&secret, false));
+            assert!(checkout.join(FILE).exists() && git_ignores(&secret, false));
         }
         assert!(!other.join(FILE).exists(), "the submodule has its own");
     }
 
     #[test]
-    fn what_cannot_be_done_is_said() {
+    fn warns_when_gitignore_cannot_be_updated() {
         let dir = tempfile::tempdir().unwrap();
         repository(dir.path());
         fs_err::write(dir.path().join("patterns"), "").unwrap();
         std::os::unix::fs::symlink("patterns", dir.path().join(FILE)).unwrap();
-        let said = care(PrivateFile::File(&dir.path().join("a.secret")));
+        let said = ignore_and_collect_events(PrivateFile::File(&dir.path().join("a.secret")));
         let [Event::Warning(text)] = &said[..] else {
             panic!("{said:?}");
         };

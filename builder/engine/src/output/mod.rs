@@ -1,9 +1,9 @@
-//! The directory a build leaves: images, checksums, the admin bundle, what was built.
+//! The output directory: images, checksums, the admin bundle and the build description.
 //!
-//! Everything is written under a temporary name and moved into place when it is complete, with
-//! explicit permissions: images and keys 0600, the directory 0700, whatever the umask is. A hidden
-//! state file remembers what each image was made from (a keyed digest) and how it was left, so that
-//! an unchanged image is not written again.
+//! Each file is written under a temporary name and renamed when complete. Permissions are set
+//! explicitly, regardless of the umask: 0600 for images and keys, 0700 for the directory. A hidden
+//! state file records a keyed digest of each image's inputs, along with its file metadata, so that
+//! unchanged images are not rewritten.
 
 pub mod build_lock;
 pub(crate) mod disk_space;
@@ -25,14 +25,14 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
-/// The file that says what was built from what; it holds nothing secret.
+/// Name of the build description file, which contains no secrets.
 pub const DESCRIPTION: &str = "build.json";
 
 const STATE: &str = ".state.json";
 const LOCK: &str = ".lock";
 const PARTIAL_SUFFIX: &str = ".partial";
 
-/// An output directory that this process alone writes to.
+/// An output directory, locked for exclusive use by this process.
 #[derive(Debug)]
 pub struct OutDir {
     path: PathBuf,
@@ -40,45 +40,43 @@ pub struct OutDir {
     _lock: File,
 }
 
-/// What the directory held when it was left.
+/// The directory's state at the end of the last build.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct OutputState {
     images: BTreeMap<String, ImageState>,
-    /// SHA-256 after what the images last written have in common.
+    /// SHA-256 state after the common prefix of the last images written.
     #[serde(default)]
     head: Option<PrefixDigest>,
     /// The checksums of the long ranges in the last block maps.
     #[serde(default)]
     ranges: RangeDigests,
-    /// What nodes' files are called, if that was asked for.
+    /// Name template for node files, if it is not the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     names: Option<String>,
 }
 
-/// An image as it was left.
+/// The recorded state of an image.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageState {
-    /// Keyed digest of everything the image is made from.
+    /// Keyed digest of all of the image's inputs.
     pub key: Digest,
-    /// Digest of the file.
     pub sha256: Digest,
-    /// Its size in bytes.
+    /// In bytes.
     pub size: u64,
-    /// How much of it is not a hole, in bytes, where that was asked for.
+    /// Allocated size in bytes, excluding holes, if it has been computed.
     #[serde(default)]
     content: Option<u64>,
-    /// The node whose it is; not known of files that older versions left.
+    /// The node that the file belongs to. Older versions did not record this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) owner: Option<String>,
-    /// Time of last change, in nanoseconds since 1970.
+    /// Modification time, in nanoseconds since the Unix epoch.
     mtime: i128,
-    /// Its inode: a file that another program put there has a different one.
+    /// Detects a file that was replaced by another program.
     inode: u64,
 }
 
 impl OutputState {
-    /// What is written down in a directory. One that cannot be read only means that images are
-    /// written again.
+    /// Loads a directory's state file. If it cannot be read, the images are simply rewritten.
     fn of(dir: &Path) -> Self {
         let text = fs_err::read(dir.join(STATE)).ok();
         text.and_then(|text| serde_json::from_slice(&text).ok())
@@ -87,7 +85,7 @@ impl OutputState {
 }
 
 impl ImageState {
-    /// Whether the file is still as it was left.
+    /// Whether the file still matches this state.
     fn is_of(&self, path: &Path) -> bool {
         fs_err::symlink_metadata(path).is_ok_and(|now| {
             now.is_file()
@@ -99,22 +97,22 @@ impl ImageState {
     }
 }
 
-/// The path of an image in an output directory, if it is still as a build left it. Nothing is
-/// written there.
+/// Returns the path of an image in an output directory if it is unchanged since it was built. Does
+/// not modify the directory.
 pub(crate) fn unchanged_image(dir: &Path, name: &str) -> Option<PathBuf> {
     let path = dir.join(name);
     let state = OutputState::of(dir).images.remove(name)?;
     state.is_of(&path).then_some(path)
 }
 
-/// What nodes' files are called in a directory, if a build was asked to call them otherwise than usual.
+/// Returns the custom name template recorded in a directory, if any.
 pub(crate) fn template(dir: &Path) -> Option<NameTemplate> {
     OutputState::of(dir).names?.parse().ok()
 }
 
 impl OutDir {
-    /// Opens the directory, making it if need be, waits for another build in it to end, and
-    /// removes what an interrupted build left.
+    /// Opens the directory, creating it if needed. Waits for any concurrent build to finish and
+    /// removes leftovers from interrupted builds.
     pub fn open(path: &Path, events: &Events) -> Result<Self, AnyError> {
         Self::open_io(path, events).map_err(|error| {
             AnyError::from(error)
@@ -125,7 +123,7 @@ impl OutDir {
 
     fn open_io(path: &Path, events: &Events) -> io::Result<Self> {
         if !path.exists() {
-            // A directory of the user's own keeps its permissions; the files are private.
+            // An existing directory keeps its permissions. The files in it are private anyway.
             make_private_dir(path)?;
         }
         let lock = OpenOptions::new()
@@ -147,19 +145,19 @@ impl OutDir {
         &self.path
     }
 
-    /// Whether no build has finished in it yet.
+    /// Whether no build has completed in this directory yet.
     pub fn is_new(&self) -> bool {
         !self.path.join(STATE).exists()
     }
 
-    /// The image of that name, if it is still as this key made it.
+    /// Returns the state of image `name` if it was built with `key` and has not been modified.
     pub fn unchanged(&self, name: &str, key: Digest) -> Option<&ImageState> {
         let state = self.state.images.get(name)?;
         let same = state.key == key && state.is_of(&self.path.join(name));
         same.then_some(state)
     }
 
-    /// Writes a file through `write`, then moves it into place.
+    /// Writes a file with `write`, then moves it into place.
     pub fn write<T>(
         &self,
         name: &str,
@@ -171,7 +169,7 @@ impl OutDir {
         Ok(value)
     }
 
-    /// Begins a file, which is not in its place before [`PendingFile::keep`].
+    /// Starts writing a file. It appears under its final name only after [`PendingFile::keep`].
     pub fn begin(&self, name: &str) -> io::Result<PendingFile> {
         let target = self.path.join(name);
         match target.parent() {
@@ -187,7 +185,7 @@ impl OutDir {
         })
     }
 
-    /// Remembers how an image was left, and whose it is; returns its size in bytes.
+    /// Records an image's state and owner, and returns its size in bytes.
     pub fn remember(
         &mut self,
         name: &str,
@@ -211,7 +209,7 @@ impl OutDir {
         Ok(size)
     }
 
-    /// How much of an image is not a hole, in bytes: as remembered, or as `count` says.
+    /// Returns an image's allocated size in bytes, calling `count` if it has not been recorded.
     pub(crate) fn content<E>(
         &mut self,
         name: &str,
@@ -228,13 +226,13 @@ impl OutDir {
         Ok(content)
     }
 
-    /// Remembers what nodes' files are called.
+    /// Records the name template for node files.
     pub fn remember_names(&mut self, template: &NameTemplate) {
         let asked = (*template != NameTemplate::default()).then(|| template.to_string());
         self.state.names = asked;
     }
 
-    /// The head of the images last written.
+    /// Returns the hash state of the common prefix of the last images written.
     pub const fn head(&self) -> Option<&PrefixDigest> {
         self.state.head.as_ref()
     }
@@ -249,14 +247,14 @@ impl OutDir {
         }
     }
 
-    /// Remembers the head of the images just written.
+    /// Records the hash state of the common prefix of the images just written.
     pub fn remember_head(&mut self, head: Option<PrefixDigest>) {
         if head.is_some() {
             self.state.head = head;
         }
     }
 
-    /// Forgets, and removes, images that are no longer wanted.
+    /// Deletes the images that `is_wanted` rejects and drops their state.
     pub fn retain(&mut self, is_wanted: impl Fn(&str, &ImageState) -> bool) -> io::Result<()> {
         let gone: Vec<String> = self
             .images()
@@ -272,7 +270,7 @@ impl OutDir {
         Ok(())
     }
 
-    /// Every image the directory holds now, by file name.
+    /// Iterates over the recorded images, by file name.
     pub fn images(&self) -> impl Iterator<Item = (&str, &ImageState)> {
         self.state
             .images
@@ -280,12 +278,12 @@ impl OutDir {
             .map(|(name, state)| (name.as_str(), state))
     }
 
-    /// Writes a small file, unless it already has this very content.
+    /// Writes a small file, unless it already has this content.
     pub fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
         put_file(&self.path, name, content, 0o600)
     }
 
-    /// Writes a tree of small files below `dir`, with the modes of its entries.
+    /// Writes a tree of small files under `dir`, preserving their modes.
     pub fn put_tree(&self, dir: &str, tree: &Tree) -> io::Result<PathBuf> {
         let base = self.path.join(dir);
         make_private_dir(&base)?;
@@ -309,7 +307,7 @@ impl OutDir {
         Ok(base)
     }
 
-    /// Writes the state down: the last step of a build.
+    /// Saves the state file. This is the last step of a build.
     pub fn finish(self) -> Result<(), AnyError> {
         let text = serde_json::to_vec_pretty(&self.state).map_err(|error| {
             let error = Failure::Other.error(error);
@@ -319,7 +317,7 @@ impl OutDir {
     }
 }
 
-/// Removes what an interrupted build left in a directory and those below it.
+/// Recursively removes partial files left by an interrupted build.
 fn remove_partials(dir: &Path) -> io::Result<()> {
     for entry in fs_err::read_dir(dir)? {
         let entry = entry?;
@@ -345,19 +343,18 @@ pub struct PendingFile {
 }
 
 impl PendingFile {
-    /// Where its content goes.
     pub const fn file(&self) -> &fs_err::File {
         &self.file
     }
 
-    /// Moves the finished file into place, once it is on the disk.
+    /// Syncs the finished file and moves it into place.
     pub fn keep(self) -> io::Result<()> {
         self.file.sync_data()?;
         self.partial.keep(&self.target)
     }
 }
 
-/// Where a file is while it is being written: next to its final place.
+/// Returns the temporary path for `target`, in the same directory.
 fn partial_path(target: &Path) -> io::Result<PathBuf> {
     match target.file_name() {
         Some(file) => {
@@ -372,7 +369,7 @@ fn mtime(meta: &std::fs::Metadata) -> i128 {
     i128::from(meta.mtime()) * 1_000_000_000 + i128::from(meta.mtime_nsec())
 }
 
-/// A directory that only its owner may enter.
+/// Creates a directory that only its owner can access.
 pub fn make_private_dir(path: &Path) -> io::Result<()> {
     fs_err::create_dir_all(path)?;
     fs_err::set_permissions(path, Permissions::from_mode(0o700))
@@ -388,7 +385,7 @@ fn create_private(path: &Path) -> io::Result<fs_err::File> {
         .open(path)
 }
 
-/// Writes `content` to `dir/name`, atomically, unless it already exists.
+/// Atomically writes `content` to `dir/name`, unless the file already has that content.
 pub fn put_file(dir: &Path, name: &str, content: &[u8], mode: u32) -> io::Result<()> {
     let target = dir.join(name);
     let permissions = Permissions::from_mode(mode);
@@ -402,29 +399,30 @@ pub fn put_file(dir: &Path, name: &str, content: &[u8], mode: u32) -> io::Result
     partial.keep(&target)
 }
 
-/// Writes a world-readable text, such as a lock, atomically, unless the file already has it.
+/// Atomically writes a world-readable text file, such as a lock, unless it already has that
+/// content.
 pub fn put_text(path: &Path, text: &str) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let dir = path.parent().unwrap_or(Path::new(""));
     put_file(dir, &name, text.as_bytes(), 0o644)
 }
 
-/// Writes `content` to a new file whole or not at all, and never over one that is there or
-/// appears meanwhile: that is an error of kind `AlreadyExists`.
+/// Atomically creates a new file. Fails with `AlreadyExists` if the file exists or is created
+/// concurrently.
 pub fn put_new_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     complete_file(path, content, mode)?.persist_noclobber(path)?;
     sync_directory_of(path)
 }
 
-/// Writes `content` instead of a file: after a power cut there is the old one or the new one. A
-/// link is followed.
+/// Atomically replaces a file, so that a power loss leaves either the old or the new content.
+/// Follows symlinks.
 pub fn replace_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let path = fs_err::canonicalize(path)?;
     complete_file(&path, content, mode)?.persist(&path)?;
     sync_directory_of(&path)
 }
 
-/// The content on the disk, in a hidden file next to its final place.
+/// Writes and syncs `content` to a hidden temporary file next to `path`.
 fn complete_file(path: &Path, content: &[u8], mode: u32) -> io::Result<NamedTempFile> {
     let mut file = tempfile::Builder::new()
         .prefix(".imgbuild-new-")
@@ -443,7 +441,7 @@ fn directory_of(path: &Path) -> &Path {
     }
 }
 
-/// A new name is on the disk once its directory is.
+/// Syncs the parent directory, which makes a new file name durable.
 fn sync_directory_of(path: &Path) -> io::Result<()> {
     fs_err::File::open(directory_of(path))?.sync_all()
 }
@@ -453,7 +451,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_is_unchanged_until_somebody_touches_it() {
+    fn image_is_up_to_date_until_modified() {
         let dir = tempfile::tempdir().unwrap();
         let mut out = OutDir::open(&dir.path().join("o"), &Events::none()).unwrap();
         let key = Digest::of(b"key");
@@ -469,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_write_leaves_nothing() {
+    fn failed_write_leaves_no_files() {
         let dir = tempfile::tempdir().unwrap();
         let out = OutDir::open(dir.path(), &Events::none()).unwrap();
         let failed: io::Result<()> = out.write("a.img", |_| Err(io::Error::other("no")));

@@ -1,4 +1,4 @@
-//! What nodes' files are called: a [`NameTemplate`], filled in for each node.
+//! File names for node outputs, generated from a [`NameTemplate`].
 
 use crate::lock::Lock;
 use imgbuild_base::{AnyError, Failure, NodeName};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// What a template may have in braces.
+/// A variable that can appear in braces in a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Placeholder {
     Node,
@@ -45,8 +45,8 @@ enum TemplatePiece {
     Word(Placeholder),
 }
 
-/// How the names of nodes' files are put together, such as `{cluster}-{node}-{etcd}`. What follows from the
-/// format, such as `.img`, comes after it.
+/// A template for node file names, such as `{cluster}-{node}-{etcd}`. The format's suffix, such as
+/// `.img`, is appended to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NameTemplate(Vec<TemplatePiece>);
 
@@ -98,7 +98,8 @@ impl FromStr for NameTemplate {
             return Err(NameTemplateError::Brace(text.to_owned()));
         }
         let template = Self(pieces);
-        // Whatever stands for the words, it has no character that a file's name cannot have.
+        // Placeholders only expand to characters that are valid in file names, so any value will
+        // do.
         template.filled(|_| "word".to_owned()).parse::<FileName>()?;
         Ok(template)
     }
@@ -122,7 +123,7 @@ impl NameTemplate {
         pieces.collect()
     }
 
-    /// The name for a node, which is called `called` in it.
+    /// Expands the template for `node`, using `called` for `{node}`.
     #[must_use]
     pub fn name(&self, recipe: &Recipe, lock: &Lock, node: &Node, called: &str) -> String {
         self.filled(|word| match word {
@@ -135,7 +136,7 @@ impl NameTemplate {
     }
 }
 
-/// A node's version of etcd, without what a file's name cannot have.
+/// Returns a node's etcd version, sanitised for use in a file name.
 fn etcd(lock: &Lock, node: &Node) -> String {
     let version = match node.programs().map(|(source, _)| source.version()) {
         None => "none".to_owned(),
@@ -155,14 +156,14 @@ fn etcd(lock: &Lock, node: &Node) -> String {
     version.replace(|char| !allowed(char), "-")
 }
 
-/// Refuses names that no file can have, and two that are the same. Each comes with what it is for.
+/// Rejects invalid and duplicate file names. Each item is a name and its owner.
 ///
 /// # Errors
-/// The first name that cannot be.
+/// Fails on the first such name.
 pub fn check<'a>(names: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<(), AnyError> {
     let mut owners: BTreeMap<&str, &str> = BTreeMap::new();
     for (name, owner) in names {
-        // The longest that any format makes of it.
+        // Check with the longest suffix of any format.
         let longest = format!("{name}.overlay.tar.gz").parse::<FileName>();
         longest.map_err(|error| {
             let error = Failure::Usage.error(error);
@@ -178,20 +179,20 @@ pub fn check<'a>(names: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<
     Ok(())
 }
 
-/// What the nodes' files of a build are called.
+/// The file names of each node in a build.
 #[derive(Clone, Debug)]
 pub struct OutputNames {
     template: NameTemplate,
-    /// Without what follows from the format.
+    /// Names without the format suffix.
     of: BTreeMap<NodeName, String>,
     example: String,
 }
 
 impl OutputNames {
-    /// The names that a template gives.
+    /// Expands a template for every node.
     ///
     /// # Errors
-    /// When two nodes' files would have the same, or a file cannot have one.
+    /// Fails if a name is invalid or shared by two nodes.
     pub fn new(template: NameTemplate, recipe: &Recipe, lock: &Lock) -> Result<Self, AnyError> {
         let name = |node: &Node, called: &str| template.name(recipe, lock, node, called);
         let nodes = recipe.nodes.iter();
@@ -211,7 +212,7 @@ impl OutputNames {
         &self.template
     }
 
-    /// What the names of a node's files begin with.
+    /// Returns the common prefix of a node's file names.
     pub fn stem<'a>(&'a self, node: &'a NodeName) -> &'a str {
         self.of.get(node).map_or(node.as_str(), String::as_str)
     }
@@ -220,7 +221,7 @@ impl OutputNames {
         format!("{}{}", self.stem(node), format.suffix().unwrap_or_default())
     }
 
-    /// The file in a format of a node that is called NODE, to tell people of all of them.
+    /// Returns a sample file name for messages, with `NODE` as the node name.
     pub fn example(&self, format: Format) -> String {
         format!("{}{}", self.example, format.suffix().unwrap_or_default())
     }
@@ -231,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn templates_are_read_and_shown() {
+    fn parses_and_displays_templates() {
         for text in ["{node}", "{cluster}-{node}-{etcd}", "lab.{arch}_{board}x"] {
             let template: NameTemplate = text.parse().unwrap();
             assert_eq!(template.to_string(), text);
@@ -250,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn two_of_one_name_are_refused() {
+    fn rejects_duplicate_names() {
         let names = [("a-1", "etcd-0"), ("a-2", "etcd-1")];
         assert!(check(names).is_ok());
         let error = check([("a", "etcd-0"), ("a", "etcd-1")]).unwrap_err();

@@ -5,8 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 static PARTIAL: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// Removes everything that is on its way, because the process is about to end: what cannot be
-/// removed is removed by the next run.
+/// Removes all unfinished paths before the process exits. Anything that cannot be removed is
+/// cleaned up by the next run.
 pub fn remove_all() {
     let partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
     for path in partial.iter() {
@@ -29,7 +29,7 @@ pub struct Partial {
 }
 
 impl Partial {
-    /// Registers what is about to be made.
+    /// Registers a path that is about to be created.
     pub fn new(path: PathBuf) -> Self {
         let mut partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
         partial.push(path.clone());
@@ -40,7 +40,7 @@ impl Partial {
         &self.path
     }
 
-    /// Moves it, finished, into place.
+    /// Moves the finished file or directory into place.
     pub fn keep(self, to: &Path) -> std::io::Result<()> {
         fs_err::rename(&self.path, to)
     }
@@ -50,7 +50,7 @@ impl Drop for Partial {
     fn drop(&mut self) {
         let mut partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
         partial.retain(|path| *path != self.path);
-        // Already moved into place, or never made: nothing to remove.
+        // This fails harmlessly if the path was already moved or never created.
         let _ = remove(&self.path);
     }
 }

@@ -4,8 +4,8 @@ use imgbuild_base::Events;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-/// Warns of a file with a secret that others than its owner can read or change, with the command
-/// that mends it. Pipes and devices are left out.
+/// Warns if a secret file is accessible to other users, and suggests the command to fix it. Ignores
+/// pipes and devices.
 pub fn warn_if_shared(path: &Path, events: &Events) {
     let Ok(about) = fs_err::metadata(path) else {
         return;
@@ -19,7 +19,7 @@ pub fn warn_if_shared(path: &Path, events: &Events) {
     }
 }
 
-/// A path as a word of a shell's command line.
+/// Quotes a path for use as a shell argument.
 pub fn word(path: &Path) -> String {
     let text = path.to_string_lossy();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:,@%".contains(c);
@@ -54,9 +54,9 @@ mod tests {
             .collect()
     }
 
-    /// What the warning says is pasted into a shell.
+    /// Users paste the command from the warning into a shell.
     #[test]
-    fn the_command_that_is_named_mends_it() {
+    fn suggested_command_fixes_permissions() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("my own's.secret");
         fs_err::write(&path, "x").unwrap();

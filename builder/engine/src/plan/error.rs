@@ -1,4 +1,4 @@
-//! Why there is no plan.
+//! Errors in planning a build.
 
 use crate::lock::LockError;
 use imgbuild_base::{Classified, ErrorClass, Failure, NodeName};
@@ -10,7 +10,7 @@ use imgbuild_system::OverlayError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
-    /// The lock does not have what the recipe asks for.
+    /// The lock is missing something that the recipe requires.
     #[error(transparent)]
     Lock(#[from] LockError),
     #[error(transparent)]
@@ -19,7 +19,7 @@ pub enum PlanError {
     Level(#[source] SquashWriteError),
     #[error("kernel.blacklist: {node} needs {module} to reach its disk")]
     Blacklisted { node: NodeName, module: ModuleName },
-    /// An etcd that upstream does not release, or that is not pinned.
+    /// The requested etcd has no upstream release or is not pinned.
     #[error(transparent)]
     Release(#[from] EtcdReleaseError),
     #[error("the name of etcd's container image")]

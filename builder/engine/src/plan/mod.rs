@@ -1,4 +1,4 @@
-//! What has to be made, as a pure function of recipe and lock.
+//! Build planning, as a pure function of the recipe and the lock.
 //!
 //! A recipe gives these [`steps`](crate::steps):
 //!
@@ -12,10 +12,10 @@
 //!   fetch:ARCHIVE ────────────────►┘
 //! ```
 //!
-//! etcd comes from one of three sources: Debian's packages, Go modules, or upstream's archive.
-//! Where nodes differ (packages, kernel arguments, etcd) each variant has its own steps; equal
-//! steps are one. An overlay archive, `overlay:NODE`, takes `etcd-layer` only: where no disk is
-//! wanted, no package but etcd's own is fetched.
+//! etcd comes from one of three sources: Debian's packages, Go modules or upstream's archive. If
+//! nodes differ in packages, kernel arguments or etcd, each variant gets its own steps, and
+//! identical steps are merged. An overlay archive, `overlay:NODE`, needs only `etcd-layer`, so a
+//! build without disks fetches no packages except etcd's.
 
 mod error;
 mod planner;
@@ -35,39 +35,39 @@ use imgbuild_store::{Coverage, RootOwner, StepKey};
 use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything a build needs to know before it begins.
+/// The complete plan for a build.
 #[derive(Debug)]
 pub struct Plan {
     pub graph: StepGraph,
     pub arch: Arch,
-    /// The time of everything that is not shared.
+    /// Timestamp of all content that is not shared.
     pub epoch: Epoch,
-    /// The steps that unpack the packages, in the lock's order.
+    /// Steps that unpack the packages, in lock order.
     pub packages: Vec<StepHandle<UnpackPackage>>,
-    /// What the nodes wanted have below their own layers, each platform once; nothing where no
-    /// disk is wanted.
+    /// The distinct platforms of the selected nodes, meaning everything below their node layers.
+    /// Empty if no disks are requested.
     pub platforms: Vec<PlatformSteps>,
-    /// Which of them a node has.
+    /// Each node's index into `platforms`.
     pub platform_of: BTreeMap<NodeName, usize>,
     /// Each node's etcd layer, if it has one. Overlay archives need it without a platform.
     pub etcd_layer_of: BTreeMap<NodeName, PlannedLayer>,
-    /// For whom the store keeps what is built.
+    /// The store root that keeps the results alive.
     pub root: PlanRoot,
 }
 
-/// A system and the nodes that have it.
+/// A base system and the nodes that run it.
 #[derive(Debug)]
 pub struct SharedSystem<'a> {
     pub base: StepHandle<ComposeBase>,
     pub nodes: Vec<&'a Node>,
 }
 
-/// How the store remembers what a build used.
+/// The store's record of what a build used.
 #[derive(Clone, Debug)]
 pub struct PlanRoot {
     pub owner: RootOwner,
     pub state: Digest,
-    /// Whether it is all that the recipe asks for.
+    /// Whether the build covers the whole recipe.
     pub coverage: Coverage,
 }
 
@@ -75,7 +75,7 @@ impl Plan {
     /// Plans a build.
     ///
     /// # Errors
-    /// When recipe and lock do not allow it.
+    /// Fails if the recipe or the lock is unusable.
     pub fn new(input: &PlanInput<'_>) -> Result<Self, PlanError> {
         let mut planner = Planner::new(input)?;
         let packages = planner.packages();
@@ -119,10 +119,10 @@ impl Plan {
         })
     }
 
-    /// The systems of a recipe's nodes, without anything that is made of them.
+    /// Plans only the base systems of a recipe's nodes, without the steps that depend on them.
     ///
     /// # Errors
-    /// When recipe and lock do not allow it.
+    /// Fails if the recipe or the lock is unusable.
     pub fn systems<'a>(
         input: &PlanInput<'a>,
     ) -> Result<(StepGraph, Vec<SharedSystem<'a>>), PlanError> {
@@ -143,7 +143,7 @@ impl Plan {
         Ok((planner.graph, systems))
     }
 
-    /// The steps whose results disks and archives are put together from.
+    /// Returns the steps whose results make up the disks and archives.
     pub fn goals(&self) -> BTreeSet<StepKey> {
         let boot_files = self.platforms.iter().map(|platform| platform.boot.key());
         self.platforms
@@ -157,8 +157,8 @@ impl Plan {
     }
 }
 
-/// How the store remembers the build: a build of all nodes in all of the recipe's formats is all
-/// there is to it.
+/// Returns the build's store root. Its coverage is complete only if it builds all nodes in all of
+/// the recipe's formats.
 fn root(input: &PlanInput<'_>) -> Result<PlanRoot, PlanError> {
     let recipe = input.recipe;
     let has = |node: &Node| input.nodes.iter().any(|wanted| wanted.name == node.name);

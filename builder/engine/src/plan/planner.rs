@@ -1,7 +1,7 @@
-//! From a recipe and its lock to steps.
+//! Turns a recipe and its lock into steps.
 
 use super::error::PlanError;
-use super::programs::{self, LONGEST};
+use super::programs::{self, MAX_COST};
 use crate::graph::{Input, StepGraph, StepHandle};
 use crate::lock::Lock;
 use crate::lock::selection::features;
@@ -39,37 +39,37 @@ use std::sync::Arc;
 pub struct PlanInput<'a> {
     pub recipe: &'a Recipe,
     pub lock: &'a Lock,
-    /// The time that stands for "now".
+    /// The timestamp used as the current time.
     pub epoch: Epoch,
-    /// The time of all files in shared results, where the environment sets one.
+    /// Timestamp of all files in shared results, if the environment sets one.
     pub shared: Option<Epoch>,
     pub nodes: &'a [&'a Node],
-    /// What is written for each of them.
+    /// Output formats to write for each node.
     pub formats: &'a BTreeSet<Format>,
-    /// The files next to the recipe that it names.
+    /// Local files referenced by the recipe.
     pub sources: &'a RecipeFiles,
-    /// For whom the store keeps the results.
+    /// Owner of the store root that keeps the results.
     pub owner: &'a RootOwner,
 }
 
-/// The steps that make what nodes of one platform have below their own layers. All nodes of a
-/// cluster have the same, unless the recipe gives some of them additional packages (another base
-/// layer), other words for the kernel (other boot files), another etcd, or an image of another size
-/// or firmware.
+/// The steps that build everything below the node layer for one platform. All nodes of a cluster
+/// share a platform, unless some have additional packages (a different base layer), different
+/// kernel arguments (different boot files), or a different etcd, image size or firmware.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlatformSteps {
     /// The shared layers, lowest first.
     pub layers: Vec<PlannedLayer>,
     /// The step that stores the outline against which node layers are composed.
     pub outline: StepHandle<WriteBaseLayer>,
-    /// Makes what the board starts from.
+    /// The step that builds the board's boot files.
     pub boot: StepHandle<MakeBootFiles>,
     pub image: NodeImage,
 }
 
-/// The package with the Raspberry Pi's firmware, and overlays for its device trees.
+/// The package with the Raspberry Pi firmware and device tree overlays.
 const FIRMWARE: &str = "raspi-firmware";
-/// Work on the whole base system, in bytes; only its order of magnitude matters.
+/// Estimated cost of processing the whole base system, in bytes. Only the order of magnitude
+/// matters.
 const BASE_COST: u64 = 100 << 20;
 /// Adds steps to a graph.
 pub(super) struct Planner<'a> {
@@ -82,7 +82,8 @@ pub(super) struct Planner<'a> {
     features: BTreeSet<Feature>,
     modules: Vec<ModuleName>,
     squash: Squash,
-    /// Archives for other machines need no operating system, and have a unit instead of a pod.
+    /// False if only overlay archives are built. They need no operating system, and run etcd as a
+    /// unit instead of a pod.
     pub(super) has_disks: bool,
     unpacked: BTreeMap<PackageName, StepHandle<UnpackPackage>>,
     pub(super) graph: StepGraph,
@@ -131,7 +132,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Plans the lock's packages.
+    /// Adds the steps that fetch and unpack the lock's packages.
     pub(super) fn packages(&mut self) -> Vec<StepHandle<UnpackPackage>> {
         let mut planned = Vec::new();
         let debian = &self.input.lock.debian;
@@ -212,7 +213,7 @@ impl<'a> Planner<'a> {
         Ok(self.graph.add(subject, BASE_COST, compose))
     }
 
-    /// What the recipe says of a node's packages.
+    /// Returns the recipe's package settings for a node.
     fn choices(&self, node: &Node, packages: &[&LockedPackage]) -> PackageChoices {
         let base = &node.system.base;
         let whole = &self.input.lock.debian.whole;
@@ -274,7 +275,7 @@ impl<'a> Planner<'a> {
         self.graph.add(subject, BASE_COST, boot)
     }
 
-    /// The device tree overlays of the user's that a node's config.txt loads, by name.
+    /// Returns the user-supplied device tree overlays that a node's config.txt loads, by name.
     fn device_trees(&self, node: &Node) -> BTreeMap<String, Bytes> {
         let lines = node.system.config_txt.iter();
         let own = lines.filter_map(|line| {
@@ -284,7 +285,7 @@ impl<'a> Planner<'a> {
         own.collect()
     }
 
-    /// The layer with etcd's programs, where a node has them.
+    /// Adds the step for a node's etcd layer, if it has one.
     pub(super) fn etcd_layer(&mut self, node: &Node) -> Result<Option<PlannedLayer>, PlanError> {
         let Some((source, bin_dir)) = node.programs() else {
             return Ok(None);
@@ -343,12 +344,12 @@ impl<'a> Planner<'a> {
         let subject = self.subject(&subject, |other| {
             other.programs().is_some_and(|(own, _)| own == source)
         });
-        Ok(self.graph.add(subject, LONGEST, programs))
+        Ok(self.graph.add(subject, MAX_COST, programs))
     }
 
-    /// The parts of the recipe that decide a node's layer, and the digests of the files that it
-    /// names: not of those that are not world-readable on the node, because a digest confirms a
-    /// guess.
+    /// Adds the step for a node layer, described by the node's settings and the digests of the
+    /// files that it references. Files that are not world-readable on the node are omitted, because
+    /// a digest could be used to confirm a guess of their content.
     pub(super) fn node_layer(&mut self, node: &Node) -> Result<Input, PlanError> {
         let files = node.system.files.iter();
         let files = files
@@ -378,8 +379,8 @@ impl<'a> Planner<'a> {
         Ok(add_node_layer(graph, &node.name, &resolved, sources))
     }
 
-    /// What a step that several nodes share is about: `plain`, with the name of the first node
-    /// that has it unless that is the cluster's first node.
+    /// Returns the subject of a step shared by several nodes: `plain`, suffixed with the name of
+    /// the first node that uses the step unless that is the cluster's first node.
     fn subject(&self, plain: &str, has_it: impl Fn(&Node) -> bool) -> String {
         let nodes = &self.input.recipe.nodes;
         match nodes.iter().position(has_it) {
@@ -389,13 +390,14 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// Whether a package holds a kernel or its modules.
+/// Whether a package contains a kernel or its modules.
 fn is_kernel(package: &str) -> bool {
     let holds = ["linux-image-", "linux-modules-"];
     holds.iter().any(|start| package.starts_with(start))
 }
 
-/// Whether a kernel is not that of the Debian release. Its drivers may depend on modules that prune.txt drops.
+/// Whether a kernel comes from outside the Debian release. Its drivers may depend on modules that
+/// prune.txt drops.
 fn has_foreign_kernel(input: &PlanInput<'_>) -> bool {
     let packages = input.lock.debian.packages.iter();
     packages
@@ -414,7 +416,7 @@ fn is_etcd(recipe: &Recipe, package: &LockedPackage) -> bool {
         && debian::PACKAGES.contains(&package.name.as_str())
 }
 
-/// The modules that any node loads: every base layer has them all.
+/// Returns the modules loaded by any node. Every base layer includes all of them.
 fn modules(recipe: &Recipe, overlays: &Overlays) -> Result<Vec<ModuleName>, PlanError> {
     let mut modules = BTreeSet::new();
     let of_board = kmod::wanted(overlays, recipe.image.board, &BTreeSet::new())?;

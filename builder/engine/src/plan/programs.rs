@@ -1,4 +1,4 @@
-//! The steps that etcd's programs come from, for any machine.
+//! Plans the steps that provide the etcd binaries for any architecture.
 
 use crate::graph::StepGraph;
 use crate::lock::EtcdLock;
@@ -8,13 +8,13 @@ use crate::steps::go::{FetchModules, FetchToolchain};
 use imgbuild_base::Arch;
 use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock};
 
-/// Work that takes longer than any other and begins first.
-pub(super) const LONGEST: u64 = u64::MAX;
+/// The highest cost, which makes a step start first.
+pub(super) const MAX_COST: u64 = u64::MAX;
 
-/// What provides the programs of an etcd that the lock pins, for a machine.
+/// Returns the step that provides the binaries of a pinned etcd for `arch`.
 ///
 /// # Errors
-/// When the lock has no archive for such machines.
+/// Fails if the lock has no archive for `arch`.
 pub fn provide(
     graph: &mut StepGraph,
     etcd: &EtcdLock,
@@ -38,7 +38,7 @@ fn released(
         sha256: archive.sha256,
     };
     Ok(ProvideEtcd::Release {
-        archive: graph.add(archive.name, LONGEST, fetch),
+        archive: graph.add(archive.name, MAX_COST, fetch),
     })
 }
 
@@ -47,13 +47,13 @@ fn compiled(graph: &mut StepGraph, lock: &BuildLock, arch: Arch) -> ProvideEtcd 
         lock: lock.go.toolchain.clone(),
     };
     let version = toolchain.lock.version.to_string();
-    let toolchain = graph.add(version, LONGEST, toolchain);
+    let toolchain = graph.add(version, MAX_COST, toolchain);
     let modules = FetchModules {
         lock: lock.go.clone(),
         toolchain: toolchain.clone(),
     };
     ProvideEtcd::Build {
-        modules: graph.add(lock.version.to_string(), LONGEST, modules),
+        modules: graph.add(lock.version.to_string(), MAX_COST, modules),
         toolchain,
         lock: lock.clone(),
         arch,

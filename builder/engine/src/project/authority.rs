@@ -1,5 +1,5 @@
-//! The authority that signs: derived from the cluster's secret, or the user's own, which is read
-//! from where it is and copied nowhere.
+//! The signing CA, either derived from the cluster secret or supplied by the user. A user's CA is
+//! read in place and never copied.
 
 use crate::output::permissions::word;
 use crate::project::Project;
@@ -12,22 +12,22 @@ use imgbuild_recipe::resolved::{KeyKind, PkiAuthority};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
-/// The files of a CA that the caller names; they count more than those that the recipe names.
+/// CA files supplied by the caller. These override the ones in the recipe.
 #[derive(Clone, Debug, Default)]
 pub struct AuthorityFiles {
-    /// Its certificate (PEM), after which those above it may follow.
+    /// The CA certificate (PEM), optionally followed by its chain.
     pub cert: Option<PathBuf>,
-    /// Its private key (PEM, without a passphrase).
+    /// The CA's private key (PEM, without a passphrase).
     pub key: Option<PathBuf>,
 }
 
-/// The files of an authority of the user's.
+/// The files of a user-supplied CA.
 struct OwnFiles {
     cert: PathBuf,
     key: PathBuf,
 }
 
-/// Where the user's own authority is, if there is one: the flags count more than the recipe.
+/// Locates the user-supplied CA, if any. Flags override the recipe.
 fn own_files(project: &Project, given: &AuthorityFiles) -> Result<Option<OwnFiles>, AnyError> {
     let (cert, key) = match &project.recipe.pki.authority {
         PkiAuthority::Derived { .. } => (None, None),
@@ -52,8 +52,8 @@ fn missing(what: &str, option: &str) -> AnyError {
         ))
 }
 
-/// Whether a CA of the user's own may sign everything that the cluster needs at `epoch`, as far as its
-/// files are on this machine. Names and times decide that, so that no secret is needed.
+/// Checks that a user-supplied CA can sign everything the cluster needs at `epoch`, if its files
+/// are on this machine. This depends only on names and validity periods, so no secret is needed.
 pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<(), AnyError> {
     let files = own_files(project, given).ok().flatten();
     if !files.is_some_and(|files| files.cert.exists() && files.key.exists()) {
@@ -70,7 +70,8 @@ pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<
     Ok(())
 }
 
-/// RSA keys take seconds each, and no CA minds which they are.
+/// Switches all leaf keys to P-256. RSA keys take seconds each to generate, and the key type makes
+/// no difference to the CA.
 pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
     let nodes = recipe.nodes.iter_mut().map(|node| &mut node.pki.leaf);
     let clients = recipe.pki.clients.iter_mut();
@@ -83,7 +84,7 @@ pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
     }
 }
 
-/// The composer of the project's cluster, with the authority that the recipe and `given` say.
+/// Creates the composer for the project's cluster, with the CA selected by the recipe and `given`.
 pub fn composer<'a>(
     project: &'a Project,
     given: &AuthorityFiles,
@@ -107,18 +108,19 @@ pub fn composer<'a>(
     ))
 }
 
-/// The words of a shell's command before and behind a file's name that print a part of it, and the ending of
-/// a file for that part.
+/// A shell command that extracts one part of a file, as the text before and after the file name,
+/// plus the file extension for that part.
 type Extraction = ((&'static str, &'static str), &'static str);
 
-/// Reads a file that must be PEM; `part` is what is wanted of a file that has it inside. Its text is wiped when it is dropped: the key of an own CA is the
-/// one that is not derived.
+/// Reads a PEM file. If the PEM is embedded in a different format, `part` selects the extraction
+/// command to suggest. The text is zeroized on drop, because a user-supplied CA key is the only key
+/// that is not derived.
 pub(super) fn read_pem(
     file: &Path,
     part: impl FnOnce(PemInside) -> Extraction,
 ) -> Result<Zeroizing<String>, AnyError> {
     let bytes = Zeroizing::new(fs_err::read(file).map_err(|error| Failure::Recipe.error(error))?);
-    // PKCS #12 is told by its version, 3 (RFC 7292 4); keys have 0 or 1 there.
+    // PKCS #12 is recognised by its version field, 3 (RFC 7292 4). Keys have 0 or 1 there.
     let (what, convert) = match &bytes[..] {
         [0x30, 0x82, _, _, 2, 1, 3, ..] => ("PKCS #12", "pkcs12 -nodes"),
         [0x30, ..] if Certificate::is_der(&bytes) => ("DER", "x509 -inform der"),
@@ -139,7 +141,7 @@ pub(super) fn read_pem(
     Err(not_pem(file, what, &convert))
 }
 
-/// A file has what is wanted in another form, of which the program `convert` makes PEM.
+/// Returns the error for a file that is not PEM, suggesting the `convert` command.
 fn not_pem(file: &Path, what: &str, convert: &str) -> AnyError {
     Failure::Recipe
         .error(format!(

@@ -1,8 +1,8 @@
-//! Where others will find the files of a build.
+//! The URL at which a build's files are published.
 
 use std::str::FromStr;
 
-/// Where the files of a build will be found: an address that ends with a slash.
+/// The base URL of a build's files. Always ends with a slash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BaseUrl(String);
 
@@ -14,7 +14,7 @@ pub struct BaseUrl(String);
 pub struct BaseUrlError(String);
 
 impl BaseUrl {
-    /// The address; it ends with a slash.
+    /// Returns the URL, including the trailing slash.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_end_with_one_slash() {
+    fn normalises_to_one_trailing_slash() {
         for good in ["https://a.example/b", "https://a.example/b//"] {
             let url: BaseUrl = good.parse().unwrap();
             assert_eq!(url.0, "https://a.example/b/");
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused() {
+    fn rejects_invalid_urls() {
         for bad in [
             "",
             "a/b",

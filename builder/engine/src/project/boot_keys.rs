@@ -1,4 +1,4 @@
-//! Where the keys for `secure_boot = "own"` come from.
+//! Loads or derives the keys for `secure_boot = "own"`.
 
 use crate::lock::Lock;
 use crate::output::permissions::warn_if_shared;
@@ -11,10 +11,10 @@ use imgbuild_system::boot::signed;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The directory of the public keys, in an output directory and in a release.
+/// Subdirectory for the public keys, in both an output directory and a release.
 pub const DIRECTORY: &str = "secure-boot";
 
-/// The cluster's keys; `None` if Debian's sign.
+/// Returns the cluster's boot keys, or `None` if it uses Debian's signatures.
 pub fn of_secret(
     project: &Project,
     lock: &Lock,
@@ -44,15 +44,15 @@ pub fn of_secret(
     Ok(Some(Arc::new(keys)))
 }
 
-/// A file with which releases can be signed without the cluster's secret.
+/// Exports a key file that can sign releases without the cluster secret.
 pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, AnyError> {
     let keys = of_secret(project, &project.matching_lock()?, secret)?.ok_or_else(unused)?;
-    // The platform key stays behind, so the file needs its signatures.
+    // The platform key is not exported, so the file must include its signatures.
     signed::enrolment(&keys)?;
     keys.signing_pem()
 }
 
-/// Reads the file of [`export`].
+/// Reads a file created by [`export`].
 pub fn import(project: &Project, file: &Path, events: &Events) -> Result<Arc<BootKeys>, AnyError> {
     let SecureBoot::Own { files } = &project.recipe.image.secure_boot else {
         return Err(unused());
@@ -80,7 +80,7 @@ pub fn import(project: &Project, file: &Path, events: &Events) -> Result<Arc<Boo
     Ok(Arc::new(keys))
 }
 
-/// A command needs keys that the recipe does not have.
+/// Returns the error for a command that needs custom Secure Boot keys when the recipe has none.
 pub fn unused() -> AnyError {
     Failure::Recipe
         .error("the cluster has no Secure Boot keys of its own")

@@ -1,4 +1,5 @@
-//! etcd's own client for this machine: the release that a cluster runs, whatever its nodes are.
+//! Provides an `etcdctl` for the host in the version that the cluster runs, regardless of the
+//! nodes' architecture.
 
 use crate::graph::StepGraph;
 use crate::lock::Lock;
@@ -14,10 +15,11 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// The client's name among etcd's programs.
+/// File name of the client binary.
 const ETCDCTL: &str = "etcdctl";
 
-/// Puts the client into `dir`, fetched or compiled when the store does not have it; where it is then.
+/// Writes `etcdctl` to `dir` and returns its path. It is fetched or compiled if it is not in the
+/// store.
 pub fn etcdctl(
     lock: &Lock,
     source: EtcdSource,
@@ -34,7 +36,7 @@ pub fn etcdctl(
         )
     })?;
     let mut graph = StepGraph::default();
-    // Upstream's archives are pinned for the nodes alone.
+    // Upstream's archives are pinned only for the nodes' architecture.
     let programs = programs::provide(&mut graph, etcd, arch).map_err(unavailable)?;
     let subject = format!("{}-{}", source.as_str(), arch.debian());
     let programs = graph.add(subject, 1, programs);
@@ -47,7 +49,7 @@ pub fn etcdctl(
     Ok(path)
 }
 
-/// Why this machine has no client of the cluster's release.
+/// Returns the error for when no matching client is available for the host.
 fn unavailable(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(why).hint(
         "install etcdctl yourself, for example from Debian's package etcd-client: imgbuild then uses \

@@ -1,4 +1,5 @@
-//! The times that stand for "now" in every output, and whether what they lead to holds today.
+//! The timestamps used in build outputs, and checks that the resulting certificates are still
+//! valid.
 
 use crate::lock::Lock;
 use imgbuild_base::{AnyError, Epoch, Events, Failure, counted, date};
@@ -9,17 +10,17 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 const DAY: u64 = 24 * 60 * 60;
 
-/// How far the environment's time may be from the lock's without a word.
-const USUAL_DAYS: u64 = 30;
+/// Maximum difference in days between `SOURCE_DATE_EPOCH` and the lock's time before a warning is
+/// shown.
+const MAX_SKEW_DAYS: u64 = 30;
 
-/// Certificates that expire within so many days are warned of.
-const SOON_DAYS: u64 = 30;
+/// Warn about certificates that expire within this many days.
+const EXPIRY_WARNING_DAYS: u64 = 30;
 
-/// The time the environment sets for every output, if it does (reproducible-builds.org). An
-/// empty value sets none.
+/// Returns `SOURCE_DATE_EPOCH` (see reproducible-builds.org). An empty value counts as unset.
 ///
 /// # Errors
-/// When it is not a time.
+/// Fails if the value is not a valid timestamp.
 pub fn source_date_epoch() -> Result<Option<Epoch>, AnyError> {
     match std::env::var_os("SOURCE_DATE_EPOCH") {
         Some(text) => parse(&text.to_string_lossy()),
@@ -40,30 +41,32 @@ fn parse(text: &str) -> Result<Option<Epoch>, AnyError> {
     Ok(Some(Epoch::try_from(seconds).map_err(refused)?))
 }
 
-/// What is wrong with the environment's time.
+/// Returns the error for an unusable `SOURCE_DATE_EPOCH`.
 fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     let error = Failure::Other.error(why);
     error.hint("to use the lock's time: unset SOURCE_DATE_EPOCH")
 }
 
-/// What stands for "now" in the outputs of a build. Certificates have their own time, so that they
-/// can be renewed without touching anything else.
+/// The timestamps used in a build's outputs. Certificates have a separate one so that they can be
+/// renewed without changing anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Times {
-    /// The time of disks, and of the documents about them.
+    /// Timestamp of disks and their metadata.
     pub now: Epoch,
-    /// The time of every file in shared layers, where it is not the lock's. Otherwise these files are as
-    /// old as what they are made from, so that a new lock keeps every layer whose packages it keeps.
+    /// Timestamp of all files in shared layers, if it differs from the lock's. By default these
+    /// files keep the timestamps of their sources, so a new lock does not change layers whose
+    /// packages are unchanged.
     pub shared: Option<Epoch>,
-    /// The time from which certificates hold, and of the files in the layer that has them.
+    /// Start of the certificates' validity, and timestamp of the files in the layer that contains
+    /// them.
     pub certificates: Epoch,
 }
 
 impl Times {
-    /// The environment's time for both, or else the lock's.
+    /// Uses `SOURCE_DATE_EPOCH` if it is set, and the lock's times otherwise.
     ///
     /// # Errors
-    /// When the environment's is not a time.
+    /// Fails if `SOURCE_DATE_EPOCH` is invalid.
     pub fn of(lock: &Lock) -> Result<Self, AnyError> {
         Ok(match source_date_epoch()? {
             Some(given) => Self::at(given, lock),
@@ -74,7 +77,7 @@ impl Times {
         })
     }
 
-    /// One time for everything, instead of the lock's.
+    /// Uses `time` for everything, overriding the lock.
     #[must_use]
     pub fn at(time: Epoch, lock: &Lock) -> Self {
         Self {
@@ -84,15 +87,15 @@ impl Times {
         }
     }
 
-    /// The same; what lies far from the lock's is warned of, and refused where certificates would have
-    /// expired before the lock was made.
+    /// Like [`Self::of`], but warns if the time is far from the lock's, and fails if the
+    /// certificates would have expired before the lock was created.
     pub fn checked(recipe: &Recipe, lock: &Lock, events: &Events) -> Result<Self, AnyError> {
         let times = Self::of(lock)?;
         judge(recipe, lock.certificates(), times.certificates, events)?;
         Ok(times)
     }
 
-    /// With what the certificates of these times are made.
+    /// Returns the parameters for issuing certificates at these times.
     #[must_use]
     pub fn issuance(&self, lock: &Lock) -> Issuance {
         Issuance {
@@ -102,12 +105,12 @@ impl Times {
     }
 }
 
-/// The times for the outputs of a build: the environment's, or else the lock's. What lies far
-/// from the lock's is warned of, and refused where certificates would have expired before the
-/// lock was made.
+/// Returns the timestamps for a build, from `SOURCE_DATE_EPOCH` or else from the lock. Warns if
+/// they are far from the lock's, and fails if the certificates would have expired before the lock
+/// was created.
 pub fn settle(recipe: &Recipe, lock: &Lock, events: &Events) -> Result<Times, AnyError> {
     let times = Times::checked(recipe, lock, events)?;
-    // The clock is read for a warning only: it reaches no output.
+    // The clock is only used for this warning and never affects the output.
     if let Ok(now) = SystemTime::now().duration_since(UNIX_EPOCH)
         && let Some(warning) = expiry(recipe, times.certificates, now.as_secs())
     {
@@ -116,7 +119,7 @@ pub fn settle(recipe: &Recipe, lock: &Lock, events: &Events) -> Result<Times, An
     Ok(times)
 }
 
-/// The time that is now: the environment's SOURCE_DATE_EPOCH, or the clock.
+/// Returns `SOURCE_DATE_EPOCH` if it is set, and the system time otherwise.
 pub fn now(events: &Events) -> Result<Epoch, AnyError> {
     let clock = SystemTime::now().duration_since(UNIX_EPOCH);
     if let Some(given) = source_date_epoch()? {
@@ -136,11 +139,11 @@ pub fn now(events: &Events) -> Result<Epoch, AnyError> {
     })
 }
 
-/// What to say of an environment's time that is far from `clock`, in seconds since 1970, where
-/// signatures are judged by it or something begins with it.
+/// Returns a warning if `SOURCE_DATE_EPOCH` is far from `clock` (in Unix seconds). For use when it
+/// serves to check signatures or as a start time.
 #[must_use]
 pub fn far_from_clock(given: Epoch, clock: u64) -> Option<String> {
-    (given.seconds().abs_diff(clock) > USUAL_DAYS * DAY).then(|| {
+    (given.seconds().abs_diff(clock) > MAX_SKEW_DAYS * DAY).then(|| {
         format!(
             "SOURCE_DATE_EPOCH is {given} ({}), which replaces the current time: signatures and \
              certificates are checked as of then; `unset SOURCE_DATE_EPOCH` to use this machine's clock",
@@ -159,7 +162,7 @@ fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<
             date(lock)
         )));
     }
-    if given.seconds().abs_diff(lock.seconds()) > USUAL_DAYS * DAY {
+    if given.seconds().abs_diff(lock.seconds()) > MAX_SKEW_DAYS * DAY {
         events.warn(format!(
             "SOURCE_DATE_EPOCH is {given} ({}), far from the lock's epoch, {}: certificates become \
              valid then, and the nodes' clocks start no earlier; `unset SOURCE_DATE_EPOCH` to \
@@ -171,22 +174,22 @@ fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<
     Ok(())
 }
 
-/// Days for which those certificates are valid that expire first.
+/// Returns the shortest certificate lifetime, in days.
 fn shortest(recipe: &Recipe) -> u32 {
     let nodes = recipe.nodes.iter().map(|node| node.pki.leaf.days);
-    let others = recipe.pki.further_leaves().map(|leaf| leaf.days);
+    let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     let all = nodes.chain(others).chain([recipe.pki.leaf.days]);
     all.min().unwrap_or(recipe.pki.leaf.days)
 }
 
-/// What to say of certificates that have expired at `now`, in seconds since 1970, or soon will
-/// have.
+/// Returns a warning if certificates have expired or are about to expire at `now` (in Unix
+/// seconds).
 fn expiry(recipe: &Recipe, epoch: Epoch, now: u64) -> Option<String> {
     let end = epoch.seconds() + u64::from(shortest(recipe)) * DAY;
     let when = Epoch::try_from(end).map(date).ok()?;
     let what = if end <= now {
         format!("certificates of these images expired on {when}")
-    } else if end <= now + SOON_DAYS * DAY {
+    } else if end <= now + EXPIRY_WARNING_DAYS * DAY {
         let days = (end - now) / DAY;
         format!(
             "certificates of these images expire on {when}, in {}",
@@ -217,7 +220,7 @@ mod tests {
     const LOCK: Epoch = Epoch::from_u32(1_790_000_000);
 
     #[test]
-    fn an_empty_value_is_none() {
+    fn empty_value_counts_as_unset() {
         assert!(matches!(parse(""), Ok(None)));
         assert!(matches!(parse(" "), Ok(None)));
         assert_eq!(parse("7").unwrap(), Some(Epoch::from_u32(7)));
@@ -225,9 +228,9 @@ mod tests {
     }
 
     #[test]
-    fn a_time_long_before_the_lock_is_refused() {
+    fn rejects_time_long_before_the_lock() {
         let judge = |seconds| judge(&recipe(), LOCK, Epoch::from_u32(seconds), &Events::none());
-        // What a nix shell sets.
+        // The value set by a Nix shell.
         let why = judge(315_532_800).unwrap_err().to_string();
         assert!(
             why.contains("1980-01-01") && why.contains("2026-09-21"),
@@ -238,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_far_from_the_clock_is_told() {
+    fn warns_about_time_far_from_the_clock() {
         let clock = LOCK.seconds();
         let said = far_from_clock(Epoch::from_u32(315_532_800), clock).unwrap();
         assert!(
@@ -249,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn certificates_that_expire_soon_are_warned_of() {
+    fn warns_about_expiring_certificates() {
         let end = LOCK.seconds() + 365 * DAY;
         let warning = |now| expiry(&recipe(), LOCK, now);
         assert_eq!(warning(LOCK.seconds()), None);

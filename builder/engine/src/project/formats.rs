@@ -1,11 +1,11 @@
-//! What a build writes: what was asked for, and what that takes.
+//! Resolves the requested output formats and the formats that they depend on.
 
 use crate::project::base_url::BaseUrl;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::resolved::{Format, ImageSpec};
 use std::collections::BTreeSet;
 
-/// What is written: all that was asked for and what that takes.
+/// Returns the requested formats plus those that they depend on.
 pub(crate) fn all(
     asked: &[Format],
     image: &ImageSpec,
@@ -33,7 +33,7 @@ pub(crate) fn all(
     Ok(formats)
 }
 
-/// The list for Raspberry Pi Imager cannot be made without knowing where the images will be.
+/// Returns the error for requesting the Raspberry Pi Imager list without a base URL.
 pub(crate) fn no_base_url() -> AnyError {
     Failure::Other
         .error("os-list needs the URL under which the images will be available")
@@ -43,14 +43,14 @@ pub(crate) fn no_base_url() -> AnyError {
         )
 }
 
-/// What Imager is to download, of all that is written.
+/// Picks the format that Imager will download.
 pub(crate) fn for_os_list(formats: &BTreeSet<Format>) -> Option<Format> {
     [Format::ImgXz, Format::ImgZst, Format::Img]
         .into_iter()
         .find(|format| formats.contains(format))
 }
 
-/// The format that the machines' disks are in, of all that is written.
+/// Picks the disk format for libvirt VMs.
 pub(crate) fn for_libvirt(formats: &BTreeSet<Format>) -> Option<Format> {
     [Format::Qcow2, Format::Qcow2Thin, Format::Img]
         .into_iter()

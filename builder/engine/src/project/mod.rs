@@ -1,4 +1,4 @@
-//! Where things are: the recipe, its lock, the files next to it, the output.
+//! Locates a recipe, its lock, its local files and its output directory.
 
 pub mod authority;
 pub mod base_url;
@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why a recipe, its lock or a file next to it is unavailable.
+/// An error loading a recipe, its lock or one of its local files.
 #[derive(Debug, thiserror::Error)]
 pub enum ProjectError {
     #[error(transparent)]
@@ -35,7 +35,7 @@ pub enum ProjectError {
     Edit(#[from] EditError),
     #[error("{node} sets its own version of etcd")]
     OwnVersion { node: NodeName },
-    /// The lock's file cannot be read; the error names it.
+    /// The lock file cannot be read. The error includes its path.
     #[error(transparent)]
     ReadLock(io::Error),
     #[error(transparent)]
@@ -53,7 +53,7 @@ pub enum ProjectError {
     NoDirectory { name: String, path: SourcePath },
     #[error("reading {path}, which the recipe names")]
     Source {
-        /// The file, as the recipe names it.
+        /// The path as written in the recipe.
         path: SourcePath,
         source: AnyError,
     },
@@ -86,20 +86,20 @@ impl Classified for ProjectError {
     }
 }
 
-/// A recipe that was found and read.
+/// A loaded recipe.
 #[derive(Clone, Debug)]
 pub struct Project {
     source: RecipeSource,
     text: String,
     places: KeyLocations,
     defaults: LockedDefaults,
-    /// What counts instead of the lock's file.
+    /// Lock text that overrides the lock file.
     lock: Option<String>,
     pub recipe: Recipe,
 }
 
 impl Project {
-    /// Finds and reads a recipe; all its mistakes are one error.
+    /// Finds and loads a recipe, reporting all of its problems in a single error.
     pub fn find(given: &str) -> Result<Self, ProjectError> {
         let source = imgbuild_recipe::find(given, Path::new(""))?;
         let settled = source.settle();
@@ -132,16 +132,16 @@ impl Project {
         })
     }
 
-    /// The recipe for a new lock: what it leaves out is as in recipes that are written today, and
-    /// not as in its lock so far.
+    /// Reloads the recipe for a new lock, so that unset keys get the current defaults rather than
+    /// those in the existing lock.
     pub fn with_new_defaults(&self) -> Result<Self, ProjectError> {
-        Self::new(self.source.clone(), self.source.settle_anew())
+        Self::new(self.source.clone(), self.source.settle_with_current_defaults())
     }
 
-    /// The same with a lock that is not written yet.
+    /// Returns a copy of the project that uses `lock`, which need not be on disk.
     ///
     /// # Errors
-    /// When it cannot be written as text.
+    /// Fails if the lock cannot be serialised.
     pub fn with_lock(&self, lock: &Lock) -> Result<Self, LockError> {
         Ok(Self {
             lock: Some(lock.to_text()?),
@@ -149,8 +149,9 @@ impl Project {
         })
     }
 
-    /// The recipe with another version of etcd on all nodes. Files are as they were: the recipe's
-    /// own would say the version, even where one that it extends does now, for other clusters too.
+    /// Returns the project with a different etcd version on all nodes, without writing any files.
+    /// The version is set in the recipe's own text, even if it currently comes from a base recipe
+    /// that other clusters share.
     pub fn with_etcd(&self, version: EtcdVersion) -> Result<Self, ProjectError> {
         let mut source = self.source.clone();
         source.text = imgbuild_recipe::with_etcd_version(&source.text, version)?;
@@ -168,8 +169,8 @@ impl Project {
         }
     }
 
-    /// Mistakes that only a node's content shows, underlined in the recipe; nothing, where no section of
-    /// it has them.
+    /// Maps errors found in a node's content to their locations in the recipe. Returns `None` if
+    /// none of them come from the recipe.
     pub(crate) fn underline(&self, node: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
         match found.is_empty() {
             true => None,
@@ -181,11 +182,11 @@ impl Project {
         &self.source.name
     }
 
-    /// For whom the store keeps what is built: the recipe by its absolute path, so that recipes
-    /// of one name in two directories are two.
+    /// Returns the owner of the project's store root. It is identified by absolute path, so recipes
+    /// with the same name in different directories stay distinct.
     pub fn root_owner(&self) -> RootOwner {
         let identity = match &self.source.origin {
-            // What cannot be resolved any more (it was read a moment ago) is named as given.
+            // The file was just read, but if it no longer resolves, use the path as given.
             RecipeOrigin::File(path) => fs_err::canonicalize(path)
                 .unwrap_or_else(|_| path.clone())
                 .to_string_lossy()
@@ -198,23 +199,24 @@ impl Project {
         }
     }
 
-    /// The file the recipe was read from, or what stands for it.
+    /// Returns the recipe's file name, or a placeholder if it has no file.
     pub fn file_name(&self) -> String {
         self.source.file_name()
     }
 
-    /// The whole recipe, with what it extends: with its lock all that a build needs.
+    /// Returns the recipe merged with those that it extends. Together with the lock, this fully
+    /// describes a build.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The recipe's own file as it is written.
+    /// Returns the text of the recipe file alone, as written.
     pub fn file_text(&self) -> &str {
         &self.source.text
     }
 
-    /// The defaults of its lock that are different in `new`, which is the same recipe with today's,
-    /// as TOML by the keys' dotted names.
+    /// Returns the locked defaults that differ in `new`, the same recipe with current defaults.
+    /// Each item is a dotted key and a TOML value.
     pub fn former_defaults<'p>(
         &'p self,
         new: &Self,
@@ -225,17 +227,17 @@ impl Project {
             .filter(move |(key, _)| changed.iter().any(|one| one.key.ends_with(key)))
     }
 
-    /// What its lock decides where it is silent.
+    /// Returns the values that the lock supplies for keys the recipe does not set.
     pub const fn defaults(&self) -> &LockedDefaults {
         &self.defaults
     }
 
-    /// Where everything is written, if the recipe extends another file.
+    /// Returns the location of each key, if the recipe extends another file.
     pub const fn places(&self) -> &KeyLocations {
         &self.places
     }
 
-    /// The lock as it is written, if there is one, and the name of its file.
+    /// Returns the lock's text and file name, if there is a lock.
     pub fn lock_file(&self) -> Result<Option<(String, String)>, ProjectError> {
         if let Some(text) = &self.lock {
             return Ok(Some((text.clone(), format!("{}.lock", self.name()))));
@@ -253,14 +255,14 @@ impl Project {
         }
     }
 
-    /// The lock, if there is one; not yet held against the recipe.
+    /// Returns the lock, if any, without checking it against the recipe.
     pub fn lock(&self) -> Result<Option<Lock>, ProjectError> {
         let file = self.lock_file()?;
         let lock = file.map(|(text, name)| Lock::parse(&text, &name));
         Ok(lock.transpose()?)
     }
 
-    /// The lock, which must be there and made for this recipe.
+    /// Returns the lock, which must exist and match the recipe.
     pub fn matching_lock(&self) -> Result<Lock, ProjectError> {
         let lock = self.lock()?;
         let lock = lock.ok_or_else(|| ProjectError::NoLock(self.name().to_owned()))?;
@@ -277,13 +279,13 @@ impl Project {
         }
     }
 
-    /// Where `imgbuild lock` writes.
+    /// Returns the path that `imgbuild lock` writes to.
     pub fn lock_path(&self) -> Result<PathBuf, ProjectError> {
         let path = self.source.lock_path();
         path.ok_or_else(|| ProjectError::BuiltinLock(self.name().to_owned()))
     }
 
-    /// The files next to the recipe that its sections name.
+    /// Reads the local files referenced by the recipe.
     pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
         let nodes = self.recipe.nodes.iter();
         let uploads = self.recipe.snapshots.iter();
@@ -307,7 +309,7 @@ impl Project {
             })?;
             read.insert(path.clone(), bytes.into());
         }
-        // Debian may have them as well.
+        // Device tree overlays are optional here, since Debian may provide them.
         let nodes = self.recipe.nodes.iter();
         for path in nodes.flat_map(|node| node.system.overlay_files()) {
             let RecipeOrigin::File(recipe) = &self.source.origin else {
@@ -325,8 +327,8 @@ impl Project {
         Ok(RecipeFiles::new(read))
     }
 
-    /// Where the cluster's secret is by default: next to the recipe, or in the working directory
-    /// for a built-in one.
+    /// Returns the default path of the cluster secret: next to the recipe, or in the working
+    /// directory for a built-in recipe.
     pub fn secret_path(&self) -> PathBuf {
         match &self.source.origin {
             RecipeOrigin::File(path) => path.with_extension("secret"),
@@ -334,8 +336,8 @@ impl Project {
         }
     }
 
-    /// A file that the recipe names by a path from its own directory; for a built-in recipe,
-    /// from the working directory.
+    /// Resolves `path` against the recipe's directory, or against the working directory for a
+    /// built-in recipe.
     pub fn beside(&self, path: &str) -> PathBuf {
         match &self.source.origin {
             RecipeOrigin::File(recipe) => recipe.with_file_name("").join(path),
@@ -343,18 +345,19 @@ impl Project {
         }
     }
 
-    /// Where images go by default.
+    /// Returns the default output directory for images.
     pub fn out_path(&self) -> PathBuf {
         Path::new("images").join(self.name())
     }
 
-    /// Where releases go by default.
+    /// Returns the default output directory for releases.
     pub fn release_path(&self) -> PathBuf {
         Path::new("releases").join(self.name())
     }
 }
 
-/// A file for a node's layer, which is made in memory: larger ones belong into a package.
+/// Reads a file for a node layer. The size is limited because the layer is built in memory; larger
+/// files belong in a package.
 fn read_source(path: &Path) -> Result<Vec<u8>, AnyError> {
     const LARGEST: u64 = 64 << 20;
     let unreadable = |error: io::Error| Failure::Recipe.error(error);
@@ -378,7 +381,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_etcd_is_written_into_the_recipe_and_not_into_its_base() {
+    fn etcd_version_is_set_in_the_recipe_not_its_base() {
         let dir = tempfile::tempdir().unwrap();
         let base = "[image]\nboard = \"vm\"\n[etcd]\nversion = \"3.6.14\"\n";
         let site = "extends = \"base.toml\"\ncluster.name = \"bern\"\n\

@@ -1,4 +1,4 @@
-//! The passphrases of wireless networks: read when images are built, kept nowhere.
+//! Wi-Fi passphrases, which are read at build time and never stored.
 
 use crate::output::permissions::warn_if_shared;
 use crate::project::request::Request;
@@ -6,7 +6,7 @@ use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{Passphrase, Passphrases};
 use imgbuild_recipe::resolved::PassphraseSource;
 
-/// The passphrases that the layers of the nodes wanted need.
+/// Reads the passphrases needed by the selected nodes.
 pub fn read(request: &Request) -> Result<Passphrases, AnyError> {
     let nodes = request.nodes();
     let mut read = Passphrases::new();

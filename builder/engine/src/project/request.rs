@@ -1,4 +1,4 @@
-//! What is to be built, settled: the recipe, its lock, what is written where and with what.
+//! A fully resolved build request: the recipe, its lock, the outputs and the resources to use.
 
 mod published;
 
@@ -26,31 +26,32 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What a build is asked for.
+/// Options for a build.
 #[derive(Clone, Debug, Default)]
 pub struct BuildOptions {
-    /// Where the images go; `images/NAME` when nothing is said.
+    /// Output directory. Defaults to `images/NAME`.
     pub out: Option<PathBuf>,
-    /// The nodes whose images are built, by name; all when none is named.
+    /// Names of the nodes to build. Empty means all nodes.
     pub nodes: Vec<String>,
     pub secret: SecretOptions,
-    /// Whether another secret may replace the one that was built with before.
+    /// Whether to accept a secret other than the one used for earlier builds.
     pub new_secret: bool,
-    /// What is written; what the recipe says when nothing is given.
+    /// Output formats. Defaults to those in the recipe.
     pub formats: Vec<Format>,
-    /// What nodes' files are called; as the last build in the output directory had it when nothing is said,
-    /// so that every command finds them.
+    /// Name template for node files. Defaults to the one last used in the output directory, so that
+    /// every command can find the files.
     pub names: Option<NameTemplate>,
-    /// Where others will find the images.
+    /// URL at which the images will be published.
     pub base_url: Option<BaseUrl>,
-    /// A CA instead of the recipe's.
+    /// Overrides the recipe's CA.
     pub authority: AuthorityFiles,
 }
 
-/// What a request is made of. Another one can be made of it once recipe or lock have been written.
+/// The inputs to a request, kept so that it can be recreated after the recipe or lock has been
+/// rewritten.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestSource<'a> {
-    /// The recipe's name, or its file.
+    /// Name or path of the recipe.
     pub recipe: &'a str,
     pub resources: &'a ResourceOptions,
     pub build: &'a BuildOptions,
@@ -58,7 +59,7 @@ pub struct RequestSource<'a> {
 }
 
 impl RequestSource<'_> {
-    /// Finds the recipe; its warnings are reported.
+    /// Loads the recipe and reports its warnings.
     pub fn project(&self) -> Result<Project, ProjectError> {
         let project = Project::find(self.recipe)?;
         for warning in project.recipe.warned() {
@@ -67,37 +68,37 @@ impl RequestSource<'_> {
         Ok(project)
     }
 
-    /// The request as recipe and lock are now.
+    /// Creates a request from the current recipe and lock.
     pub fn request(&self) -> Result<Request, AnyError> {
         self.request_for(self.project()?)
     }
 
-    /// The same for a recipe or a lock that is not written yet.
+    /// Creates a request for a project whose recipe or lock may not be on disk yet.
     pub fn request_for(&self, project: Project) -> Result<Request, AnyError> {
         Request::new(project, self.resources, self.build, self.events.clone())
     }
 }
 
-/// What is to be built, and with what.
+/// A resolved build request.
 #[derive(Debug)]
 pub struct Request {
     pub project: Project,
     pub lock: Lock,
-    /// What stands for "now": the lock's times, unless the environment sets another
-    /// (reproducible-builds.org's SOURCE_DATE_EPOCH).
+    /// Timestamps for the outputs: the lock's, unless SOURCE_DATE_EPOCH overrides them (see
+    /// reproducible-builds.org).
     pub times: Times,
-    /// The nodes wanted, by place in the recipe.
+    /// Indices of the selected nodes in the recipe.
     wanted: Vec<usize>,
-    /// What is written for each of them.
+    /// Output formats to write for each node.
     pub formats: BTreeSet<Format>,
     pub names: OutputNames,
-    /// Where they will be found by others.
+    /// URL at which the images will be published.
     pub base_url: Option<BaseUrl>,
     pub out: PathBuf,
-    /// The files next to the recipe that it names.
+    /// Local files referenced by the recipe.
     sources: RecipeFiles,
     secret: SecretFile,
-    /// Whether another secret may replace the one that was built with before.
+    /// Whether to accept a secret other than the one used for earlier builds.
     pub new_secret: bool,
     authority: AuthorityFiles,
     pub resources: Resources,
@@ -105,7 +106,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// Settles every option; nothing is built or written yet.
+    /// Resolves all options, without building or writing anything.
     pub fn new(
         project: Project,
         resources: &ResourceOptions,
@@ -153,8 +154,8 @@ impl Request {
         })
     }
 
-    /// For images without a node layer: no secret is looked for, and no file next to the
-    /// recipe.
+    /// Creates a request for images without a node layer, which needs neither the secret nor the
+    /// recipe's local files.
     pub fn without_secrets(
         project: Project,
         resources: &ResourceOptions,
@@ -181,15 +182,15 @@ impl Request {
         })
     }
 
-    /// The same with a secret that is found and opened so, should it be needed.
+    /// Sets the options for locating and decrypting the secret, in case it is needed.
     #[must_use]
     pub fn with_secret(mut self, options: &SecretOptions) -> Self {
         self.secret = SecretFile::new(options, self.project.secret_path());
         self
     }
 
-    /// The same with an empty store and another output directory, both below `scratch`; inputs
-    /// come from this request's store. Nothing is reported.
+    /// Returns a silent copy of the request with an empty store and a new output directory, both
+    /// under `scratch`. Inputs are taken from this request's store.
     pub fn for_second_build(&self, scratch: &Path) -> Result<Self, AnyError> {
         Ok(Self {
             project: self.project.clone(),
@@ -202,7 +203,7 @@ impl Request {
             sources: self.sources.clone(),
             out: scratch.join("out"),
             secret: self.secret.clone(),
-            // Whose secret it is was settled when it was read for the first time.
+            // The secret was already checked against the cluster when it was first read.
             new_secret: true,
             authority: self.authority.clone(),
             resources: self
@@ -216,10 +217,11 @@ impl Request {
         &self.secret
     }
 
-    /// What knows the cluster's secret besides its file, unless another may take its place.
+    /// Returns a record of the secret used for earlier builds, unless `new_secret` is set.
     pub fn secret_record(&self) -> Option<SecretRecord> {
         let known = || {
-            // An old release may well have been another cluster's, unless the secret is gone.
+            // An old release may belong to a different cluster, so consult it only if the secret is
+            // missing.
             let release = || SecretRecord::of_release(&self.project.release_path());
             let release = || (!self.secret.path().exists()).then(release).flatten();
             let lock = || SecretRecord::of_lock(&self.project, &self.lock);
@@ -230,8 +232,8 @@ impl Request {
         (!self.new_secret).then(known).flatten()
     }
 
-    /// What the packages' scripts could not do when they were locked, unless the recipe has them
-    /// skipped.
+    /// Returns the maintainer script problems recorded in the lock, except for scripts that the
+    /// recipe skips.
     pub fn script_problems(&self) -> impl Iterator<Item = &ScriptProblem> {
         let bases = self.project.recipe.bases();
         let is_open = move |problem: &&ScriptProblem| {
@@ -241,7 +243,7 @@ impl Request {
         self.lock.debian.problems.iter().filter(is_open)
     }
 
-    /// Units that start because packages which the recipe names enable them, on any node.
+    /// Returns the units that the recipe's packages enable on at least one node.
     pub fn services(&self) -> impl Iterator<Item = &str> {
         let nodes = &self.project.recipe.nodes;
         let is_off = |node: &Node, name: &str| {
@@ -260,7 +262,7 @@ impl Request {
         self.wanted.iter().map(|&at| &nodes[at]).collect()
     }
 
-    /// Builds the node layers and signs their certificates.
+    /// Returns the composer that builds the node layers and signs their certificates.
     pub fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
         authority::composer(
             &self.project,
@@ -272,12 +274,12 @@ impl Request {
         .map(|composer| composer.with_lock_time(self.times.now))
     }
 
-    /// The keys that sign what nodes start; `None` if Debian's do.
+    /// Returns the keys that sign the boot files, or `None` if Debian's signatures are used.
     pub fn boot_keys(&self, secret: &ClusterSecret) -> Result<Option<Arc<BootKeys>>, AnyError> {
         boot_keys::of_secret(&self.project, &self.lock, secret)
     }
 
-    /// What has to be made.
+    /// Plans the build.
     pub fn plan(&self) -> Result<Plan, PlanError> {
         Plan::new(&PlanInput {
             recipe: &self.project.recipe,

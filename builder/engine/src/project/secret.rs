@@ -1,8 +1,8 @@
-//! The cluster's secret: read from its file, decrypted where it is encrypted, or made with it.
+//! Reads, decrypts and creates the cluster secret file.
 //!
-//! A secret is made once in a cluster's life. Where anything knows that there was one (a
-//! [`SecretRecord`]), a build without it, or with another, ends before it writes: what it would make is
-//! another cluster.
+//! A secret is created once in a cluster's lifetime. If a [`SecretRecord`] shows that one existed,
+//! a build with a missing or different secret fails before writing anything, because it would
+//! produce a different cluster.
 
 use crate::output::permissions::{warn_if_shared, word};
 use crate::output::put_new_file;
@@ -18,24 +18,24 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use zeroize::Zeroizing;
 
-/// Where a secret is, and with what it is opened.
+/// Options for locating and decrypting a secret.
 #[derive(Clone, Debug, Default)]
 pub struct SecretOptions {
-    /// Its file; next to the recipe when nothing is said.
+    /// Defaults to a file next to the recipe.
     pub file: Option<PathBuf>,
-    /// Files with private keys of age or ssh, for a secret that is encrypted.
+    /// age or SSH private key files for decrypting the secret.
     pub identities: Vec<PathBuf>,
     /// The prompt for passphrases, if any.
     pub ask: Option<AskPassphrase>,
 }
 
-/// The file of a cluster's secret.
+/// A cluster secret file.
 #[derive(Clone)]
 pub struct SecretFile {
     path: PathBuf,
     identities: Vec<PathBuf>,
     ask: AskPassphrase,
-    /// The secret, once it was read: a passphrase is asked for once.
+    /// Cached after the first read, so that the passphrase is requested only once.
     read: Arc<OnceLock<ClusterSecret>>,
 }
 
@@ -70,7 +70,7 @@ pub enum SecretFileError {
         found: SecretFingerprint,
         record: SecretRecord,
     },
-    /// The file cannot be read; the error names it.
+    /// The file cannot be read. The error includes its path.
     #[error(transparent)]
     Read(io::Error),
     #[error("reading the secret {}", path.display())]
@@ -86,11 +86,11 @@ fn expected(record: Option<&SecretRecord>) -> String {
     record.map_or_else(String::new, |record| format!(": {record}"))
 }
 
-/// More than any secret has, encrypted for a hundred keys.
-const LARGEST: ByteSize = ByteSize::mib(1);
+/// Size limit for a secret file, large enough for a secret encrypted to a hundred keys.
+const MAX_FILE_SIZE: ByteSize = ByteSize::mib(1);
 
-/// What `--new-secret` would do.
-const LOSS: &str = "to create a new cluster instead, pass --new-secret: it replaces the existing \
+/// Hint that explains the effect of `--new-secret`.
+const NEW_SECRET_HINT: &str = "to create a new cluster instead, pass --new-secret: it replaces the existing \
                     images, certificates and admin bundle, and running nodes will not trust the new \
                     certificates";
 
@@ -104,7 +104,7 @@ impl Classified for SecretFileError {
                  backup, or pass it with --secret FILE",
             ),
             Self::Lost { path, .. } => Failure::Storage.hint(format!(
-                "copy it from a backup to {}, or pass it with --secret FILE. {LOSS}",
+                "copy it from a backup to {}, or pass it with --secret FILE. {NEW_SECRET_HINT}",
                 word(path)
             )),
             Self::Foreign { record, .. } if record.is_lock() => Failure::Storage.hint(
@@ -112,7 +112,7 @@ impl Classified for SecretFileError {
                  lock with `imgbuild secret pin`",
             ),
             Self::Foreign { .. } => Failure::Storage.hint(format!(
-                "pass the right one with --secret FILE, or use another directory with --out DIR. {LOSS}"
+                "pass the right one with --secret FILE, or use another directory with --out DIR. {NEW_SECRET_HINT}"
             )),
             Self::Read(_) => Failure::Storage
                 .hint("make sure that it is a file you can read, or use another with --secret FILE"),
@@ -137,7 +137,7 @@ impl Classified for SecretFileError {
 }
 
 impl SecretFile {
-    /// The file that `options` name, or else `default`.
+    /// Uses the path in `options`, falling back to `default`.
     pub fn new(options: &SecretOptions, default: PathBuf) -> Self {
         Self {
             path: options.file.clone().unwrap_or(default),
@@ -151,8 +151,7 @@ impl SecretFile {
         &self.path
     }
 
-    /// Reads the secret, which must be there. `record` knows the cluster, if anything does: a
-    /// secret that is another's is warned of.
+    /// Reads the secret, which must exist. Warns if it does not match `record`.
     pub fn read(
         &self,
         record: Option<SecretRecord>,
@@ -173,8 +172,9 @@ impl SecretFile {
         Ok(secret)
     }
 
-    /// Reads the secret, or makes it when the file is not there: the one moment at which anything
-    /// random happens. Says whether it is new. Where `record` knows another, that is an error.
+    /// Reads the secret, or generates it if the file does not exist, and returns whether it is new.
+    /// This is the only use of randomness in a build. Fails if `record` refers to a different
+    /// secret.
     pub fn read_or_make(
         &self,
         record: Option<SecretRecord>,
@@ -196,7 +196,7 @@ impl SecretFile {
         let secret = ClusterSecret::generate().map_err(SecretFileError::Generate)?;
         match put_new_file(&self.path, secret.to_text().expose().as_bytes(), 0o600) {
             Ok(()) => Ok((secret, true)),
-            // Another build made one at the same moment: that one it is.
+            // A concurrent build created the secret first, so use that one.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 Ok((self.parse(events)?, false))
             }
@@ -207,8 +207,8 @@ impl SecretFile {
         }
     }
 
-    /// Whether the file is there. A link that leads nowhere is an error: what it leads to may be
-    /// on a disk that is not mounted.
+    /// Whether the file exists. A dangling symlink is an error, since its target may be on an
+    /// unmounted disk.
     fn is_there(&self) -> Result<bool, SecretFileError> {
         if self.read.get().is_some() {
             return Ok(true);
@@ -224,7 +224,7 @@ impl SecretFile {
         }
     }
 
-    /// Where nothing but the CA's certificate is known: it must be the one that this secret gives.
+    /// If `record` holds only a CA certificate, checks that it is the one derived from this secret.
     pub fn check_authority(
         &self,
         secret: &ClusterSecret,
@@ -259,12 +259,12 @@ impl SecretFile {
         Ok(is_sealed(&self.bytes(&Events::none())?))
     }
 
-    /// Reads the file as it is, encrypted or not.
+    /// Reads the raw file without decrypting it.
     fn bytes(&self, events: &Events) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
-        // Room for it from the start: a vector that grows leaves copies behind.
+        // Preallocate, because a growing vector leaves copies of the secret in memory.
         let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
         let file = fs_err::File::open(&self.path).map_err(SecretFileError::Read)?;
-        let mut file = Bounded::new(file, LARGEST, self.path.display().to_string());
+        let mut file = Bounded::new(file, MAX_FILE_SIZE, self.path.display().to_string());
         file.read_to_end(&mut bytes)
             .map_err(SecretFileError::Read)?;
         if !is_sealed(&bytes) {
@@ -295,7 +295,7 @@ impl SecretFile {
         Ok(self.read.get_or_init(|| secret).clone())
     }
 
-    /// Decrypts `sealed` with the keys that open this file.
+    /// Decrypts `sealed` with this file's identities.
     pub fn open(&self, sealed: &[u8], events: &Events) -> Result<PrivateText, SecretFileError> {
         let identities = identities(&self.identities, events)?;
         PrivateText::open(sealed, &identities, self.ask).map_err(|source| SecretFileError::Open {
@@ -305,7 +305,7 @@ impl SecretFile {
     }
 }
 
-/// Reads files with private keys.
+/// Reads private key files.
 pub fn identities(
     paths: &[PathBuf],
     events: &Events,

@@ -8,31 +8,31 @@ use serde::Deserialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Something that knows a cluster's secret, or its CA.
+/// A record of a cluster's secret or CA, and the file that it came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretRecord {
     pub file: PathBuf,
     pub knows: RecordedIdentity,
 }
 
-/// What is known of a secret.
+/// Data that identifies a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordedIdentity {
-    /// The secret itself, by its fingerprint.
+    /// The secret's fingerprint.
     Secret(SecretFingerprint),
-    /// The CA that was derived from it, by its certificate.
+    /// The certificate of the CA derived from the secret.
     Authority(Box<Certificate>),
 }
 
 impl RecordedIdentity {
-    /// Whether it is an authority with the name of this one, but of another cluster.
+    /// Whether this is a different cluster's CA with the same name as `authority`.
     pub(crate) fn is_namesake_of(&self, authority: &Certificate) -> bool {
         matches!(self, Self::Authority(known) if known.is_namesake_of(authority))
     }
 }
 
 impl fmt::Display for SecretRecord {
-    /// Says which secret is expected, and who says so.
+    /// Describes the expected secret and the file that records it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.display();
         match &self.knows {
@@ -48,14 +48,15 @@ impl fmt::Display for SecretRecord {
     }
 }
 
-/// The part of `build.json` and of a release's `manifest.json` that tells.
+/// The fingerprint field of `build.json` and of a release's `manifest.json`.
 #[derive(Deserialize)]
 struct RecordedFingerprint {
     secret_fingerprint: Option<String>,
 }
 
 impl SecretRecord {
-    /// What an output directory knows: its description, or the CA in the admin bundle.
+    /// Reads the record from an output directory's build description, or else from the CA in its
+    /// admin bundle.
     pub fn of_output(dir: &Path) -> Option<Self> {
         Self::described(dir, crate::output::DESCRIPTION).or_else(|| {
             let file = dir.join("admin/ca.crt");
@@ -68,12 +69,12 @@ impl SecretRecord {
         })
     }
 
-    /// What a release with nodes' own images knows; others know nothing.
+    /// Reads the record from a release. Only releases with per-node images have one.
     pub fn of_release(dir: &Path) -> Option<Self> {
         Self::described(dir, "manifest.json")
     }
 
-    /// What a recipe's lock knows, if `imgbuild secret pin` was called.
+    /// Reads the record from a lock, if `imgbuild secret pin` added one.
     pub fn of_lock(project: &Project, lock: &Lock) -> Option<Self> {
         Some(Self {
             file: project.lock_path().ok()?,

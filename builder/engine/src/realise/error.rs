@@ -1,4 +1,4 @@
-//! Why a step gave nothing.
+//! Errors in running a step.
 
 use crate::steps::packed_tree::PackError;
 use imgbuild_base::tree::Collision;
@@ -22,7 +22,7 @@ use std::io;
 pub enum StepError {
     #[error("{doing}")]
     Doing {
-        /// As a gerund with its object.
+        /// A gerund phrase.
         doing: String,
         source: Box<StepError>,
     },
@@ -42,7 +42,7 @@ pub enum StepError {
     FetchRelease(FetchError),
     #[error(transparent)]
     Cache(#[from] CacheError),
-    /// An address of a mirror or of upstream.
+    /// An invalid mirror or upstream URL.
     #[error(transparent)]
     Mirror(#[from] LocationError),
     #[error("the {what} is not in the store, and --offline is set")]
@@ -87,12 +87,12 @@ pub enum StepError {
     Host,
     #[error("the lock pins no Go toolchain for {0}")]
     Unpinned(HostPlatform),
-    /// A compiler or modules are not available, or do not compile.
+    /// The Go toolchain or modules are unavailable, or compilation failed.
     #[error(transparent)]
     Go(AnyError),
     #[error(transparent)]
     Signing(AnyError),
-    /// Something of a node's is asked for that the build does not make.
+    /// Output was requested for a node that is not part of the build.
     #[error("the build has no output for the node {node}")]
     NotPlanned { node: NodeName },
     #[error("the base system")]
@@ -105,7 +105,7 @@ pub enum StepError {
     Changed { step: String },
 }
 
-/// Boxes errors that are large, so that results stay small.
+/// Implements `From` by boxing large errors, to keep `Result`s small.
 macro_rules! boxed {
     ($($variant:ident($error:ty)),+ $(,)?) => {
         $(impl From<$error> for StepError {
@@ -124,17 +124,17 @@ boxed!(
 );
 
 impl StepError {
-    /// Go's compiler or modules could not be fetched.
+    /// Wraps a failure to fetch the Go toolchain or modules.
     pub(crate) fn fetching_go(error: AnyError) -> Self {
         Self::Go(error.as_failure(Failure::Fetch))
     }
 
-    /// The compiler refused.
+    /// Wraps a compiler error.
     pub(crate) fn compiling(error: AnyError) -> Self {
         Self::Go(error.as_failure(Failure::Other))
     }
 
-    /// Adds what was being done.
+    /// Adds the current activity as context.
     pub(crate) fn doing(self, doing: String) -> Self {
         Self::Doing {
             doing,
@@ -206,7 +206,7 @@ impl Classified for StepError {
     }
 }
 
-/// What to do about a fetch that failed.
+/// Returns the hint for a failed fetch.
 pub(crate) fn fetch_hint(error: &FetchError) -> &'static str {
     match error.class().failure {
         Failure::Fetch if error.is_offline() => {

@@ -1,4 +1,4 @@
-//! Downloads that end up in the store.
+//! Downloads into the store.
 
 use super::StepError;
 use imgbuild_base::Digest;
@@ -9,11 +9,10 @@ use std::path::Path;
 use std::sync::mpsc::Sender;
 use std::time::Instant;
 
-/// The largest archive whose length is known from nowhere, in bytes: one of Go has 80 MB, one of
-/// etcd 30 MB.
+/// Size limit for archives of unknown length, in bytes. Go's is about 80 MB and etcd's about 30 MB.
 pub(crate) const LARGEST_ARCHIVE: u64 = 256 << 20;
 
-/// Puts fetched files into the store and tells of each as soon as it is there.
+/// Writes downloads to the store and reports each one as soon as it completes.
 pub(crate) struct StoreSink {
     store: Store,
     done: Sender<FetchedFile>,
@@ -22,12 +21,12 @@ pub(crate) struct StoreSink {
 /// A file that was fetched into the store.
 pub(crate) struct FetchedFile {
     pub(crate) object: VerifiedObject,
-    /// When its download began.
+    /// Start time of the download.
     pub(crate) began: Instant,
 }
 
 impl StoreSink {
-    /// A sink into `store`; each finished object is sent to `done`.
+    /// Creates a sink into `store` that sends each finished object to `done`.
     pub(crate) fn new(store: &Store, done: Sender<FetchedFile>) -> Self {
         Self {
             store: store.clone(),
@@ -36,7 +35,7 @@ impl StoreSink {
     }
 }
 
-/// A download on its way into the store.
+/// A download in progress.
 pub(crate) struct Download {
     writer: ObjectWriter,
     expected: Digest,
@@ -118,7 +117,7 @@ pub(crate) fn fetch_one(
     })
 }
 
-/// Fetches an address into a file, for crates that check what they get themselves.
+/// Returns a function that downloads a URL to a file, for crates that do their own verification.
 pub(crate) fn fetch_to_file(
     fetcher: &Fetcher,
 ) -> impl Fn(&str, &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Sync {
@@ -129,7 +128,7 @@ pub(crate) fn fetch_to_file(
     }
 }
 
-/// Takes a file that was made elsewhere into the store, if it is what it must be.
+/// Imports an external file into the store, verifying that it matches `digest`.
 pub(crate) fn adopt(
     store: &Store,
     path: &Path,

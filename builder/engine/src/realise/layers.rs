@@ -1,4 +1,4 @@
-//! The layers that nodes share, in the store.
+//! Access to the shared layers in the store.
 
 use super::error::StepError;
 use super::realisation::Realisation;
@@ -14,21 +14,21 @@ use std::sync::Arc;
 /// A layer in the store.
 #[derive(Clone, Debug)]
 pub struct SharedLayer {
-    /// Its file's name below `layers/` on a boot partition.
+    /// File name under `layers/` on the boot partition.
     pub name: String,
     pub digest: Digest,
     planned: PlannedLayer,
 }
 
 impl SharedLayer {
-    /// Its name in messages.
+    /// Returns the name used in messages.
     pub fn label(&self) -> &str {
         self.planned.name.label()
     }
 }
 
 impl Realisation {
-    /// Reads a layer. One that is damaged is made again.
+    /// Reads a layer, rebuilding it if it is corrupt.
     pub(crate) fn layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
         let object = layer.planned.step.read(self)?;
         if object.digest() != layer.digest {
@@ -57,10 +57,10 @@ impl Realisation {
     }
 }
 
-/// The packages of a plan, unpacked.
+/// Fetches and unpacks a plan's packages.
 ///
 /// # Errors
-/// The first step that fails.
+/// Returns the error of the first step that fails.
 pub fn packages(
     plan: &Plan,
     resources: &Resources,

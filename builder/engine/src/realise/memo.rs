@@ -1,10 +1,10 @@
-//! Results that are made once in a run and kept in memory.
+//! In-memory results, computed at most once per run.
 
 use imgbuild_store::StepKey;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Values by the keys of the steps that made them.
+/// Memoised values, indexed by step key.
 #[derive(Debug)]
 pub(crate) struct Memo<T>(Mutex<BTreeMap<StepKey, Arc<Mutex<Option<T>>>>>);
 
@@ -15,8 +15,9 @@ impl<T> Default for Memo<T> {
 }
 
 impl<T: Clone> Memo<T> {
-    /// The value, made by `make` unless it is there; who asks meanwhile waits for it. `make` may
-    /// ask for other values that this one depends on: there are no circles among steps.
+    /// Returns the value for `key`, calling `make` if it is missing. Concurrent callers block until
+    /// it is ready. `make` may request other values without deadlocking, since the step graph is
+    /// acyclic.
     pub(crate) fn get_or_make<E>(
         &self,
         key: &StepKey,
@@ -42,7 +43,7 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     #[test]
-    fn a_value_is_made_once_and_a_failure_is_tried_again() {
+    fn computes_value_once_and_retries_after_failure() {
         let memo = Memo::default();
         let key = StepKey::new(StepKind::known("fetch"), Digest::of(b"a"));
         assert_eq!(memo.get_or_make(&key, || Err("no")), Err("no"));

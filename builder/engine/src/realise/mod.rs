@@ -1,9 +1,10 @@
-//! Making what a plan asks for and the store does not have.
+//! Runs the planned steps whose results are missing from the store.
 //!
-//! [`Realisation::realise`] walks from the goals down to what is in the store ([`traversal`]), fetches what is
-//! missing and runs the steps on a [`queue`], each under the store's lock for its key; what others have
-//! built already comes from a [cache](`shared`). What a step does is in [`steps`](crate::steps);
-//! [`Realisation`] gets each step's result from memory, from the store, or by running it.
+//! [`Realisation::realise`] walks from the goals down to the stored results ([`traversal`]),
+//! fetches missing inputs and runs the steps on a [`queue`], each under the store's lock for its
+//! key. Results built elsewhere come from a [cache](`shared`). The steps themselves are defined in
+//! [`steps`](crate::steps). [`Realisation`] gets each result from memory, from the store or by
+//! running the step.
 
 pub(crate) mod error;
 pub(crate) mod fetching;

@@ -1,5 +1,5 @@
-//! One line or bar for each kind of work, from its first step's beginning to its last one's
-//! end.
+//! Shows one progress line or bar per step kind, from the start of its first step to the end of its
+//! last.
 
 use crate::graph::{Kind, SharedStep};
 use imgbuild_base::Events;
@@ -7,7 +7,7 @@ use imgbuild_base::event::{Task, Unit};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// How far each kind of work is.
+/// Progress of each step kind.
 pub(super) struct StepProgress {
     events: Events,
     kinds: Mutex<BTreeMap<Kind, KindProgress>>,
@@ -19,7 +19,7 @@ struct KindProgress {
     task: Option<Task>,
 }
 
-/// A step under way. One that is dropped before it is [`done`](UnderWay::done) failed.
+/// A running step. Dropping it without calling [`done`](RunningStep::done) marks it as failed.
 pub(super) struct RunningStep<'a> {
     progress: &'a StepProgress,
     kind: Kind,
@@ -27,7 +27,7 @@ pub(super) struct RunningStep<'a> {
 }
 
 impl StepProgress {
-    /// Nothing has begun; `needed` is to be done.
+    /// Creates a tracker for the steps in `needed`.
     pub(super) fn new(needed: &[&dyn SharedStep], events: &Events) -> Self {
         let mut kinds: BTreeMap<Kind, KindProgress> = BTreeMap::new();
         for step in needed {
@@ -65,7 +65,7 @@ impl StepProgress {
         let Some(work) = kinds.get_mut(&kind) else {
             return;
         };
-        // The kind's work ends with the last step, and fails with the first that does.
+        // A kind's task completes with its last step, or fails with its first failing step.
         work.left = work.left.saturating_sub(1);
         if !done {
             work.task = None;

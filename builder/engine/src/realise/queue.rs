@@ -1,48 +1,48 @@
-//! Running steps in the order their inputs allow, first those behind which the most work waits: what
-//! little can be done at once is then not left for the end.
+//! Runs steps in dependency order, critical path first, so that work with little parallelism is not
+//! left until the end.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-/// A step's place among all that have to run.
+/// Index of a step among those to run.
 pub(super) type Position = usize;
 
-/// What the queue has to know of a step.
+/// Scheduling data for a step.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Job {
-    /// The places of its inputs that have to run as well: smaller than its own.
+    /// Indices of the inputs that also need to run. All are lower than this step's index.
     pub(super) inputs: BTreeSet<Position>,
     pub(super) cost: u64,
-    /// Whether another thread does it, and reports that with [`Queue::done`].
+    /// Whether the step runs outside the queue, which is then notified with [`Queue::done`].
     pub(super) is_external: bool,
 }
 
-/// Steps that wait, are ready, or run.
+/// Mutable state of the queue.
 struct QueueState<E> {
-    /// By the work that waits behind each.
+    /// Ordered by critical path cost.
     ready: BinaryHeap<(u64, Reverse<Position>)>,
-    /// How many inputs each step still lacks; nothing once it was offered.
+    /// Number of unfinished inputs of each step, or `None` once the step is ready.
     missing: Vec<Option<usize>>,
     left: usize,
     error: Option<E>,
-    /// A thread panicked: its step is never done, and must not be waited for.
+    /// Set when a thread panics. Its step will never finish, so the others must stop waiting.
     broken: bool,
 }
 
-/// The queue, shared by all that work on it.
+/// A work queue shared by all worker threads.
 pub(super) struct Queue<E> {
     jobs: Vec<Job>,
     users: Vec<Vec<Position>>,
-    /// The work of each step and the dearest chain of those that need it.
+    /// Cost of each step plus its most expensive chain of dependents.
     ahead: Vec<u64>,
     state: Mutex<QueueState<E>>,
     changed: Condvar,
 }
 
 impl<E: Send> Queue<E> {
-    /// A queue of steps, inputs first.
+    /// Creates a queue from `jobs`, which must be in dependency order.
     pub(super) fn new(jobs: Vec<Job>) -> Self {
         let mut users = vec![Vec::new(); jobs.len()];
         for (place, job) in jobs.iter().enumerate() {
@@ -76,8 +76,8 @@ impl<E: Send> Queue<E> {
         queue
     }
 
-    /// Runs everything on `jobs` threads. `beside` runs on its own thread; it does the external
-    /// steps. The first error ends the work; so does a panic, which is passed on.
+    /// Runs all steps on `jobs` threads, while `beside` runs the external steps on a separate
+    /// thread. Stops at the first error or panic, and propagates it.
     pub(super) fn run(
         &self,
         jobs: NonZeroUsize,
@@ -109,7 +109,7 @@ impl<E: Send> Queue<E> {
         }
     }
 
-    /// A step is done: what waited for it may run.
+    /// Marks a step as done, which unblocks its dependents.
     pub(super) fn done(&self, place: Position) {
         let mut state = self.lock();
         state.left -= 1;
@@ -128,7 +128,7 @@ impl<E: Send> Queue<E> {
         self.changed.notify_all();
     }
 
-    /// Puts a step among the ready ones if nothing is missing.
+    /// Marks a step as ready if all of its inputs are done.
     fn offer(&self, state: &mut QueueState<E>, place: Position) {
         if state.missing[place] == Some(0) {
             state.missing[place] = None;
@@ -138,7 +138,7 @@ impl<E: Send> Queue<E> {
         }
     }
 
-    /// The next step to run; nothing when all are done or one failed.
+    /// Waits for the next ready step. Returns `None` once all are done or one has failed.
     fn next(&self) -> Option<Position> {
         let mut state = self.lock();
         loop {
@@ -160,7 +160,7 @@ impl<E: Send> Queue<E> {
     }
 }
 
-/// Lets the others go when its thread panics.
+/// Wakes the other threads if this one panics.
 struct PanicGuard<'q, E: Send>(&'q Queue<E>);
 
 impl<E: Send> Drop for PanicGuard<'_, E> {
@@ -184,13 +184,13 @@ mod tests {
         }
     }
 
-    /// 0 → 1, 2 → 3, with 2 dearer than 1.
+    /// 0 → 1, 2 → 3, where 2 costs more than 1.
     fn diamond() -> Vec<Job> {
         vec![job(&[], 1), job(&[0], 1), job(&[0], 9), job(&[1, 2], 1)]
     }
 
     #[test]
-    fn inputs_first_and_of_the_ready_what_most_waits_for() {
+    fn runs_inputs_first_and_prefers_the_critical_path() {
         let order = |jobs| {
             let queue: Queue<()> = Queue::new(jobs);
             let ran = Mutex::new(Vec::new());
@@ -202,13 +202,14 @@ mod tests {
             ran.into_inner().unwrap()
         };
         assert_eq!(order(diamond()), [0, 2, 1, 3]);
-        // A cheap step before a dear one goes before what is dear and leads nowhere.
+        // A cheap step that unblocks an expensive one runs before an expensive step without
+        // dependents.
         let chain = vec![job(&[], 5), job(&[], 1), job(&[1], 6)];
         assert_eq!(order(chain), [1, 2, 0]);
     }
 
     #[test]
-    fn external_steps_are_waited_for() {
+    fn waits_for_external_steps() {
         let mut jobs = diamond();
         jobs[0].is_external = true;
         let queue: Queue<()> = Queue::new(jobs);
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_error_ends_the_work() {
+    fn stops_at_first_error() {
         let queue = Queue::new(diamond());
         let work = |place| if place == 2 { Err("broken") } else { Ok(()) };
         let two = NonZeroUsize::new(2).unwrap();
@@ -236,8 +237,8 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_ends_the_work() {
-        // On its own thread: if it does not end, that is the failure.
+    fn stops_on_panic() {
+        // Run on a separate thread so that a hang fails the test.
         let (ended, end) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let queue: Queue<()> = Queue::new(diamond());

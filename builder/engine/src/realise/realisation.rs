@@ -1,12 +1,12 @@
-//! One run over steps: what was made or read in it, and how a step gets its result.
+//! The state of one run over the steps, and how each step gets its result.
 //!
-//! Everything is asked for by the step that gives it: [`Realisation::object`] and its like
-//! answer from memory, from the store, or by running the step, which asks for its
-//! inputs in the same way. So a result that turns out to be missing or damaged when it is read is
-//! made again there and then, with whatever that takes.
+//! Results are requested by step. [`Realisation::object`] and similar methods get them from memory,
+//! from the store or by running the step, which requests its inputs the same way. A result that
+//! turns out to be missing or corrupt is therefore rebuilt on the spot, along with any inputs it
+//! needs.
 //!
-//! No step waits for another one, or for another imgbuild, while it holds one of the [`Slots`]:
-//! inputs are complete before a slot is taken.
+//! A step never waits for another step or another imgbuild process while holding one of the
+//! [`Slots`], because its inputs are complete before it takes a slot.
 
 use super::error::StepError;
 use super::memo::Memo;
@@ -28,37 +28,37 @@ pub struct Realisation {
     pub(crate) resources: Resources,
     pub(crate) events: Events,
     pub(crate) slots: Slots,
-    /// Files that were just fetched, for the step that uses them.
+    /// Freshly downloaded files, held for the step that uses them.
     fetched: Mutex<BTreeMap<Digest, VerifiedObject>>,
-    /// Objects of stored results that were written or read in this run.
+    /// Result objects already written or verified in this run.
     verified: Mutex<BTreeMap<Digest, VerifiedObject>>,
     pub(crate) packages: Memo<Arc<UnpackedDeb>>,
     pub(crate) bases: Memo<Arc<BaseSystem>>,
     pub(crate) programs: Memo<Arc<EtcdBinaries>>,
 }
 
-/// A step whose result is one object that the lock names: wherever its bytes come from, they are
-/// the right ones or none.
+/// A step whose result is a single object pinned in the lock. The bytes are verified, so their
+/// origin does not matter.
 pub(crate) trait FixedOutput: Sized {
-    /// The object's digest, and its length where that is known.
+    /// Returns the object's digest and, if known, its length.
     fn expected(&self) -> Result<(Digest, Option<u64>), StepError>;
 
-    /// Gets the object, which is not in the store.
+    /// Fetches the object when it is missing from the store.
     fn obtain(step: &StepHandle<Self>, run: &Realisation) -> Result<VerifiedObject, StepError>;
 }
 
-/// A step whose result is remembered by the store under the step's key.
+/// A step whose result is stored under the step's key.
 pub(crate) trait StoredStep: Sized {
-    /// What it works on.
+    /// The step's loaded inputs.
     type Inputs;
 
-    /// Asks for what it works on.
+    /// Loads the step's inputs, building them if needed.
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError>;
 
     fn make(&self, inputs: Self::Inputs, run: &Realisation) -> Result<Products, StepError>;
 }
 
-/// What a step made: objects and short texts, by name.
+/// A step's outputs: objects and short text values, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Products {
     objects: BTreeMap<String, StepOutput>,
@@ -72,19 +72,18 @@ impl Products {
         self
     }
 
-    /// Adds a short text.
+    /// Adds a short text value.
     pub(crate) fn value(mut self, name: &str, value: impl ToString) -> Self {
         self.values.insert(name.to_owned(), value.to_string());
         self
     }
 }
 
-/// How often a result is made again because it cannot be read back: a disk that fails that often
-/// will not get better.
+/// Maximum number of attempts to build a result and read it back. A disk that fails this often is
+/// unlikely to recover.
 const ATTEMPTS: usize = 3;
 
 impl Realisation {
-    /// Nothing has been done yet.
     pub(crate) fn new(resources: &Resources, events: &Events) -> Self {
         Self {
             resources: resources.clone(),
@@ -102,7 +101,7 @@ impl Realisation {
         &self.resources.store
     }
 
-    /// Whether a file that the lock names is in the store; it is not read.
+    /// Whether a pinned file is in the store. Does not read it.
     fn has_file<W: FixedOutput>(&self, step: &StepHandle<W>) -> Result<bool, StepError> {
         let (digest, len) = step.work().expected()?;
         let what = step.name().to_string();
@@ -114,7 +113,7 @@ impl Realisation {
         Ok(self.store().holds(&expected)?)
     }
 
-    /// Sees to it that a file that the lock names is in the store.
+    /// Ensures that a pinned file is in the store.
     pub(crate) fn ensure_file<W: FixedOutput>(
         &self,
         step: &StepHandle<W>,
@@ -126,7 +125,7 @@ impl Realisation {
         Ok(())
     }
 
-    /// A file that the lock names: as it was just fetched, from the store, or from elsewhere.
+    /// Returns a pinned file from this run's downloads or the store, fetching it if needed.
     pub(crate) fn file<W: FixedOutput>(
         &self,
         step: &StepHandle<W>,
@@ -151,13 +150,14 @@ impl Realisation {
         }
     }
 
-    /// Keeps a file that was just fetched for the step that uses it.
+    /// Holds a freshly downloaded file for the step that uses it.
     pub(crate) fn hand_over(&self, object: VerifiedObject) {
         let mut fetched = self.fetched.lock().unwrap_or_else(PoisonError::into_inner);
         fetched.insert(object.digest(), object);
     }
 
-    /// Gets a file that is not in the store, unless another imgbuild does so meanwhile.
+    /// Fetches a file that is missing from the store, unless another imgbuild process gets it
+    /// first.
     fn obtain<W: FixedOutput>(&self, step: &StepHandle<W>) -> Result<VerifiedObject, StepError> {
         let (digest, len) = step.work().expected()?;
         let what = step.name().to_string();
@@ -177,7 +177,8 @@ impl Realisation {
         obtained.map_err(|error| error.doing(step.name().doing()))
     }
 
-    /// What a step gave: from the store, or by running it. Its objects are there, but not read.
+    /// Returns a step's result, running the step if it is not stored. The result's objects exist
+    /// but are not read.
     pub(crate) fn result<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
@@ -189,7 +190,8 @@ impl Realisation {
             let ticket = self.slots.ticket();
             let inputs = step.work().inputs(self)?;
             let name = step.name().to_string();
-            // The store's lock first: a thread that waits for another imgbuild's step holds no slot.
+            // Take the store lock first, so that no slot is held while waiting for another imgbuild
+            // process.
             let realised = self.store().realise(step.key(), &name, || {
                 let _slot = self.slots.take(ticket);
                 let make = || step.work().make(inputs, self);
@@ -207,7 +209,7 @@ impl Realisation {
         make().map_err(|error: StepError| error.doing(step.name().doing()))
     }
 
-    /// An object that a step gave. One that is missing or damaged is made again.
+    /// Reads one of a step's output objects, rebuilding it if it is missing or corrupt.
     pub(crate) fn object<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
@@ -229,7 +231,7 @@ impl Realisation {
         })
     }
 
-    /// The digest of an object that a step gave, which is not read.
+    /// Returns the digest of one of a step's output objects without reading it.
     pub(crate) fn digest<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
@@ -270,8 +272,8 @@ impl Realisation {
         verified.insert(object.digest(), object.clone());
     }
 
-    /// Puts these bytes, one part after the other, into the store as one object. The caller
-    /// holds a slot, which others may use while the disk works.
+    /// Stores the concatenation of `parts` as one object. The caller must hold a slot, which is
+    /// released while waiting for the disk.
     pub(crate) fn put(&self, parts: &[&[u8]]) -> Result<VerifiedObject, StepError> {
         let mut writer = self.store().writer()?;
         for part in parts {
@@ -282,7 +284,7 @@ impl Realisation {
         Ok(object)
     }
 
-    /// Puts what `write` writes into the store, as [`Self::put`].
+    /// Like [`Self::put`], but stores the output of `write`.
     pub(crate) fn put_with(
         &self,
         write: impl FnOnce(&mut imgbuild_store::SeekWriter) -> Result<(), StepError>,

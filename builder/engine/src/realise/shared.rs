@@ -1,4 +1,4 @@
-//! Taking over what other machines have built, and giving them what was built here.
+//! Imports results from the shared cache and publishes local results to it.
 
 use super::error::StepError;
 use super::realisation::Realisation;
@@ -9,7 +9,8 @@ use imgbuild_store::{ExpectedObject, StepKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Realisation {
-    /// What has to be done here for `goals`, after all that a cache has was taken over.
+    /// Imports what the cache offers for `goals`, and returns the steps that must still run
+    /// locally.
     pub(super) fn needed<'g>(
         &self,
         graph: &'g StepGraph,
@@ -19,7 +20,7 @@ impl Realisation {
             let needed = graph.needed(goals, |steps| self.are_at_hand(steps))?;
             return self.may_be_made(needed);
         };
-        // Steps that a cache was asked about: it is not asked again.
+        // Steps already looked up in the cache, to avoid repeating queries.
         let mut asked = BTreeSet::new();
         loop {
             let mut offers = BTreeMap::new();
@@ -50,13 +51,14 @@ impl Realisation {
         }
     }
 
-    /// Refuses steps that others should have done, where they must not be done here.
+    /// Fails if local builds are forbidden and `needed` includes a step that should have come from
+    /// a cache.
     fn may_be_made<'g>(
         &self,
         needed: Vec<&'g dyn SharedStep>,
     ) -> Result<Vec<&'g dyn SharedStep>, StepError> {
         let mut views = needed.iter().map(|step| step.view());
-        // The last one is what the others are for.
+        // Report the last step, since the others are only its inputs.
         match views.rfind(|step| step.kind().is_shared()) {
             Some(step) if self.resources.only_own => Err(StepError::NotShared {
                 step: step.name.to_string(),
@@ -69,7 +71,8 @@ impl Realisation {
         steps.iter().map(|step| self.is_stored(*step)).collect()
     }
 
-    /// Gets what was offered into the store. What is not available is built here.
+    /// Imports the offered results into the store. Any that turn out to be unavailable are built
+    /// locally.
     fn take_over(
         &self,
         cache: &Cache,
@@ -88,7 +91,7 @@ impl Realisation {
         Ok(())
     }
 
-    /// Gets inputs into the store that the lock names; whether there were any.
+    /// Imports pinned inputs from the cache, and returns whether any were found.
     fn take_inputs(&self, cache: &Cache, needed: &[&dyn SharedStep]) -> Result<bool, StepError> {
         let names = inputs(needed);
         let wanted: Vec<ExpectedObject<'_>> = names.iter().map(NamedInput::expected).collect();
@@ -105,8 +108,7 @@ impl Realisation {
         Ok(found > 0)
     }
 
-    /// Gives the cache what was built here, if this machine is to: results, and the inputs that were
-    /// needed for them.
+    /// Uploads the results and the inputs that they needed to the cache, if pushing is enabled.
     pub(super) fn publish(
         &self,
         graph: &StepGraph,
@@ -128,7 +130,7 @@ impl Realisation {
     }
 }
 
-/// A file that the lock names.
+/// A file pinned in the lock.
 struct NamedInput {
     name: String,
     digest: imgbuild_base::Digest,
@@ -144,7 +146,7 @@ impl NamedInput {
     }
 }
 
-/// The files that the lock names among these steps.
+/// Returns the pinned files among `steps`.
 fn inputs(steps: &[&dyn SharedStep]) -> Vec<NamedInput> {
     let inputs = steps.iter().filter_map(|step| match step.stored_as() {
         StoredAs::Object { digest, .. } | StoredAs::ObjectOrEquivalent { digest, .. } => {

@@ -1,18 +1,18 @@
-//! How many steps compute at once.
+//! Limits how many steps use the CPU at once.
 //!
-//! There are more threads than that: a step ends with waiting until its result is on the disk,
-//! and meanwhile another may compute.
+//! There are more threads than slots, because a step ends by waiting for its result to reach the
+//! disk, and another can compute in the meantime.
 //!
-//! Two imgbuilds on one store would deadlock if threads waited for the other's steps while they
-//! hold a slot: each would hold all its slots, and the steps that both wait for need one. So a
-//! slot is taken under a step's lock and never the other way round: a thread that holds a slot
-//! waits for no other imgbuild.
+//! Two imgbuild processes sharing a store would deadlock if threads held a slot while waiting for
+//! the other's steps: each could use up all its slots, leaving none for the steps being waited on.
+//! A slot is therefore always taken after a step's lock, so a thread that holds one never waits for
+//! another process.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-/// How many more steps may compute.
+/// A semaphore for CPU-bound steps.
 #[derive(Debug)]
 pub(crate) struct Slots {
     state: Mutex<SlotState>,
@@ -26,12 +26,12 @@ struct SlotState {
     waiting: BTreeSet<i64>,
 }
 
-/// A step's place among those that wait: the queue starts the most urgent steps first, but their inputs often
-/// take longest to read.
+/// A step's position in the wait queue. This preserves priority order, since the most urgent steps
+/// start first but often have the slowest inputs to read.
 #[derive(Debug)]
 pub(crate) struct Ticket(i64);
 
-/// The right to compute, given back when dropped.
+/// A permit to use the CPU, released on drop.
 #[derive(Debug)]
 pub(crate) struct Slot<'a>(&'a Slots);
 
@@ -42,7 +42,7 @@ impl Drop for Slot<'_> {
 }
 
 impl Slots {
-    /// This many, all free.
+    /// Creates `count` free slots.
     pub(crate) const fn new(count: NonZeroUsize) -> Self {
         Self {
             state: Mutex::new(SlotState {
@@ -60,14 +60,14 @@ impl Slots {
         Ticket(state.tickets)
     }
 
-    /// Waits for a free one. Of the threads that wait, the one with the oldest ticket goes first.
+    /// Waits for a free slot. The waiter with the oldest ticket goes first.
     pub(crate) fn take(&self, ticket: Ticket) -> Slot<'_> {
         self.wait(ticket.0);
         Slot(self)
     }
 
-    /// Runs what needs no processor; another step may use the caller's slot meanwhile. The caller is nearly
-    /// done, so it then goes before all that have not begun.
+    /// Releases the caller's slot while `wait` blocks. The caller is nearly done, so it then
+    /// reacquires a slot ahead of steps that have not started.
     pub(crate) fn meanwhile<T>(&self, wait: impl FnOnce() -> T) -> T {
         self.give_back();
         let value = wait();
@@ -107,7 +107,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     #[test]
-    fn no_more_than_the_slots_compute_at_once() {
+    fn concurrency_is_limited_to_the_slot_count() {
         let slots = Slots::new(NonZeroUsize::new(2).unwrap());
         let (now, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let compute = || {
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_ticket_goes_first_even_if_it_comes_last() {
+    fn oldest_ticket_wins_regardless_of_arrival_order() {
         let (slots, order) = (&Slots::new(NonZeroUsize::MIN), &Mutex::new(Vec::new()));
         let tickets = [(); 4].map(|()| slots.ticket());
         std::thread::scope(|scope| {
@@ -150,10 +150,10 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_waits_for_the_disk_frees_its_slot() {
+    fn slot_is_released_while_waiting_for_the_disk() {
         let slots = Slots::new(NonZeroUsize::MIN);
         let _mine = slots.take(slots.ticket());
-        // Would never end if the only slot were kept.
+        // This would deadlock if the only slot were still held.
         slots.meanwhile(|| drop(slots.take(slots.ticket())));
     }
 }

@@ -1,4 +1,4 @@
-//! Systems composed to see what comes of it; only the packages are kept.
+//! Trial composition of base systems. Only the packages are stored.
 
 use super::error::StepError;
 use super::realisation::Realisation;
@@ -9,10 +9,10 @@ use imgbuild_base::Events;
 use imgbuild_system::BaseSystem;
 use std::sync::Arc;
 
-/// Composes systems, in their order.
+/// Composes `systems` and returns them in the same order.
 ///
 /// # Errors
-/// The first step that fails.
+/// Returns the error of the first step that fails.
 pub fn try_systems(
     graph: &StepGraph,
     systems: &[SharedSystem<'_>],

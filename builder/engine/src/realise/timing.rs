@@ -1,11 +1,11 @@
-//! Reporting when steps ran.
+//! Reports step timings.
 
 use crate::graph::StepName;
 use imgbuild_base::event::TimeSpan;
 use imgbuild_base::{Event, Events};
 use std::time::Instant;
 
-/// Does a step's work, and reports when it was done. Work that fails is not reported.
+/// Runs `work` and, if it succeeds, reports its start and end time.
 pub(crate) fn timed<T, E>(
     events: &Events,
     step: &StepName,
@@ -17,7 +17,7 @@ pub(crate) fn timed<T, E>(
     Ok(value)
 }
 
-/// Reports that a step, which began then, is done now.
+/// Reports that a step that started at `began` has just finished.
 pub(crate) fn ran(events: &Events, step: &StepName, began: Instant) {
     events.send(Event::Ran(TimeSpan {
         kind: step.kind().name(),

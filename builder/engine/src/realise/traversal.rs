@@ -1,4 +1,5 @@
-//! From goals down to what is in the store, and back: fetching what is missing and running steps.
+//! Walks the graph from the goals down to the stored results, then fetches missing inputs and runs
+//! the remaining steps.
 
 use super::error::StepError;
 use super::progress::StepProgress;
@@ -16,23 +17,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, mpsc};
 
-/// How many steps a build had.
+/// Step counts of a build.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StepCount {
-    /// Steps that were run or files that were fetched.
+    /// Steps run and files fetched.
     pub done: usize,
-    /// Steps whose results were in the store.
+    /// Steps whose results were already in the store.
     pub cached: usize,
 }
 
-/// How many threads there are for each step that may compute: the others wait for the disk, which a
-/// kernel's package keeps busy for a while.
+/// Threads per CPU slot. The extra threads wait for the disk, which a kernel package can keep busy
+/// for a while.
 const THREADS_PER_SLOT: NonZeroUsize = NonZeroUsize::MIN.saturating_add(3);
 
-/// The steps whose results are in the store.
+/// Returns the steps whose results are in the store.
 ///
 /// # Errors
-/// When the store cannot be read.
+/// Fails if the store cannot be read.
 pub fn stored_steps(
     graph: &StepGraph,
     resources: &Resources,
@@ -48,7 +49,7 @@ pub fn stored_steps(
 }
 
 impl Realisation {
-    /// Whether a step's result is in the store. Nothing is read.
+    /// Whether a step's result is in the store. Does not read its content.
     pub(super) fn is_stored(&self, step: &dyn SharedStep) -> Result<bool, StepError> {
         let StepView { name, key, .. } = step.view();
         match step.stored_as() {
@@ -66,10 +67,10 @@ impl Realisation {
         }
     }
 
-    /// Makes what `goals` need and the store does not have.
+    /// Builds everything that `goals` need and that is missing from the store.
     ///
     /// # Errors
-    /// The first step that fails.
+    /// Returns the error of the first step that fails.
     pub(crate) fn realise(
         &self,
         graph: &StepGraph,
@@ -104,7 +105,7 @@ impl Realisation {
         )
     }
 
-    /// Fetches packages; each is handed on as soon as it is there.
+    /// Fetches packages, unblocking each one's dependents as soon as it arrives.
     fn fetch(&self, needed: &[&dyn SharedStep], queue: &Queue<StepError>) -> Result<(), StepError> {
         let mut items = Vec::new();
         let mut waiting: BTreeMap<Digest, Vec<Position>> = BTreeMap::new();
@@ -160,11 +161,11 @@ impl Realisation {
         }
     }
 
-    /// Keeps what a build of this graph used from being collected as garbage: results and
-    /// inputs, whether they were needed this time or not.
+    /// Protects this graph's results and inputs from garbage collection, whether or not this build
+    /// needed them.
     ///
     /// # Errors
-    /// When the store cannot be written to.
+    /// Fails if the store cannot be written to.
     pub(crate) fn protect(&self, graph: &StepGraph, root: &PlanRoot) -> Result<(), StepError> {
         if self.store().is_read_only() {
             return Ok(());
@@ -186,7 +187,7 @@ impl Realisation {
     }
 }
 
-/// What the queue has to know of the steps that are to run.
+/// Converts the steps to run into queue jobs.
 fn jobs(needed: &[&dyn SharedStep]) -> Vec<Job> {
     let views = || needed.iter().map(|step| step.view());
     let places: BTreeMap<&StepKey, Position> = views()

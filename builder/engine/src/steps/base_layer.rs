@@ -10,7 +10,7 @@ use imgbuild_base::Tree;
 use imgbuild_system::{BaseSystem, check, outline};
 use std::sync::Arc;
 
-/// The name of the packed outline among the step's objects. It covers the modules layer too.
+/// Output name of the packed outline, which also covers the modules layer.
 const OUTLINE: &str = "outline";
 
 #[derive(Debug)]
@@ -22,8 +22,8 @@ pub struct WriteBaseLayer {
 impl Step for WriteBaseLayer {
     const KIND: Kind = Kind {
         name: "base-layer",
-        // 2: with an outline instead of two ids. 3: blocks carry checksums. 4: which lie where
-        // Linux reads them. 5: without the kernel's modules.
+        // 2: an outline replaces two IDs. 3: blocks have checksums. 4: checksums moved to where
+        // Linux reads them. 5: kernel modules are excluded.
         version: 5,
         doing: ("writing the base layer", "writing the base layer for {}"),
         kept: ResultStorage::Store,

@@ -1,4 +1,4 @@
-//! Makes what a board starts from: kernel, initramfs, firmware.
+//! Builds a board's boot files: kernel, initramfs and firmware.
 
 use super::compose::ComposeBase;
 use super::{compressors, packed_tree};
@@ -15,29 +15,29 @@ use imgbuild_system::{BaseSystem, boot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The name of the packed boot files among the step's objects.
+/// Output name of the packed boot files.
 const BOOT: &str = "boot";
 
-/// The name of what a PC's BIOS starts among the step's objects; not every boot step has it.
+/// Output name of the BIOS boot loader, which only some boot steps produce.
 const LOADER: &str = "loader";
 
-/// The name of the digest of the boot files' tree among the step's values.
+/// Name of the value that holds the digest of the boot file tree.
 const BOOT_TREE: &str = "tree";
 
 /// The name of the supported Raspberry Pi models among the step's values.
 const BOARDS: &str = "boards";
 
-/// Makes what a board starts from. What it shares with the base (board, our own files, time) is
-/// taken from there.
+/// Builds a board's boot files. The board, the built-in files and the timestamp are taken from the
+/// base step.
 #[derive(Debug)]
 pub struct MakeBootFiles {
-    /// Where kernel and firmware are from.
+    /// Source of the kernel and firmware.
     pub base: StepHandle<ComposeBase>,
-    /// Additional words for the kernel's command line.
+    /// Additional kernel command line arguments.
     pub args: Vec<String>,
     /// Additional lines for a Raspberry Pi's config.txt.
     pub config: Vec<ConfigLine>,
-    /// The user's device tree overlays that these load, by name.
+    /// User-supplied device tree overlays that `config` loads, by name.
     pub device_trees: BTreeMap<String, Bytes>,
 }
 
@@ -107,16 +107,17 @@ impl StoredStep for MakeBootFiles {
     }
 }
 
-/// The digests by which boot files are told from others without being read.
+/// Digests that identify the boot files without reading them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BootDigests {
     pub(crate) tree: Digest,
-    /// What a PC's BIOS starts, if the boot step made it.
+    /// Digest of the BIOS boot loader, if the step built one.
     pub(crate) loader: Option<Digest>,
 }
 
 impl BootDigests {
-    /// Those of a stored result; nothing where another version of the program has made it.
+    /// Extracts the digests from a stored result. Returns `None` if it was built by an imgbuild
+    /// version that did not record them.
     pub(crate) fn of(result: &StepResult) -> Option<Self> {
         let loader = result.outputs.get(LOADER);
         Some(Self {
@@ -127,7 +128,7 @@ impl BootDigests {
 }
 
 impl Realisation {
-    /// What a board starts from.
+    /// Reads a board's boot files.
     pub(crate) fn boot_files(&self, step: &StepHandle<MakeBootFiles>) -> Result<Tree, StepError> {
         let object = self.object(step, BOOT)?;
         Ok(packed_tree::decode(object.bytes())?)
@@ -141,7 +142,7 @@ impl Realisation {
         Ok(self.result(step)?.values.get(BOARDS).cloned())
     }
 
-    /// What a PC's BIOS starts.
+    /// Reads the BIOS boot loader.
     pub(crate) fn loader(&self, step: &StepHandle<MakeBootFiles>) -> Result<GrubLoader, StepError> {
         let object = self.object(step, LOADER)?;
         Ok(GrubLoader::from_bytes(object.bytes())?)

@@ -1,4 +1,4 @@
-//! Composes packages and our own files into a base system, in memory: the steps after it write it.
+//! Composes packages and built-in files into a base system in memory. Later steps write it out.
 
 use super::squash::describe_time;
 use super::unpack::{UnpackPackage, newest};
@@ -16,23 +16,23 @@ use imgbuild_system::{BaseRequest, BaseSystem, Overlays, PackageChoices, compose
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Composes packages and our own files into a base system.
+/// Composes packages and built-in files into a base system.
 #[derive(Debug)]
 pub struct ComposeBase {
     pub board: Board,
     pub arch: Arch,
-    /// The time of everything that no package dates, where the environment sets one; otherwise it is
-    /// that of the newest package, so that a new lock alone changes nothing.
+    /// Timestamp of files that do not come from a package, if the environment sets one. Defaults to
+    /// that of the newest package, so that relocking alone changes nothing.
     pub epoch: Option<Epoch>,
     pub overlays: Arc<Overlays>,
     pub features: BTreeSet<Feature>,
-    /// Modules that a recipe names beside those of the board.
+    /// Modules listed in the recipe, in addition to the board's.
     pub modules: Vec<ModuleName>,
-    /// Whether there are all modules that a server can need.
+    /// Whether to include every module that a server might need.
     pub all_modules: bool,
-    /// What the recipe says of packages.
+    /// The recipe's package settings.
     pub choices: PackageChoices,
-    /// What the lock says of the packages' scripts: it has been told already.
+    /// Script problems recorded in the lock, which have already been reported.
     pub known_problems: BTreeSet<ScriptProblem>,
     pub packages: Vec<StepHandle<UnpackPackage>>,
 }
@@ -40,7 +40,7 @@ pub struct ComposeBase {
 impl Step for ComposeBase {
     const KIND: Kind = Kind {
         name: "compose",
-        // 2: scripts give programs capabilities, and recipes' answers reach `choices-c`.
+        // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
         version: 2,
         doing: (
             "composing the base system",
@@ -90,7 +90,7 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
 }
 
 impl Realisation {
-    /// A composed base system.
+    /// Returns the base system, composing it on first use.
     pub(crate) fn base(
         &self,
         step: &StepHandle<ComposeBase>,

@@ -1,14 +1,14 @@
-//! Which libraries a step's bytes depend on: their versions are part of its key, so that an
-//! imgbuild with another version of one makes the step again instead of mixing results of both.
+//! Versions of the compression libraries that affect a step's output. They are part of the step's
+//! key, so an imgbuild with a different version reruns the step instead of mixing results.
 
 use imgbuild_formats::Library;
 
-/// What compresses a squashfs.
+/// Returns the version of the squashfs compressor.
 pub(super) fn squashfs() -> String {
     Library::Zstd.version()
 }
 
-/// What compresses the initramfs, and GRUB's core for a PC's BIOS.
+/// Returns the versions of the compressors for the initramfs and GRUB's BIOS core image.
 pub(super) fn boot_files() -> [String; 2] {
     [Library::Zstd.version(), Library::Liblzma.version()]
 }
@@ -34,9 +34,9 @@ mod tests {
         format!("{:?}", facts.shown())
     }
 
-    /// That another version of a library has another name is tested where the names are made.
+    /// The code that generates library names has its own test that they change with the version.
     #[test]
-    fn steps_that_compress_name_their_libraries() {
+    fn step_keys_include_compressor_versions() {
         let base = StepGraph::default().add(
             "amd64",
             1,

@@ -1,4 +1,5 @@
-//! Provides etcd's programs, from one of three sources: upstream's archive, Go modules, Debian's packages.
+//! Provides the etcd binaries from one of three sources: upstream's archive, Go modules or Debian's
+//! packages.
 
 use super::fetch::FetchRelease;
 use super::go::{FetchModules, FetchToolchain, bundle_file};
@@ -16,21 +17,21 @@ use imgbuild_store::VerifiedObject;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The name of the note of origin among the step's objects; the programs have their own names.
+/// Output name of the origin metadata. Each binary is stored under its own name.
 const ORIGIN: &str = "origin";
 
 #[derive(Debug)]
 pub enum ProvideEtcd {
-    /// Takes them out of upstream's archive.
+    /// Extracts the binaries from upstream's archive.
     Release { archive: StepHandle<FetchRelease> },
     Build {
         toolchain: StepHandle<FetchToolchain>,
         modules: StepHandle<FetchModules>,
-        /// All that decides what is compiled.
+        /// The pinned inputs of the compilation.
         lock: BuildLock,
         arch: Arch,
     },
-    /// Takes them out of Debian's packages.
+    /// Extracts the binaries from Debian's packages.
     Debian {
         packages: Vec<StepHandle<UnpackPackage>>,
         arch: Arch,
@@ -38,7 +39,7 @@ pub enum ProvideEtcd {
 }
 
 impl ProvideEtcd {
-    /// For which machine the programs are.
+    /// Returns the target architecture of the binaries.
     pub fn arch(&self) -> Arch {
         match self {
             Self::Release { archive } => archive.work().arch,
@@ -107,7 +108,7 @@ impl Step for ProvideEtcd {
     }
 }
 
-/// What etcd's programs are taken out of, or compiled from.
+/// The inputs from which the etcd binaries are extracted or compiled.
 pub(crate) enum EtcdInputs {
     Release {
         lock: ReleaseLock,
@@ -208,7 +209,7 @@ fn packaged(
 }
 
 impl Realisation {
-    /// One of etcd's programs.
+    /// Reads one of the etcd binaries.
     pub(crate) fn program(
         &self,
         step: &StepHandle<ProvideEtcd>,

@@ -1,4 +1,4 @@
-//! Writes a layer with etcd's programs.
+//! Writes the etcd layer.
 
 use super::etcd::ProvideEtcd;
 use super::squash::{LAYER, Squash};
@@ -12,30 +12,30 @@ use imgbuild_etcd::{EtcdBinaries, container};
 use imgbuild_formats::oci::ImageReference;
 use std::sync::Arc;
 
-/// Writes a layer with etcd's programs.
+/// Writes a layer with the etcd binaries.
 #[derive(Debug)]
 pub struct WriteEtcdLayer {
     pub programs: StepHandle<ProvideEtcd>,
-    /// Where they are on a node.
+    /// Directory of the binaries on a node.
     pub bin_dir: TreePath,
-    /// The container that etcd runs in, if it does.
+    /// Set if etcd runs in a container.
     pub container: Option<EtcdContainer>,
     pub squash: Squash,
 }
 
-/// A container image with etcd.
+/// An etcd container image.
 #[derive(Debug)]
 pub struct EtcdContainer {
     pub image: ImageReference,
-    /// The package with the program that holds a pod together.
+    /// The package that provides the pod's pause binary.
     pub pause: StepHandle<UnpackPackage>,
 }
 
 impl Step for WriteEtcdLayer {
     const KIND: Kind = Kind {
         name: "etcd-layer",
-        // 2: blocks carry checksums. 3: unsquashfs reads those of few files, too. 4: checksums
-        // lie where Linux reads them.
+        // 2: blocks have checksums. 3: unsquashfs can also read layers with few files. 4: checksums
+        // moved to where Linux reads them.
         version: 4,
         doing: ("writing the etcd layer", "writing the etcd layer for {}"),
         kept: ResultStorage::Store,
@@ -59,7 +59,7 @@ impl Step for WriteEtcdLayer {
     }
 }
 
-/// What a layer with etcd is made of.
+/// The inputs of an etcd layer.
 pub(crate) struct LayerInputs {
     binaries: Arc<EtcdBinaries>,
     container: Option<(ImageReference, Arc<UnpackedDeb>)>,

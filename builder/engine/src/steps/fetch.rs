@@ -1,4 +1,4 @@
-//! Downloads files whose digests the lock names: Debian's packages, and upstream's archives of etcd.
+//! Downloads files pinned by digest in the lock: Debian packages and upstream's etcd archives.
 
 use crate::graph::{Facts, Kind, ResultStorage, SharedStep, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
@@ -11,7 +11,7 @@ use imgbuild_fetch::mirrors::Archive;
 use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
 use imgbuild_store::VerifiedObject;
 
-/// Whatever is downloaded: a file is known by its digest alone.
+/// The kind shared by all downloads, since a file is identified by its digest alone.
 const FETCH: Kind = Kind {
     name: "fetch",
     version: 1,
@@ -64,7 +64,8 @@ fn what(package: &LockedPackage) -> String {
     format!("{} {}", package.name, package.version)
 }
 
-/// Says what to do about packages that could not be downloaded, of which `packages` are all.
+/// Converts a download error, detecting packages that were removed from a third-party repository.
+/// `packages` lists all requested packages.
 pub(crate) fn failed<'p>(
     error: FetchError,
     mut packages: impl Iterator<Item = &'p LockedPackage>,
@@ -89,7 +90,7 @@ pub(crate) fn failed<'p>(
     }
 }
 
-/// The download of a package.
+/// Returns the download request for a package.
 pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchItem, StepError> {
     let (repository, archive) = match package.origin() {
         PackageOrigin::Repository(name) => (run.resources.repositories.get(name), Archive::Main),
@@ -116,7 +117,7 @@ pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchIt
     })
 }
 
-/// Downloads upstream's archive of a release.
+/// Downloads an upstream etcd release archive.
 #[derive(Debug)]
 pub struct FetchRelease {
     pub lock: ReleaseLock,

@@ -1,4 +1,4 @@
-//! Gets the Go compiler and the Go modules that the lock pins.
+//! Fetches the Go toolchain and modules pinned in the lock.
 
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
@@ -13,16 +13,15 @@ use imgbuild_golang::{GoLock, HostGo, HostPlatform, ToolchainLock, modules};
 use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, StoreError, VerifiedObject};
 use std::path::Path;
 
-/// Gets the pinned Go compiler. It is one for each kind of machine that imgbuild runs on, but
-/// what it compiles is the same, so that the key covers all of them.
+/// Fetches the pinned Go toolchain. There is one per host platform, but they all produce the same
+/// output, so the key covers all of them.
 #[derive(Debug)]
 pub struct FetchToolchain {
     pub lock: ToolchainLock,
 }
 
 impl FetchToolchain {
-    /// The kind of machine that this is, and the digest of its compiler's bundle: nothing where
-    /// there is none.
+    /// Returns the host platform and the digest of its toolchain bundle, if one is pinned.
     pub fn pinned(&self) -> Option<(HostPlatform, Digest)> {
         let host = HostPlatform::current()?;
         Some((host, *self.lock.bundles.get(&host)?))
@@ -74,13 +73,13 @@ impl FixedOutput for FetchToolchain {
     }
 }
 
-/// Gets the pinned Go modules.
+/// Fetches the pinned Go modules.
 ///
 /// The lock's `go.sum` pins their contents. Its digest of their bundle only matches if the archives are
 /// compressed as they were when locking. Any other bundle is recorded under [`equivalent_key`].
 #[derive(Debug)]
 pub struct FetchModules {
-    /// Their digest, and what they are.
+    /// The module list and its digest.
     pub lock: GoLock,
     pub toolchain: StepHandle<FetchToolchain>,
 }
@@ -97,7 +96,7 @@ impl Step for FetchModules {
         is_shared: false,
     };
 
-    // What downloads them does not matter: the lock says what must come out.
+    // The toolchain is not part of the key, since the lock already pins the result.
     fn describe(&self, facts: &mut Facts) {
         facts
             .digest("sha256", self.lock.modules)
@@ -205,18 +204,18 @@ pub(crate) fn bundle_file(object: &VerifiedObject) -> BundleFile {
     }
 }
 
-/// This machine, if a compiler runs on it.
+/// Returns the host platform, if a toolchain supports it.
 fn host() -> Result<HostPlatform, StepError> {
     HostPlatform::current().ok_or(StepError::Host)
 }
 
-/// This machine, and the digest of the compiler that is pinned for it.
+/// Returns the host platform and the digest of the toolchain pinned for it.
 fn pinned_here(step: &FetchToolchain) -> Result<(HostPlatform, Digest), StepError> {
     let host = host()?;
     step.pinned().ok_or(StepError::Unpinned(host))
 }
 
-/// Refuses to get `what` when the network must not be used.
+/// Fails if `what` would have to be fetched in offline mode.
 pub(crate) fn online(resources: &Resources, what: &str) -> Result<(), StepError> {
     match resources.offline {
         false => Ok(()),
@@ -226,7 +225,7 @@ pub(crate) fn online(resources: &Resources, what: &str) -> Result<(), StepError>
     }
 }
 
-/// Does something with all places a compiler may come from.
+/// Calls `get` with all available toolchain sources.
 pub(crate) fn with_sources<T>(
     resources: &Resources,
     get: impl FnOnce(ToolchainSources<'_>) -> Result<T, AnyError>,
@@ -240,8 +239,8 @@ pub(crate) fn with_sources<T>(
     get(sources).map_err(StepError::fetching_go)
 }
 
-/// The compiler's go, unpacked into a directory that the caller removes, for downloads: with the
-/// settings of the host's go where there is one.
+/// Unpacks the toolchain into `scratch`, which the caller must remove, and returns its `go` for
+/// downloading modules. Uses the settings of the host's `go`, if installed.
 pub(crate) fn unpacked_go(
     lock: &ToolchainLock,
     bundle: &VerifiedObject,

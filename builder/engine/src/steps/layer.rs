@@ -17,14 +17,15 @@ use std::sync::Arc;
 /// Identifies a shared layer across builds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LayerName {
-    /// The start of its file's name. A newly flashed node stacks its layers in the order of their
-    /// names, so this must sort after `00-base` and before `20-`, the prefix of node layers.
+    /// File name prefix. A newly flashed node stacks its layers in name order, so this must sort
+    /// after `00-base` and before `20-`, the prefix of node layers.
     prefix: Cow<'static, str>,
     label: Cow<'static, str>,
 }
 
 impl LayerName {
-    /// Must be the lowest: the initramfs of a signed or encrypted node runs programs from it.
+    /// Must be the lowest layer, because the initramfs of a signed or encrypted node runs programs
+    /// from it.
     pub const BASE: Self = Self::builtin(BASE_LAYER, "operating system");
     pub const MODULES: Self = Self::builtin(MODULES_LAYER, "kernel modules");
     pub const ETCD: Self = Self::builtin(ETCD_LAYER, "etcd");
@@ -36,7 +37,7 @@ impl LayerName {
         }
     }
 
-    /// The layer's name in messages and on a release's page.
+    /// Returns the name used in messages and on the release page.
     pub fn label(&self) -> &str {
         &self.label
     }
@@ -86,7 +87,7 @@ impl Eq for PlannedLayer {}
 pub(crate) trait LayerStep: Debug + Send + Sync {
     fn view(&self) -> StepView<'_>;
 
-    /// The layer's digest, without reading the layer.
+    /// Returns the layer's digest without reading the layer.
     fn digest(&self, run: &Realisation) -> Result<Digest, StepError>;
 
     fn read(&self, run: &Realisation) -> Result<VerifiedObject, StepError>;

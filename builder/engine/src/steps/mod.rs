@@ -1,8 +1,7 @@
-//! What each step of a build does: one file for each, with all that it takes, what decides its result,
-//! and the work itself.
+//! The build steps. Each has one file with its inputs, its key and its implementation.
 //!
-//! [`squash`], [`packed_tree`] and [`compressors`] are what several of them share. The steps of
-//! [`node`] are in the graph only to be shown.
+//! [`squash`], [`packed_tree`] and [`compressors`] are shared helpers. The steps in [`node`] are in
+//! the graph only for display.
 
 pub mod base_layer;
 pub mod boot_files;
@@ -27,9 +26,10 @@ mod tests {
     use super::*;
     use crate::graph::{Kind, Step as _};
 
-    /// Both are part of every key: what changes here makes all stored results of the kind again.
+    /// The name and version are part of every key, so changing either invalidates all stored
+    /// results of that kind.
     #[test]
-    fn names_and_versions_of_kinds_change_on_purpose_only() {
+    fn kind_names_and_versions_are_stable() {
         let all: [(Kind, &str, u32); 17] = [
             (fetch::FetchPackage::KIND, "fetch", 1),
             (fetch::FetchRelease::KIND, "fetch", 1),

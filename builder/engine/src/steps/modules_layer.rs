@@ -8,8 +8,8 @@ use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_system::BaseSystem;
 use std::sync::Arc;
 
-/// Runs again whenever the system changes, because any package may ship or need modules. The layer
-/// keeps its bytes unless the kernel or the selection of modules has changed.
+/// Reruns whenever the base system changes, because any package may ship or need modules. The
+/// output changes only if the kernel or the module selection does.
 #[derive(Debug)]
 pub struct WriteModulesLayer {
     pub base: StepHandle<ComposeBase>,

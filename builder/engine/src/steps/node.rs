@@ -1,15 +1,16 @@
-//! What is made for one node: its layer, its disk image, its archive. These hold keys or are the user's:
-//! they never enter the store, and `images` makes them without the graph, which only shows them.
+//! Per-node steps: the node layer, disk image and archive. Their results contain keys or are user
+//! output, so they never enter the store. `images` builds them directly, and the graph only
+//! displays them.
 
 use super::boot_files::MakeBootFiles;
 use crate::graph::{Facts, Input, Kind, ResultStorage, StepGraph, StepHandle};
 use crate::steps::layer::PlannedLayer;
 use imgbuild_base::NodeName;
 
-/// Makes a node's layer, in memory.
+/// Builds a node layer in memory.
 pub const NODE_LAYER: Kind = Kind {
     name: "node-layer",
-    // 2: blocks carry checksums. 3: which lie where Linux reads them.
+    // 2: blocks have checksums. 3: checksums moved to where Linux reads them.
     version: 3,
     doing: ("building node layers", "building the layer of {}"),
     kept: ResultStorage::Memory,
@@ -34,8 +35,8 @@ pub const OVERLAY: Kind = Kind {
     is_shared: false,
 };
 
-/// Adds a node's layer. `resolved` is the node as the recipe resolves it, as JSON; `sources` are the
-/// digests of the files that the recipe names, as JSON, where it names some.
+/// Adds the step for a node layer. `resolved` is the resolved node as JSON. `sources` holds the
+/// digests of any files that the recipe references, also as JSON.
 pub(crate) fn add_node_layer(
     graph: &mut StepGraph,
     node: &NodeName,

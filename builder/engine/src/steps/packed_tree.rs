@@ -1,8 +1,9 @@
-//! A small tree of public files as one object of the store.
+//! Packs a small tree of public files into a single store object.
 //!
-//! The encoding: the length of the index as eight little-endian bytes, the index as JSON (for
-//! each entry its path, mode, owner unless that is root, capabilities if it has some and, for a file, offset and length in
-//! what follows and the digest, or the target of a link), then the bodies one after the other.
+//! The object consists of the index length (eight bytes, little-endian), the index as JSON, and the
+//! concatenated file bodies. Each index entry has a path and mode, an owner unless it is root, and
+//! any capabilities. Files also have the offset, length and digest of their body, and links have
+//! their target.
 
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Entry, Epoch, FileCapabilities, Kind, Meta, Tree, TreePath};
@@ -29,7 +30,7 @@ struct PackedBody {
     digest: Digest,
 }
 
-/// Why a tree cannot be encoded, or an object is not a tree.
+/// An error encoding or decoding a packed tree.
 #[derive(Debug, thiserror::Error)]
 pub enum PackError {
     #[error("/{0} is {1}: only files, links and directories can be packed")]
@@ -40,7 +41,7 @@ pub enum PackError {
     Short,
 }
 
-/// The tree as bytes.
+/// Serialises a tree.
 pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
     let mut rows = Vec::new();
     let (mut bodies, mut end) = (Vec::new(), 0);
@@ -84,7 +85,7 @@ pub(crate) fn encode(tree: &Tree) -> Result<Vec<u8>, PackError> {
     Ok(parts.concat())
 }
 
-/// The tree that [`encode`] made these bytes from; bodies are windows on them.
+/// Decodes the output of [`encode`]. File bodies are slices of `object`.
 pub(crate) fn decode(object: &Bytes) -> Result<Tree, PackError> {
     let length = object.get(..8).ok_or(PackError::Short)?;
     let length = u64::from_le_bytes(length.try_into().map_err(|_| PackError::Short)?);
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comes_back_as_it_was() {
+    fn round_trips() {
         let mut tree = Tree::new();
         let path = TreePath::new("EFI/BOOT/BOOTX64.EFI").unwrap();
         let epoch = Epoch::from_u32(7);
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn devices_are_refused() {
+    fn rejects_device_files() {
         let mut tree = Tree::new();
         let kind = Kind::CharDevice { major: 1, minor: 3 };
         let meta = Meta::root(0o666, Epoch::ZERO);

@@ -1,5 +1,5 @@
-//! Compiles etcd the way upstream does, for `imgbuild reproduce`: gets the compiler, puts the repository
-//! together, compiles.
+//! Compiles etcd the way upstream does, for `imgbuild reproduce`: fetches the toolchain, assembles
+//! the repository and compiles it.
 
 use super::go::{FetchToolchain, bundle_file, online, unpacked_go, with_sources};
 use crate::graph::{Facts, Input, Kind, ResultStorage, Step, StepHandle};
@@ -13,16 +13,16 @@ use imgbuild_golang::sandbox::Namespaces;
 use imgbuild_golang::{CompiledProgram, GoSum, GoVersion, HostPlatform, ToolchainLock, toolchain};
 use imgbuild_store::VerifiedObject;
 
-/// Gets a Go compiler that no lock pins: Go's checksum database vouches for it, or the checksum
-/// published next to the archive.
+/// Fetches a Go toolchain that is not pinned in a lock. It is verified against Go's checksum
+/// database or the checksum published next to the archive.
 #[derive(Debug)]
 pub struct DiscoverToolchain {
     pub version: GoVersion,
-    /// For which kind of machine: this one.
+    /// The platform of the current machine.
     pub host: HostPlatform,
 }
 
-/// The name of a compiler's bundle among the step's objects.
+/// Output name of the toolchain bundle.
 const BUNDLE: &str = "bundle";
 
 impl Step for DiscoverToolchain {
@@ -63,10 +63,10 @@ impl StoredStep for DiscoverToolchain {
     }
 }
 
-/// The compiler that upstream used.
+/// The toolchain that upstream used.
 #[derive(Clone, Debug)]
 pub enum UpstreamToolchain {
-    /// It is the one that the lock pins.
+    /// Upstream's toolchain matches the one in the lock.
     Pinned(StepHandle<FetchToolchain>),
     Discovered(StepHandle<DiscoverToolchain>),
 }
@@ -80,22 +80,22 @@ impl UpstreamToolchain {
     }
 }
 
-/// A compiler, and what pins it.
+/// A toolchain bundle and its lock entry.
 pub(crate) struct PinnedCompiler {
     lock: ToolchainLock,
     bundle: VerifiedObject,
 }
 
-/// Puts upstream's repository together from the modules that it publishes.
+/// Reconstructs upstream's repository from its published modules.
 #[derive(Debug)]
 pub struct AssembleRepository {
     pub version: EtcdVersion,
-    /// Hashes that modules must have, where they are in it.
+    /// Expected hashes, enforced for the modules that are listed.
     pub known: GoSum,
     pub toolchain: UpstreamToolchain,
 }
 
-/// The names of a repository's two bundles among the step's objects.
+/// Output names of the repository's two bundles.
 const TREE: &str = "tree";
 const MODULES: &str = "modules";
 
@@ -152,7 +152,7 @@ impl StoredStep for AssembleRepository {
     }
 }
 
-/// Compiles the programs in upstream's repository.
+/// Compiles the binaries in upstream's repository.
 #[derive(Debug)]
 pub struct CompileAsUpstream {
     pub toolchain: UpstreamToolchain,
@@ -160,13 +160,13 @@ pub struct CompileAsUpstream {
     pub arch: Arch,
     /// Flags for `go build`.
     pub flags: Vec<String>,
-    /// What the programs are stamped with.
+    /// Commit to stamp into the binaries.
     pub commit: Option<Commit>,
-    /// The path of the module at the repository's top, where go derived versions from tags.
+    /// Path of the repository's root module, if Go derived versions from tags.
     pub top: Option<&'static str>,
 }
 
-/// A repository's modules, and those that they need.
+/// A repository's modules and their dependencies.
 pub(crate) struct RepositoryModules {
     tree: VerifiedObject,
     modules: VerifiedObject,
@@ -243,7 +243,7 @@ impl StoredStep for CompileAsUpstream {
 }
 
 impl Realisation {
-    /// A compiler that upstream used.
+    /// Loads the toolchain that upstream used.
     fn compiler(&self, toolchain: &UpstreamToolchain) -> Result<PinnedCompiler, StepError> {
         match toolchain {
             UpstreamToolchain::Pinned(step) => Ok(PinnedCompiler {
@@ -262,7 +262,7 @@ impl Realisation {
         }
     }
 
-    /// The programs, compiled as upstream does.
+    /// Returns the binaries compiled the way upstream does.
     pub(crate) fn programs_as_upstream(
         &self,
         step: &StepHandle<CompileAsUpstream>,

@@ -1,4 +1,4 @@
-//! How the steps that write a shared layer do so.
+//! Squashfs settings and helpers for the steps that write shared layers.
 
 use super::compressors;
 use crate::graph::Facts;
@@ -10,22 +10,22 @@ use imgbuild_formats::verity::{self, Trailer};
 use imgbuild_store::VerifiedObject;
 use std::io::Cursor;
 
-/// The name of a layer among a step's objects.
+/// Output name of a layer.
 pub(crate) const LAYER: &str = "layer";
 
-/// How a shared layer is written as a squashfs.
+/// Squashfs settings for a shared layer.
 #[derive(Clone, Copy, Debug)]
 pub struct Squash {
     pub level: Level,
-    /// The time of the file system, where the environment sets one; otherwise it follows from the
+    /// File system timestamp, if the environment sets one. Otherwise it is derived from the
     /// content.
     pub epoch: Option<Epoch>,
-    /// Whether a hash tree follows the file system.
+    /// Whether to append a hash tree to the file system.
     pub verity: bool,
 }
 
 impl Squash {
-    /// Says what decides the bytes of the file system besides its content.
+    /// Records the settings that affect the file system's bytes, apart from its content.
     pub(crate) fn describe(&self, facts: &mut Facts) {
         facts.text("zstd-level", self.level.get());
         describe_time(self.epoch, facts);
@@ -36,7 +36,7 @@ impl Squash {
     }
 }
 
-/// Times that follow from the inputs are decided by them.
+/// Records an explicit timestamp. Derived timestamps are already covered by the inputs.
 pub(crate) fn describe_time(epoch: Option<Epoch>, facts: &mut Facts) {
     if let Some(epoch) = epoch {
         facts.text("epoch", epoch);
@@ -44,7 +44,7 @@ pub(crate) fn describe_time(epoch: Option<Epoch>, facts: &mut Facts) {
 }
 
 impl Realisation {
-    /// Writes a tree as a layer. It is as old as the newest file in it.
+    /// Writes a tree as a layer. Its timestamp defaults to that of the newest file.
     pub(crate) fn squash(&self, tree: &Tree, how: Squash) -> Result<VerifiedObject, StepError> {
         let times = tree.iter().map(|(_, entry)| entry.meta.mtime);
         let epoch = how.epoch.or(times.max()).unwrap_or(Epoch::ZERO);

@@ -8,7 +8,7 @@ use imgbuild_system::Overlays;
 use imgbuild_system::prune::{Keep, PruneOptions};
 use std::sync::Arc;
 
-/// A package that is there only in name; its digest follows from name and version.
+/// Returns a fake package whose digest is derived from its name and version.
 pub(crate) fn package(name: &str, version: u32) -> FetchPackage {
     let sha256 = imgbuild_base::Digest::of(format!("{name} {version}").as_bytes());
     let text = format!(
@@ -19,7 +19,7 @@ pub(crate) fn package(name: &str, version: u32) -> FetchPackage {
     FetchPackage { package }
 }
 
-/// A package's two steps.
+/// Returns a graph with the fetch and unpack steps of one package.
 pub(crate) fn fetch_and_unpack(
     name: &str,
     version: u32,

@@ -1,4 +1,4 @@
-//! Unpacks a Debian package and leaves out what no image needs.
+//! Unpacks a Debian package, omitting files that no image needs.
 
 use super::fetch::FetchPackage;
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
@@ -12,10 +12,10 @@ use imgbuild_system::prune::Keep;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The name of an unpacked package among the step's objects.
+/// Output name of the unpacked package.
 const PACKAGE: &str = "package";
 
-/// Unpacks a Debian package and leaves out what no image needs.
+/// Unpacks a Debian package, omitting files that no image needs.
 #[derive(Debug)]
 pub struct UnpackPackage {
     pub package: StepHandle<FetchPackage>,
@@ -25,11 +25,11 @@ pub struct UnpackPackage {
 impl Step for UnpackPackage {
     const KIND: Kind = Kind {
         name: "unpack",
-        // 2: manifest and bodies are one object. 3: with maintainer scripts.
+        // 2: manifest and bodies are one object. 3: includes maintainer scripts.
         version: 3,
         doing: ("unpacking packages", "unpacking {}"),
         kept: ResultStorage::Store,
-        // An unpacked package is larger than the package.
+        // Unpacked packages are larger than the originals.
         is_shared: false,
     };
 
@@ -40,7 +40,7 @@ impl Step for UnpackPackage {
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        // Decoded: composing wants it in memory.
+        // Decode it now, since composing needs it in memory.
         run.package(step).map(drop)
     }
 }
@@ -54,8 +54,9 @@ impl StoredStep for UnpackPackage {
 
     fn make(&self, file: VerifiedObject, run: &Realisation) -> Result<Products, StepError> {
         let judge = self.keep.judge().map_err(ComposeError::from)?;
-        // On a thread of the pool that compresses layers, which would otherwise compete for its processor: most
-        // of a build waits for the kernel's package. Fewer threads also keep less freed memory.
+        // Run on the pool that compresses layers, which would otherwise compete for this CPU, since
+        // most of a build waits for the kernel package. Fewer threads also retain less freed
+        // memory.
         let package = rayon::scope(|_| deb::unpack(file.bytes(), &|path| judge.is_unpacked(path)))?;
         let object = run.put(&[&package.encode_manifest(), package.pack()])?;
         Ok(Products::default().object(PACKAGE, &object))
@@ -73,8 +74,8 @@ impl Realisation {
         })
     }
 
-    /// Packages, unpacked. They are read on as many threads as work at once: hashing them is
-    /// all there is to do when they are in the store.
+    /// Returns the unpacked packages, reading them on `jobs` threads. For packages already in the
+    /// store, the only work is hashing.
     pub(crate) fn packages(
         &self,
         steps: &[StepHandle<UnpackPackage>],
@@ -101,7 +102,7 @@ impl Realisation {
     }
 }
 
-/// The time of the newest package.
+/// Returns the timestamp of the newest package.
 pub(crate) fn newest<'p>(packages: impl IntoIterator<Item = &'p UnpackedDeb>) -> Epoch {
     let times = packages.into_iter().map(UnpackedDeb::newest);
     times.max().unwrap_or(Epoch::ZERO)

@@ -1,5 +1,4 @@
-// A recipe, its lock, and a mirror with all that they name, small enough for an example: etcd's
-// programs are files that only look like programs.
+// A minimal recipe, lock and mirror for use in examples. The etcd binaries are stubs.
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -30,7 +29,7 @@ address = "10.1.1.10"
 
 const RELEASE: &str = "etcd-v3.6.14-linux-amd64";
 
-/// Writes `home.toml`, `home.lock` and `mirror/`, which is laid out as upstream's downloads.
+/// Writes `home.toml`, `home.lock` and `mirror/`, which is laid out like upstream's download site.
 pub fn write(dir: &Path) -> Result<(), Box<dyn Error>> {
     let archive = archive()?;
     let tag = dir.join("mirror/v3.6.14");
@@ -49,7 +48,7 @@ pub fn write(dir: &Path) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// An archive as upstream packs etcd.
+/// Builds an archive with the layout of an upstream etcd release.
 fn archive() -> std::io::Result<Vec<u8>> {
     let mut tar = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
     for name in ["etcd", "etcdctl", "etcdutl"] {
@@ -62,7 +61,7 @@ fn archive() -> std::io::Result<Vec<u8>> {
     tar.into_inner()?.finish()
 }
 
-/// An ELF file for amd64 with one segment to load, and no code.
+/// Builds an amd64 ELF file with one loadable segment and no code.
 fn program() -> Vec<u8> {
     let mut bytes = vec![0; 120];
     // Magic, 64 bits, little-endian, version 1.

@@ -1,17 +1,17 @@
-//! The short hash of the commit, which upstream's script sets in a variable when linking.
+//! Recovers the short commit hash that upstream's script injects at link time.
 //!
-//! With `-trimpath` a program's build information does not tell the linker's flags. The linker
-//! puts the value of a variable that is set with `-X` among the read-only data, with a NUL behind
-//! it, and that is where it is looked for.
+//! With `-trimpath`, a binary's build information omits the linker flags. The linker stores the
+//! value of a `-X` variable as a NUL-terminated string in the read-only data, so we search for it
+//! there.
 
 use std::collections::BTreeSet;
 
-/// The lengths that git gives a short hash: at least 7 digits, more in large repositories.
+/// Possible lengths of a short git hash: at least 7 digits, more in large repositories.
 const LENGTHS: std::ops::RangeInclusive<usize> = 7..=12;
 
-/// The short hash in `program`. With the whole one, `revision`, it is the text that begins like
-/// it; without, the only such text that is not in `other`, a program that does not use the
-/// variable. `None` when nothing fits, or more than one text does.
+/// Finds the short hash in `program`. If the full hash `revision` is known, looks for a prefix of
+/// it. Otherwise looks for the only candidate that is absent from `other`, a binary that does not
+/// use the variable. Returns `None` unless exactly one candidate matches.
 #[must_use]
 pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Option<String> {
     let found = candidates(program);
@@ -23,7 +23,7 @@ pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Opti
         None => {
             let others = candidates(other);
             let own = found.into_iter().filter(|text| !others.contains(text));
-            // Numbers are written so, too; a hash has no letter once in thirty times.
+            // Decimal numbers also match, and only about one hash in thirty has no letter.
             own.filter(|text| text.bytes().any(|byte| byte.is_ascii_lowercase()))
                 .filter(|text| text.bytes().any(|byte| byte.is_ascii_digit()))
                 .collect()
@@ -35,7 +35,7 @@ pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Opti
     }
 }
 
-/// Every text of as many hexadecimal digits that a NUL ends.
+/// Returns every NUL-terminated hex string with the length of a short hash.
 fn candidates(program: &[u8]) -> BTreeSet<String> {
     let hex = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
     let mut found = BTreeSet::new();
@@ -60,7 +60,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_hash_is_told_from_other_texts() {
+    fn distinguishes_the_hash_from_other_strings() {
         let other = b"-ed25519\0 1048576\0";
         let program = b"-ed25519\0 1048576\0 2097152\0 b342331\0 b3423317262dc086\0 b34233\0";
         assert_eq!(find(program, other, None).as_deref(), Some("b342331"));
@@ -78,7 +78,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_found_anywhere(
+        fn finds_the_hash_at_any_offset(
             before in "[ -~]{0,20} ",
             sha in "[a-f][0-9][0-9a-f]{5,10}",
             behind in proptest::collection::vec(any::<u8>(), 0..40),

@@ -1,11 +1,10 @@
-//! Building etcd as upstream builds its releases, and comparing the result with them.
+//! Rebuilds etcd the way upstream does and compares the result with the release.
 //!
-//! Upstream's `scripts/build-binary.sh` and `scripts/build_lib.sh` run `go build .` in a clone of
-//! the repository, in the directory of each program, with `-trimpath -installsuffix=cgo`,
-//! `CGO_ENABLED=0` and linker flags that leave the symbols out and set the short hash of the
-//! commit. What else decides the result is in upstream's programs ([`BuildInfo`]): the version of
-//! Go, the commit they are stamped with, the modules. [`Upstream`] reads that, and says of what
-//! was then built here where it differs.
+//! Upstream's `scripts/build-binary.sh` and `scripts/build_lib.sh` run `go build .` in each
+//! binary's directory of a repository clone, with `-trimpath -installsuffix=cgo`, `CGO_ENABLED=0`
+//! and linker flags that strip symbols and set the short commit hash. The remaining inputs are
+//! recorded in upstream's binaries ([`BuildInfo`]): the Go version, the stamped commit and the
+//! modules. [`Upstream`] reads them and reports where a local build differs.
 
 mod git_sha;
 mod place;
@@ -20,7 +19,7 @@ use imgbuild_golang::{
 };
 use std::collections::BTreeMap;
 
-/// The programs in upstream's repository.
+/// The main modules in upstream's repository.
 pub const MAIN_MODULES: [MainModule; 3] = [
     MainModule {
         name: "etcd",
@@ -39,27 +38,27 @@ pub const MAIN_MODULES: [MainModule; 3] = [
     },
 ];
 
-/// The module at the top of upstream's repository; no proxy serves it.
-const TOP: &str = "go.etcd.io/etcd/v3";
-/// How the paths of all of the repository's modules begin.
-const OWN: &str = "go.etcd.io/etcd/";
-/// The variable that holds the short hash of the commit.
+/// The root module of upstream's repository, which no proxy serves.
+const ROOT_MODULE: &str = "go.etcd.io/etcd/v3";
+/// Path prefix shared by all modules in the repository.
+const MODULE_PREFIX: &str = "go.etcd.io/etcd/";
+/// The variable that holds the short commit hash.
 const GIT_SHA: &str = "go.etcd.io/etcd/api/v3/version.GitSHA";
 /// The version of a module that is built from a directory.
 const DEVEL: &str = "(devel)";
 
-/// How upstream built its programs.
+/// The settings that upstream built its binaries with.
 #[derive(Clone, Debug)]
 pub struct Upstream {
     infos: BTreeMap<&'static str, BuildInfo>,
     pub go: GoVersion,
-    /// What the programs are stamped with; `None`: nothing.
+    /// The commit stamped into the binaries, if any.
     pub commit: Option<Commit>,
-    /// The short hash that `etcd --version` prints; `None` when it could not be told.
+    /// The short hash that `etcd --version` prints, or `None` if it could not be determined.
     pub git_sha: Option<String>,
 }
 
-/// Why upstream's programs do not say how they were built.
+/// Failure to read the build settings from upstream's binaries.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UpstreamError {
     #[error("upstream's {program} contains no build information")]
@@ -74,22 +73,22 @@ pub enum UpstreamError {
     Commit(#[from] CommitError),
 }
 
-/// A program of upstream's and the one that was built here.
+/// Comparison of an upstream binary with its local rebuild.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BinaryComparison {
     pub name: &'static str,
-    /// The SHA-256 of upstream's.
+    /// SHA-256 of the upstream binary.
     pub upstream: Digest,
-    /// The SHA-256 of the one built here.
+    /// SHA-256 of the local build.
     pub here: Digest,
-    /// Where they differ; `None` when nowhere.
+    /// The first difference, or `None` if the binaries are identical.
     pub place: Option<FirstDifference>,
-    /// What was not alike when they were built, as far as programs tell: upstream's first.
+    /// Differences in the recorded build settings, with upstream's value first.
     pub differences: Vec<BuildDifference>,
 }
 
 impl Upstream {
-    /// Reads it out of the programs of a release.
+    /// Reads the build settings from the binaries of a release.
     pub fn of(binaries: &EtcdBinaries) -> Result<Self, UpstreamError> {
         let mut infos = BTreeMap::new();
         let mut bytes = BTreeMap::new();
@@ -99,7 +98,7 @@ impl Upstream {
             infos.insert(program, info);
             bytes.insert(program, content);
         }
-        // Every one of the three is there: that is checked when they are unpacked.
+        // Unpacking already checked that all three binaries are present.
         let etcd = infos.get("etcd").cloned().unwrap_or_default();
         let go = etcd.go.strip_prefix("go").unwrap_or(&etcd.go).parse()?;
         let tags = MAIN_MODULES.iter().filter_map(|module| {
@@ -123,8 +122,8 @@ impl Upstream {
         })
     }
 
-    /// The flags for `go build`, as upstream's scripts give them. Their very wording matters: the
-    /// linker's flags go into the build id.
+    /// Returns the `go build` flags exactly as upstream's scripts pass them. The spelling matters,
+    /// because linker flags are part of the build ID.
     #[must_use]
     pub fn flags(&self) -> Vec<String> {
         let mut linker = "-ldflags=-s -w".to_owned();
@@ -138,16 +137,16 @@ impl Upstream {
         ]
     }
 
-    /// The module at the repository's top, where go found the versions of the programs' own
-    /// modules by it.
+    /// Returns the repository's root module, if go used it to derive the versions of the binaries'
+    /// main modules.
     #[must_use]
     pub fn top(&self) -> Option<&'static str> {
         let versions = self.infos.values().map(|info| info.main.version.as_str());
         let found = |version: &str| !version.is_empty() && version != DEVEL;
-        versions.into_iter().any(found).then_some(TOP)
+        versions.into_iter().any(found).then_some(ROOT_MODULE)
     }
 
-    /// What cannot be done here as upstream did it.
+    /// Lists the aspects of upstream's build that cannot be reproduced here.
     #[must_use]
     pub fn limits(&self) -> Vec<String> {
         let mut limits = Vec::new();
@@ -159,7 +158,7 @@ impl Upstream {
         }
         let modules = self.infos.values().flat_map(|info| info.modules.values());
         let workspace = modules.into_iter().any(|one| {
-            one.module.path.starts_with(OWN)
+            one.module.path.starts_with(MODULE_PREFIX)
                 && one.module.version == DEVEL
                 && one.replaced.is_none()
         });
@@ -173,10 +172,11 @@ impl Upstream {
         limits
     }
 
-    /// Compares programs that were built here with upstream's.
+    /// Compares locally built binaries with upstream's.
     ///
     /// # Errors
-    /// [`UpstreamError::BuildInfo`] never in practice: go writes it into every program.
+    /// Returns [`UpstreamError::BuildInfo`] only in theory, since go embeds build information in
+    /// every binary.
     pub fn compare(
         &self,
         upstream: &EtcdBinaries,
@@ -209,12 +209,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn programs_are_those_of_every_source() {
+    fn main_modules_match_the_binary_list() {
         assert_eq!(MAIN_MODULES.map(|module| module.name), crate::PROGRAMS);
     }
 
     #[test]
-    fn flags_and_limits_follow_what_upstream_did() {
+    fn flags_and_limits_follow_the_upstream_build() {
         let mut upstream = Upstream {
             infos: BTreeMap::new(),
             go: GoVersion::new(1, 26, 10),
@@ -237,6 +237,6 @@ mod tests {
         upstream.infos.insert("etcd", info);
         upstream.git_sha = None;
         assert_eq!(upstream.flags()[2], "-ldflags=-s -w");
-        assert_eq!((upstream.top(), upstream.limits().len()), (Some(TOP), 2));
+        assert_eq!((upstream.top(), upstream.limits().len()), (Some(ROOT_MODULE), 2));
     }
 }

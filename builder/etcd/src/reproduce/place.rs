@@ -1,20 +1,22 @@
-//! Where two programs differ.
+//! Locates the differences between two binaries.
 
 use object::{Object, ObjectSection};
 use std::collections::BTreeMap;
 
-/// Where two files differ.
+/// The location at which two files differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FirstDifference {
-    /// The first byte that differs, counted from 0.
+    /// 0-based offset of the first differing byte.
     pub offset: u64,
-    /// The section of the first file that has it; `None` between sections, or behind the file.
+    /// The section of the first file that contains the offset. `None` if it lies between sections
+    /// or past the end.
     pub section: Option<String>,
-    /// Every section whose content differs, or that only one of them has.
+    /// All sections that differ or exist in only one of the files.
     pub sections: Vec<String>,
 }
 
-/// Where two files differ; `None` when nowhere. Files that are not ELF have no sections.
+/// Finds the first difference between two files, or `None` if they are identical. Non-ELF files
+/// have no sections.
 #[must_use]
 pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
     let mut bytes = first.iter().zip(second);
@@ -47,7 +49,7 @@ pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
     })
 }
 
-/// The sections that have bytes in the file: where they begin, and the bytes.
+/// Returns the offset and contents of every section that has data in the file.
 fn sections(program: &[u8]) -> BTreeMap<String, (u64, &[u8])> {
     let Ok(file) = object::File::parse(program) else {
         return BTreeMap::new();
@@ -69,7 +71,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_changed_byte_is_found_with_its_section() {
+    fn reports_the_offset_and_section_of_a_changed_byte() {
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
         assert_eq!(place(&own, &own), None);
         let (from, text) = sections(&own)[".text"];
@@ -86,7 +88,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_two_files_are_told_apart(
+        fn finds_the_first_difference_between_any_two_files(
             first in proptest::collection::vec(any::<u8>(), 0..80),
             second in proptest::collection::vec(any::<u8>(), 0..80),
         ) {

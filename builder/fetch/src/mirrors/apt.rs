@@ -1,4 +1,4 @@
-//! Finds mirrors of Debian in the host's apt configuration.
+//! Finds Debian mirrors in the host's apt configuration.
 
 mod sources;
 
@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 
 const DEBIAN_COMPONENTS: [&str; 4] = ["main", "contrib", "non-free", "non-free-firmware"];
 
-/// Returns the addresses in the apt sources below `root`, in apt's order, except for repositories of other
-/// makers than Debian. Unreadable files and entries are skipped: they were not written for imgbuild.
+/// Returns the mirrors in the apt sources under `root`, in apt's order, excluding third-party
+/// repositories. Unreadable files and entries are skipped, since they were not written for
+/// imgbuild.
 pub fn apt_mirrors(root: &Path) -> Vec<Location> {
     read_sources(&root.join("etc/apt"))
         .iter()
@@ -40,8 +41,9 @@ fn read_sources(etc: &Path) -> Vec<Source> {
         .collect()
 }
 
-/// Many vendors' addresses end in `/debian` too. The release that apt last downloaded names its origin;
-/// before the first `apt update`, the components and the key have to tell.
+/// Whether a source is a Debian mirror. The URL is not enough, since many vendor URLs also end in
+/// `/debian`. Uses the origin of the release that apt last downloaded or, before the first
+/// `apt update`, the components and signing key.
 fn is_debian(root: &Path, source: &Source) -> bool {
     let origin = source
         .suites
@@ -68,7 +70,8 @@ fn may_be_debian_key(signed_by: &str) -> bool {
     })
 }
 
-/// The `Origin` of a suite's release in apt's lists; empty if the release has none.
+/// Returns the `Origin` of a suite's release in apt's lists, or an empty string if the field is
+/// missing.
 fn downloaded_origin(root: &Path, uri: &str, suite: &str) -> Option<String> {
     let prefix = list_name(&format!("{}/dists/{suite}/", uri.trim_end_matches('/')))?;
     let lists = root.join("var/lib/apt/lists");
@@ -81,7 +84,8 @@ fn downloaded_origin(root: &Path, uri: &str, suite: &str) -> Option<String> {
     Some(origin.unwrap_or_default().trim().to_owned())
 }
 
-/// The name under which apt saves a URI (`URItoFileName` in apt-pkg/contrib/strutl.cc).
+/// Returns the file name that apt stores a URI under (`URItoFileName` in
+/// apt-pkg/contrib/strutl.cc).
 fn list_name(uri: &str) -> Option<String> {
     let (_scheme, rest) = uri.split_once(':')?;
     let rest = rest.strip_prefix("//").unwrap_or(rest);
@@ -100,7 +104,7 @@ fn list_name(uri: &str) -> Option<String> {
     Some(name)
 }
 
-/// Resolves a source's URI, which may name a file that lists mirrors, as on Debian's cloud images.
+/// Resolves a source's URI, which may point to a mirror list file, as on Debian's cloud images.
 fn locations(root: &Path, uri: &str) -> Vec<Location> {
     let Some(list) = uri.strip_prefix("mirror+file:") else {
         return uri.parse().into_iter().collect();
@@ -130,12 +134,12 @@ mod tests {
     }
 
     #[test]
-    fn a_host_without_apt_has_no_mirrors() {
+    fn host_without_apt_has_no_mirrors() {
         assert!(mirrors_of(&[]).is_empty());
     }
 
     #[test]
-    fn mirror_lists_are_read() {
+    fn reads_mirror_list_files() {
         let found = mirrors_of(&[
             (
                 "etc/apt/sources.list",
@@ -175,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_downloaded_release_decides() {
+    fn origin_of_the_downloaded_release_takes_precedence() {
         let found = mirrors_of(&[
             (
                 "etc/apt/sources.list",

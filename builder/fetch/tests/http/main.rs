@@ -1,4 +1,4 @@
-//! Downloads from a server on loopback that behaves as badly as it is told to.
+//! Download tests against a loopback server with scripted misbehaviour.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod redirects;
@@ -19,7 +19,7 @@ const BODY: &[u8] = b"the quick brown fox jumps over the lazy dog";
 fn options() -> FetchOptions {
     FetchOptions {
         connect_timeout: Duration::from_secs(5),
-        // A loaded machine may need a second for an answer.
+        // A loaded machine may take a second to respond.
         stall_timeout: Duration::from_secs(2),
         slowest: 10,
         retries: 1,
@@ -41,13 +41,13 @@ fn item(candidates: Vec<Location>) -> FetchItem {
     }
 }
 
-/// Fetches one item and gives the bytes.
+/// Fetches one item and returns its contents.
 fn fetch(item: FetchItem) -> Result<Vec<u8>, FetchError> {
     let mut all = fetcher().fetch_bytes(vec![item])?;
     Ok(all.remove(0).to_vec())
 }
 
-/// The faults of the places of the one item that failed.
+/// Returns the fault at each location of the single failed item.
 fn faults(failed: Result<Vec<u8>, FetchError>) -> Vec<MirrorFault> {
     match failed {
         Err(FetchError::Items(mut errors)) if errors.len() == 1 => match errors.remove(0) {
@@ -61,7 +61,7 @@ fn faults(failed: Result<Vec<u8>, FetchError>) -> Vec<MirrorFault> {
 }
 
 #[test]
-fn a_file_comes() {
+fn downloads_a_file() {
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     assert_eq!(fetch(item(vec![server.at("fox")])).unwrap(), BODY);
     let asked = server.asked();
@@ -70,7 +70,7 @@ fn a_file_comes() {
 }
 
 #[test]
-fn many_files_come_in_their_order_and_progress_is_told() {
+fn downloads_many_files_in_order_and_reports_progress() {
     let bodies: Vec<&'static [u8]> = (0..40_usize)
         .map(|n| &*Box::leak(vec![b'x'; n * 1000].into_boxed_slice()))
         .collect();
@@ -102,7 +102,7 @@ fn many_files_come_in_their_order_and_progress_is_told() {
 }
 
 #[test]
-fn the_next_mirror_has_it() {
+fn falls_back_to_the_next_mirror() {
     let server = Server::start([
         ("/a", vec![Reply::Status(404)]),
         ("/b", vec![Reply::Whole(BODY)]),
@@ -113,7 +113,7 @@ fn the_next_mirror_has_it() {
 }
 
 #[test]
-fn a_broken_connection_is_taken_up_again() {
+fn resumes_after_a_broken_connection() {
     let server = Server::start([(
         "/fox",
         vec![
@@ -128,7 +128,7 @@ fn a_broken_connection_is_taken_up_again() {
 }
 
 #[test]
-fn a_chunked_body_that_ends_early_is_taken_up_again() {
+fn resumes_a_truncated_chunked_body() {
     let server = Server::start([(
         "/fox",
         vec![Reply::Unannounced(&BODY[..10]), Reply::Whole(BODY)],
@@ -138,7 +138,7 @@ fn a_chunked_body_that_ends_early_is_taken_up_again() {
 }
 
 #[test]
-fn another_mirror_goes_on_where_one_broke_off() {
+fn resumes_from_a_different_mirror() {
     let server = Server::start([
         ("/a", vec![Reply::Cut(BODY, 10), Reply::Status(503)]),
         ("/b", vec![Reply::Whole(BODY)]),
@@ -150,14 +150,14 @@ fn another_mirror_goes_on_where_one_broke_off() {
 }
 
 #[test]
-fn a_server_may_not_know_ranges() {
+fn restarts_when_the_server_ignores_ranges() {
     let server = Server::start([("/fox", vec![Reply::Cut(BODY, 10), Reply::Rangeless(BODY)])]);
     assert_eq!(fetch(item(vec![server.at("fox")])).unwrap(), BODY);
     assert_eq!(server.asked()[1].range, Some(10));
 }
 
 #[test]
-fn a_part_nobody_asked_for_is_not_joined() {
+fn restarts_when_the_server_sends_the_wrong_range() {
     let server = Server::start([(
         "/fox",
         vec![
@@ -171,7 +171,7 @@ fn a_part_nobody_asked_for_is_not_joined() {
 }
 
 #[test]
-fn a_silent_server_is_left() {
+fn abandons_a_stalled_server() {
     let server = Server::start([
         ("/mute", vec![Reply::Stall(BODY, 0)]),
         ("/tired", vec![Reply::Stall(BODY, 10)]),
@@ -191,7 +191,7 @@ fn a_silent_server_is_left() {
 }
 
 #[test]
-fn wrong_bytes_are_thrown_away() {
+fn discards_content_with_the_wrong_digest() {
     let wrong: &[u8] = b"the quick brown cat jumps over the lazy dog";
     assert_eq!(wrong.len(), BODY.len());
     let server = Server::start([
@@ -213,7 +213,7 @@ fn wrong_bytes_are_thrown_away() {
 }
 
 #[test]
-fn what_a_bad_mirror_began_does_not_spoil_a_good_one() {
+fn bad_partial_data_does_not_disqualify_the_next_mirror() {
     let wrong: &[u8] = b"THE QUICK BROWN FOX";
     let server = Server::start([
         ("/a", vec![Reply::Cut(wrong, 19)]),
@@ -225,7 +225,7 @@ fn what_a_bad_mirror_began_does_not_spoil_a_good_one() {
 }
 
 #[test]
-fn a_longer_body_is_cut_off() {
+fn aborts_an_oversized_body() {
     let server = Server::start([
         (
             "/announced",
@@ -257,7 +257,7 @@ fn a_longer_body_is_cut_off() {
 }
 
 #[test]
-fn a_head_without_end_is_left_soon() {
+fn abandons_endless_response_headers() {
     let server = Server::start([
         ("/head", vec![Reply::EndlessHead]),
         ("/interim", vec![Reply::EndlessInterim]),
@@ -284,9 +284,9 @@ fn a_head_without_end_is_left_soon() {
     );
 }
 
-/// One byte now and then is never silence, but the file would not be here today.
+/// An occasional byte never triggers the stall timeout, but the download would take forever.
 #[test]
-fn a_trickle_is_left_for_another_mirror() {
+fn abandons_a_slow_mirror() {
     let server = Server::start([
         ("/slow", vec![Reply::Trickle(BODY, 100)]),
         ("/fox", vec![Reply::Whole(BODY)]),
@@ -307,16 +307,16 @@ fn a_trickle_is_left_for_another_mirror() {
     assert!(error.contains("received only"), "{error}");
 }
 
-/// A place whose server does not run.
-fn nobody() -> Location {
+/// Returns a location with no server listening.
+fn dead_location() -> Location {
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = free.local_addr().unwrap();
     format!("http://{address}/debian").parse().unwrap()
 }
 
 #[test]
-fn nobody_there() {
-    let dead = nobody();
+fn handles_refused_connections_and_missing_mirrors() {
+    let dead = dead_location();
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     assert_eq!(
         fetch(item(vec![dead.clone(), server.at("fox")])).unwrap(),
@@ -332,8 +332,8 @@ fn nobody_there() {
 }
 
 #[test]
-fn a_server_that_is_away_is_waited_for_once() {
-    let dead = nobody();
+fn unreachable_server_is_only_retried_for_the_first_file() {
+    let dead = dead_location();
     let fetcher = fetcher();
     let refused = || {
         let failed = fetcher.fetch_bytes(vec![item(vec![dead.clone()])]);
@@ -348,13 +348,13 @@ fn a_server_that_is_away_is_waited_for_once() {
 }
 
 #[test]
-fn a_tired_server_is_asked_again_after_a_pause() {
+fn retries_after_a_503() {
     let server = Server::start([("/fox", vec![Reply::Status(503), Reply::Whole(BODY)])]);
     assert_eq!(fetch(item(vec![server.at("fox")])).unwrap(), BODY);
 }
 
 #[test]
-fn directories_are_mirrors_and_offline_is_kept() {
+fn offline_mode_only_uses_local_directories() {
     let directory = tempfile::tempdir().unwrap();
     fs_err::write(directory.path().join("fox"), BODY).unwrap();
     let local = Location::local(directory.path()).unwrap();
@@ -390,7 +390,7 @@ fn directories_are_mirrors_and_offline_is_kept() {
 }
 
 #[test]
-fn an_unpinned_file_comes_unverified_and_from_one_place() {
+fn unpinned_file_is_unverified_and_never_resumed() {
     let server = Server::start([
         ("/huge", vec![Reply::Endless]),
         ("/cut", vec![Reply::Cut(b"other words altogether", 12)]),

@@ -1,11 +1,11 @@
-//! Where a server may send who asks it.
+//! Tests for the redirect policy.
 
 use crate::server::{Reply, Server};
 use crate::{BODY, faults, fetch, item};
 use imgbuild_fetch::MirrorFault;
 
 #[test]
-fn redirects_are_followed() {
+fn follows_redirects() {
     let server = Server::start([
         ("/old", vec![Reply::Redirect("/new")]),
         ("/new", vec![Reply::Whole(BODY)]),
@@ -14,7 +14,7 @@ fn redirects_are_followed() {
 }
 
 #[test]
-fn redirects_end() {
+fn stops_after_too_many_redirects() {
     let server = Server::start([("/round", vec![Reply::Redirect("/round")])]);
     let seen = faults(fetch(item(vec![server.at("round")])));
     let [MirrorFault::Redirect { why, .. }] = &seen[..] else {
@@ -25,7 +25,7 @@ fn redirects_end() {
 }
 
 #[test]
-fn redirects_do_not_lead_to_files() {
+fn rejects_redirects_to_non_http_schemes() {
     let dir = tempfile::tempdir().unwrap();
     fs_err::write(dir.path().join("fox"), BODY).unwrap();
     for to in [
@@ -44,10 +44,10 @@ fn redirects_do_not_lead_to_files() {
     }
 }
 
-/// A public place cannot be had in a test, so that a server on loopback plays the proxy by
-/// which it is reached. Proxies come from the environment: this test runs itself with one.
+/// Tests cannot reach a public host, so a loopback server acts as a proxy for one. Proxies are
+/// configured through the environment, so the test re-executes itself with one set.
 #[test]
-fn redirects_do_not_lead_inside_unless_the_place_asked_is_there() {
+fn only_internal_urls_may_redirect_to_internal_hosts() {
     const PLACE: &str = "FETCH_TEST_PLACE";
     if let Ok(place) = std::env::var(PLACE) {
         match fetch(item(vec![place.parse().unwrap()])) {
@@ -65,7 +65,7 @@ fn redirects_do_not_lead_inside_unless_the_place_asked_is_there() {
     let run = |place: &str| {
         let output = std::process::Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "--nocapture"])
-            .arg("redirects::redirects_do_not_lead_inside_unless_the_place_asked_is_there")
+            .arg("redirects::only_internal_urls_may_redirect_to_internal_hosts")
             .env(PLACE, place)
             .env("http_proxy", proxy.base().to_string())
             .env("no_proxy", "127.0.0.1")

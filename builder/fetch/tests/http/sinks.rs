@@ -1,4 +1,4 @@
-//! Where downloads go.
+//! Tests for download sinks.
 
 use crate::server::{Reply, Server};
 use crate::{BODY, fetcher, item};
@@ -9,9 +9,9 @@ use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
 #[test]
-fn every_missing_item_is_named_and_the_others_are_kept() {
+fn reports_every_missing_item_and_keeps_the_others() {
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
-    // Each with its own digest: what is kept of the fox must not serve for another.
+    // Use distinct digests, so that the stored fox cannot satisfy a different item.
     let missing = |what: &str| FetchItem {
         what: what.to_owned(),
         digest: Digest::of(what.as_bytes()),
@@ -34,11 +34,11 @@ fn every_missing_item_is_named_and_the_others_are_kept() {
 }
 
 #[test]
-fn what_an_earlier_run_left_is_gone_on_with() {
+fn resumes_a_partial_download() {
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     for (left, ranges) in [
         (&BODY[..20], vec![Some(20)]),
-        // Rubbish is noticed at the end, and then all of it is asked for.
+        // Garbage is only detected at the end, which triggers a full download.
         (b"rubbish", vec![Some(7), None]),
         (BODY, vec![]),
         (
@@ -62,7 +62,7 @@ fn what_an_earlier_run_left_is_gone_on_with() {
 }
 
 #[test]
-fn a_sink_that_cannot_write_is_no_mirrors_fault() {
+fn sink_error_is_not_blamed_on_the_mirror() {
     let server = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     let full = Arc::new(Full);
     let failed = fetcher().fetch_all(vec![item(vec![server.at("fox"), server.at("fox")])], full);
@@ -78,7 +78,7 @@ fn a_sink_that_cannot_write_is_no_mirrors_fault() {
 }
 
 #[test]
-fn an_unpinned_file_may_go_to_the_disk() {
+fn downloads_an_unpinned_file_to_disk() {
     let server = Server::start([
         ("/endless", vec![Reply::Endless]),
         ("/cut", vec![Reply::Cut(b"other words altogether", 12)]),
@@ -101,7 +101,7 @@ fn an_unpinned_file_may_go_to_the_disk() {
     assert!(fs_err::metadata(&path).unwrap().len() <= 1000);
 }
 
-/// A sink that remembers, by digest, also what was not completed.
+/// A sink that stores files by digest, including incomplete ones.
 #[derive(Default)]
 struct Files(Arc<Mutex<BTreeMap<Digest, Vec<u8>>>>);
 

@@ -1,4 +1,4 @@
-//! Servers that limit requests (RFC 6585, section 4; RFC 9110, section 10.2.3).
+//! Tests for servers that throttle requests (RFC 6585, section 4; RFC 9110, section 10.2.3).
 
 use crate::server::{Reply, Server};
 use crate::{BODY, faults, fetch, item, options};
@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 #[test]
-fn refusals_do_not_use_up_the_retries() {
+fn throttling_does_not_use_up_retries() {
     let mut replies = vec![Reply::Status(429); 4];
     replies.push(Reply::Whole(BODY));
     let server = Server::start([("/fox", replies)]);
@@ -46,7 +46,7 @@ fn retry_after_pauses_the_whole_server_and_is_reported() {
 }
 
 #[test]
-fn a_paused_server_is_skipped_while_a_mirror_has_the_file() {
+fn paused_server_is_skipped_if_another_mirror_has_the_file() {
     let busy = Server::start([("/fox", vec![Reply::RetryAfter(429, "500")])]);
     let idle = Server::start([("/fox", vec![Reply::Whole(BODY)])]);
     let fetcher = Fetcher::new(options(), &Events::none()).unwrap();
@@ -58,7 +58,7 @@ fn a_paused_server_is_skipped_while_a_mirror_has_the_file() {
 }
 
 #[test]
-fn a_pause_beyond_the_patience_fails_without_waiting() {
+fn pause_beyond_the_wait_limit_fails_immediately() {
     for value in [
         "3600",
         "Fri, 31 Dec 9999 23:59:59 GMT",
@@ -81,7 +81,7 @@ fn a_pause_beyond_the_patience_fails_without_waiting() {
 }
 
 #[test]
-fn endless_refusals_exhaust_the_patience() {
+fn endless_throttling_exhausts_the_wait_limit() {
     let server = Server::start([("/fox", vec![Reply::Status(429)])]);
     let options = FetchOptions {
         patience: Duration::from_millis(100),
@@ -92,6 +92,6 @@ fn endless_refusals_exhaust_the_patience() {
         .fetch_bytes(vec![item(vec![server.at("fox")])])
         .unwrap_err();
     assert!(error.is_throttled(), "{error}");
-    // Pauses of 10, 20 and 40 ms; the next would exceed the patience.
+    // Pauses of 10, 20 and 40 ms; the next would exceed the wait limit.
     assert_eq!(server.paths().len(), 4);
 }

@@ -1,4 +1,4 @@
-//! A block map, held against the disk that it is said to describe.
+//! Verifies a block map against a disk.
 
 use super::{BLOCK, text};
 use crate::disk::is_zero;
@@ -8,46 +8,47 @@ use std::fmt::Write as _;
 use std::io;
 use std::ops::Range;
 
-/// Blocks that are read together: a MiB.
-const TOGETHER: u64 = 256;
+/// The number of blocks to read at a time (1 MiB).
+const BLOCKS_PER_READ: u64 = 256;
 
-/// Why a text is not the block map of a disk.
+/// The reason a block map failed verification.
 #[derive(Debug, thiserror::Error)]
 pub enum MapError {
-    /// Not a map as [`super::maps`] writes it: another tool's, or damaged.
+    /// The map is not in the form that [`super::maps`] writes. It is either corrupt or from a
+    /// different tool.
     #[error("not a block map written by imgbuild")]
     Format,
     #[error("it is for a disk of {map} bytes, this one has {disk}")]
     Size {
-        /// Bytes of the disk that the map is for.
+        /// The disk size recorded in the map, in bytes.
         map: u64,
-        /// In bytes, of the disk that is checked.
+        /// The actual disk size, in bytes.
         disk: u64,
     },
     #[error("blocks {first} to {last} of the disk do not match their checksum")]
     Content {
-        /// The first block of the range, counted from 0.
+        /// The 0-based index of the range's first block.
         first: u64,
-        /// The last one.
+        /// The index of the range's last block.
         last: u64,
     },
     #[error("it leaves out block {block}, which is not zero")]
     LeftOut {
-        /// The block, counted from 0.
+        /// The 0-based block index.
         block: u64,
     },
     #[error("{0}")]
     Disk(#[from] io::Error),
 }
 
-/// A range of blocks with the checksum of what is in it.
+/// A block range and the checksum of its contents.
 struct Mapped {
     blocks: Range<u64>,
     digest: Digest,
 }
 
-/// Checks that a map is of this form and that a flasher who follows it writes the whole disk:
-/// every range has its checksum, and every block outside of them is zero.
+/// Checks that a map is well-formed and that flashing with it reproduces the whole disk. Every
+/// range must match its checksum, and every unmapped block must be zero.
 pub fn check(map: &str, disk: &(impl Source + ?Sized)) -> Result<(), MapError> {
     let (size, ranges) = parse(map).ok_or(MapError::Format)?;
     let length = disk.size().get();
@@ -83,19 +84,19 @@ fn assert_zero(disk: &(impl Source + ?Sized), blocks: Range<u64>) -> Result<(), 
     })
 }
 
-/// Hands on what is in a range of blocks, piece by piece, each with the number of its first
-/// block. The last block of a disk may be a short one.
+/// Reads a block range in chunks, passing each to `take` with the index of its first block. The
+/// disk's last block may be partial.
 fn read(
     disk: &(impl Source + ?Sized),
     blocks: Range<u64>,
     mut take: impl FnMut(u64, &[u8]) -> Result<(), MapError>,
 ) -> Result<(), MapError> {
     let (block, length) = (u64::from(BLOCK.get()), disk.size().get());
-    let longest = blocks.end.saturating_sub(blocks.start).min(TOGETHER) * block;
+    let longest = blocks.end.saturating_sub(blocks.start).min(BLOCKS_PER_READ) * block;
     let mut buffer = vec![0; usize::try_from(longest).map_err(io::Error::other)?];
     let mut first = blocks.start;
     while first < blocks.end {
-        let end = blocks.end.min(first + TOGETHER);
+        let end = blocks.end.min(first + BLOCKS_PER_READ);
         let bytes = (end * block).min(length) - first * block;
         let buffer = &mut buffer[..usize::try_from(bytes).map_err(io::Error::other)?];
         disk.read_at(first * block, buffer)?;
@@ -105,8 +106,8 @@ fn read(
     Ok(())
 }
 
-/// The size and the ranges of a map, in order and within the disk. What is read is written
-/// again and compared, so that nothing in the text is passed over.
+/// Parses a map's disk size and ranges, which must be sorted and within the disk. The result is
+/// rendered again and compared with the input, so that no text is silently ignored.
 fn parse(map: &str) -> Option<(u64, Vec<Mapped>)> {
     let between = |line: &str, before: &str, after: &str| {
         let inner = line.trim().strip_prefix(before)?.strip_suffix(after)?;
@@ -125,7 +126,7 @@ fn parse(map: &str) -> Option<(u64, Vec<Mapped>)> {
             let digest = digest.parse().ok()?;
             let blocks = first..last.checked_add(1)?;
             ranges.push(Mapped { blocks, digest });
-            // Writing to a string cannot fail.
+            // Writing to a `String` cannot fail.
             let _ = writeln!(list, "{line}");
         }
     }
@@ -173,13 +174,13 @@ mod tests {
     }
 
     #[test]
-    fn a_map_is_that_of_its_disk() {
+    fn map_verifies_against_its_disk() {
         check(&map(), &disk()).unwrap();
         check(&map(), bytes().as_slice()).unwrap();
     }
 
     #[test]
-    fn what_is_changed_left_out_or_of_another_disk_is_found() {
+    fn detects_changed_blocks_unmapped_data_and_size_mismatch() {
         let mut other = bytes();
         other[1_000_000] ^= 1;
         let error = check(&map(), other.as_slice()).unwrap_err();
@@ -204,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_in_the_text_is_refused() {
+    fn rejects_modified_or_malformed_maps() {
         let map = map();
         let last = map.rfind("    <Range").unwrap();
         let end = map.find("  </BlockMap>").unwrap();
@@ -226,7 +227,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(at in 0..1200_usize, with in "[ -~\n]{0,12}") {
+        fn corrupt_maps_are_rejected_without_panicking(at in 0..1200_usize, with in "[ -~\n]{0,12}") {
             let map = map();
             let at = at.min(map.len());
             let end = (at + with.len()).min(map.len());

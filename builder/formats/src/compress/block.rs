@@ -1,15 +1,15 @@
-//! A compressed block, as it is in a file.
+//! Compressed blocks and their sizes.
 
-/// A block as it stands in the file.
+/// A block as stored in the compressed file.
 pub(super) struct CompressedBlock {
     pub(super) bytes: Vec<u8>,
     pub(super) sizes: Sizes,
 }
 
-/// How long a block is, in bytes.
+/// A block's compressed and uncompressed sizes, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sizes {
-    /// In the file, without what fills it up to a multiple of four.
+    /// The size in the file, excluding padding to a multiple of four.
     pub(super) packed: u64,
     pub(super) raw: u64,
 }

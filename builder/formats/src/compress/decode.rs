@@ -1,16 +1,16 @@
-//! From a compressed image back to its disk, as a stream.
+//! Streaming decompression of disk images.
 
 use super::Codec;
 use std::io::{self, BufRead, Read};
 
-/// Memory that decompressing may take: what the highest presets of xz need, and no more,
-/// whatever a file asks for.
-const MOST_MEMORY: u64 = 256 << 20;
-/// The largest window of a zstd frame, as a power of two.
-const MOST_WINDOW: u32 = 27;
+/// The decoder's memory limit, regardless of what a file requests. It is enough for the highest xz
+/// presets.
+const MEMORY_LIMIT: u64 = 256 << 20;
+/// The base-2 logarithm of the maximum zstd window size.
+const MAX_WINDOW_LOG: u32 = 27;
 
 impl Codec {
-    /// How a file is compressed, by its first bytes; nothing when it is not.
+    /// Detects the codec from a file's magic bytes. Returns `None` if the file is not compressed.
     #[must_use]
     pub fn of(head: &[u8]) -> Option<Self> {
         match head {
@@ -20,32 +20,33 @@ impl Codec {
         }
     }
 
-    /// Reads the disk that `packed` holds, all frames or streams of it. Checksums are checked.
+    /// Returns a reader that decompresses all frames or streams in `packed` and verifies their
+    /// checksums.
     ///
     /// # Errors
-    /// When memory is short; reading fails where the file is damaged.
+    /// Fails if memory runs out. Corrupt data causes an error later, during reading.
     pub fn decoder<'a>(self, packed: impl BufRead + 'a) -> io::Result<Box<dyn Read + 'a>> {
         Ok(match self {
             Self::Zstd => {
                 let mut decoder = zstd::stream::read::Decoder::with_buffer(packed)?;
-                decoder.window_log_max(MOST_WINDOW)?;
+                decoder.window_log_max(MAX_WINDOW_LOG)?;
                 Box::new(decoder)
             }
             Self::Xz => {
                 let flags = liblzma::stream::CONCATENATED;
-                let stream = liblzma::stream::Stream::new_stream_decoder(MOST_MEMORY, flags)?;
+                let stream = liblzma::stream::Stream::new_stream_decoder(MEMORY_LIMIT, flags)?;
                 Box::new(liblzma::bufread::XzDecoder::new_stream(packed, stream))
             }
         })
     }
 }
 
-/// Whether reading ended because the file asks for more memory than it gets.
+/// Whether `error` means that the file needs more memory than the decoder allows.
 #[must_use]
-pub fn wants_too_much(error: &io::Error) -> bool {
+pub fn exceeds_memory_limit(error: &io::Error) -> bool {
     let inner = error.get_ref();
     let xz = inner.and_then(|inner| inner.downcast_ref::<liblzma::stream::Error>());
-    // zstd has only words for it (ZSTD_error_frameParameter_windowTooLarge).
+    // zstd exposes this only as a message (ZSTD_error_frameParameter_windowTooLarge).
     xz == Some(&liblzma::stream::Error::MemLimit)
         || error.to_string().contains("requires too much memory")
 }
@@ -59,7 +60,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn what_was_compressed_comes_back() {
+    fn compressed_disks_round_trip() {
         let extents = [
             Extent::new(5, "start"),
             Extent::new(20 << 20, vec![9; 70_000]),
@@ -73,7 +74,7 @@ mod tests {
             let mut decoder = codec.decoder(&packed[0][..]).unwrap();
             decoder.read_to_end(&mut back).unwrap();
             assert_eq!(imgbuild_base::Digest::of(&back), disk.digest());
-            // A file that is cut off is not a shorter disk.
+            // A truncated file must be an error, not a shorter disk.
             let short = &packed[0][..packed[0].len() - 3];
             let mut decoder = codec.decoder(short).unwrap();
             assert!(decoder.read_to_end(&mut back).is_err());
@@ -81,9 +82,9 @@ mod tests {
         assert_eq!(Codec::of(b"\xFD7zXY"), None);
     }
 
-    /// A dictionary of a GiB, and a window as large, in files of some bytes.
+    /// Uses tiny files that declare a 1 GiB dictionary or window.
     #[test]
-    fn a_file_gets_so_much_memory_and_no_more() {
+    fn decoder_enforces_the_memory_limit() {
         let options = liblzma::stream::LzmaOptions::new_preset(0).unwrap();
         let mut filters = liblzma::stream::Filters::new();
         filters.lzma2(&options);
@@ -92,13 +93,13 @@ mod tests {
         let mut packed = liblzma::write::XzEncoder::new_stream(Vec::new(), stream);
         io::Write::write_all(&mut packed, b"small").unwrap();
         let mut xz = packed.finish().unwrap();
-        // The block's header: its length, flags, filter 0x21 with one byte of properties, which is the
-        // dictionary's size; padding, and a CRC32 (the format's section 3.1).
+        // The block header consists of its length, flags, filter 0x21 with one property byte for
+        // the dictionary size, padding and a CRC32 (section 3.1 of the format).
         assert_eq!(xz[12..16], [2, 0, 0x21, 1]);
         xz[16] = 36;
         let sum = crc32fast::hash(&xz[12..20]);
         xz[20..24].copy_from_slice(&sum.to_le_bytes());
-        // A frame of 1 KiB with a window of 2^30 (RFC 8878 3.1.1).
+        // A 1 KiB frame with a window size of 2^30 (RFC 8878 3.1.1).
         let zstd = [
             0x28,
             0xB5,
@@ -114,13 +115,13 @@ mod tests {
         for (codec, bytes) in [(Codec::Xz, &xz[..]), (Codec::Zstd, &zstd)] {
             let mut decoder = codec.decoder(bytes).unwrap();
             let error = decoder.read_to_end(&mut Vec::new()).unwrap_err();
-            assert!(wants_too_much(&error), "{codec:?}: {error}");
+            assert!(exceeds_memory_limit(&error), "{codec:?}: {error}");
         }
     }
 
     proptest! {
         #[test]
-        fn noise_is_an_error_or_ends(noise in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn random_input_fails_or_terminates(noise in proptest::collection::vec(any::<u8>(), 0..200)) {
             for (codec, magic) in [
                 (Codec::Zstd, &b"\x28\xB5\x2F\xFD"[..]),
                 (Codec::Xz, b"\xFD7zXZ\0"),

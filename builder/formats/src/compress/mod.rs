@@ -1,19 +1,19 @@
-//! Disk images as compressed files, many at once.
+//! Compresses multiple disk images in one pass.
 //!
-//! A disk is cut into blocks of one size, each of which is compressed by itself: a frame of a
-//! `.zst` ([`Codec::Zstd`]), a block of a `.xz` ([`Codec::Xz`]). So what comes out depends on
-//! the disk alone and not on how many threads work, every decompressor reads it, and some on
-//! several processors. A block that several disks have, or a hole, is compressed once: the
-//! images of a cluster cost hardly more than one of them.
+//! Each disk is split into fixed-size blocks that are compressed independently, as `.zst` frames
+//! ([`Codec::Zstd`]) or `.xz` blocks ([`Codec::Xz`]). The output therefore does not depend on the
+//! thread count. Any decompressor can read it, and some can do so in parallel. Holes and blocks
+//! shared between disks are compressed only once, so all of a cluster's images cost little more
+//! than one.
 //!
-//! All disks advance together, a few blocks at a time: what is in memory depends on the number
-//! of threads, not on the disks' sizes.
+//! All disks are processed in lockstep, a few blocks at a time, so memory use depends on the thread
+//! count rather than on the disk sizes.
 
 mod block;
 mod decode;
 mod xz;
 
-pub use decode::wants_too_much;
+pub use decode::exceeds_memory_limit;
 
 use crate::Library;
 use crate::disk::{DiskImage, DiskWindow};
@@ -22,7 +22,7 @@ use rayon::prelude::*;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-/// How disks are compressed.
+/// A compression format for disk images.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Codec {
     /// Zstandard (RFC 8878).
@@ -31,11 +31,11 @@ pub enum Codec {
     Xz,
 }
 
-/// Most of a disk is compressed already: a higher level takes far longer for hardly less.
+/// Most of a disk is already compressed, so higher levels take much longer for little gain.
 const ZSTD_LEVEL: i32 = 9;
 
 impl Codec {
-    /// Bytes of the disk in a block.
+    /// Returns the uncompressed block size in bytes.
     const fn block(self) -> u64 {
         match self {
             Self::Zstd => 8 << 20,
@@ -43,7 +43,7 @@ impl Codec {
         }
     }
 
-    /// What a file begins with.
+    /// Returns the file header.
     const fn header(self) -> &'static [u8] {
         match self {
             Self::Zstd => &[],
@@ -51,7 +51,7 @@ impl Codec {
         }
     }
 
-    /// A block of a file.
+    /// Compresses one block.
     fn pack(self, raw: &[u8]) -> io::Result<CompressedBlock> {
         match self {
             Self::Zstd => {
@@ -68,7 +68,7 @@ impl Codec {
         }
     }
 
-    /// What a file of these blocks ends with.
+    /// Returns the file trailer for the given blocks.
     fn end(self, blocks: &[Sizes]) -> io::Result<Vec<u8>> {
         match self {
             Self::Zstd => Ok(Vec::new()),
@@ -76,8 +76,8 @@ impl Codec {
         }
     }
 
-    /// Everything besides the disk that decides the compressed bytes: level, block size, the
-    /// library's version. It belongs into the key of a compressed image.
+    /// Describes everything other than the input that affects the output: the level, block size and
+    /// library version. This must be part of a compressed image's cache key.
     #[must_use]
     pub fn version(self) -> String {
         match self {
@@ -91,18 +91,18 @@ impl Codec {
     }
 }
 
-/// A block that waits to be compressed.
+/// A block that is queued for compression.
 struct Waiting<'a> {
     window: DiskWindow<'a>,
-    /// The disks that have it here, by place.
+    /// Indices of the disks that have this block at this offset.
     disks: BTreeSet<usize>,
 }
 
-/// Compresses each disk to the writer at its place. `advance` hears how many bytes of disks are
-/// done.
+/// Compresses each disk to the writer with the same index. `advance` is called with the number of
+/// input bytes completed.
 ///
 /// # Errors
-/// What a writer reports, or the compressor when memory is short.
+/// Fails if a writer fails or the compressor runs out of memory.
 pub fn write<W: Write + Send>(
     codec: Codec,
     disks: &[&DiskImage],
@@ -151,13 +151,13 @@ pub fn write<W: Write + Send>(
         .try_for_each(|output| output.writer.write_all(&codec.end(&output.blocks)?))
 }
 
-/// A file that grows, and the blocks that it has so far.
+/// An output file and the sizes of the blocks written to it so far.
 struct BlockWriter<'a, W> {
     writer: &'a mut W,
     blocks: Vec<Sizes>,
 }
 
-/// Compresses what waits and writes it.
+/// Compresses and writes the queued blocks.
 fn flush<W: Write + Send>(
     codec: Codec,
     waiting: &mut Vec<Waiting<'_>>,

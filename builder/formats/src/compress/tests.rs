@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Noise, so that blocks differ.
+/// Returns pseudorandom bytes so that blocks differ.
 fn noise(seed: u32, length: u32) -> Vec<u8> {
     let mix = |n: u32| {
         n.wrapping_add(seed)
@@ -17,7 +17,7 @@ fn noise(seed: u32, length: u32) -> Vec<u8> {
     (0..length).map(mix).collect()
 }
 
-/// Three disks with a common begin, holes, and their own end; the last is shorter.
+/// Returns three disks with a shared prefix, holes and distinct tails. The last disk is shorter.
 fn disks() -> Vec<DiskImage> {
     let common = Bytes::from(noise(1, 64 << 10).repeat(14 << 4));
     let disk = |number: u32, mib: u32| {
@@ -54,7 +54,8 @@ fn compressed(codec: Codec, disks: &[DiskImage], threads: usize) -> Vec<Vec<u8>>
     files
 }
 
-/// The disks' files, made by two threads. xz takes its time, so once for all tests.
+/// Returns the disks compressed with two threads. The result is shared between tests because xz is
+/// slow.
 fn files(codec: Codec) -> &'static [Vec<u8>] {
     static FILES: [OnceLock<Vec<Vec<u8>>>; 2] = [const { OnceLock::new() }; 2];
     FILES[usize::from(codec == Codec::Xz)].get_or_init(|| compressed(codec, &disks(), 2))
@@ -76,7 +77,7 @@ fn piped(command: &mut Command, input: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn foreign_tools_read_what_was_written() {
+fn external_tools_decompress_the_output() {
     let disks = disks();
     for (codec, tool) in [(Codec::Zstd, "zstd"), (Codec::Xz, "xz")] {
         for (disk, file) in disks.iter().zip(files(codec)) {
@@ -87,7 +88,7 @@ fn foreign_tools_read_what_was_written() {
 }
 
 #[test]
-fn xz_knows_the_blocks_and_their_sizes() {
+fn xz_lists_the_blocks_with_their_sizes() {
     let file = &files(Codec::Xz)[0];
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("disk.xz");
@@ -98,8 +99,9 @@ fn xz_knows_the_blocks_and_their_sizes() {
         .output()
         .unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    // The columns after the block's place: sizes, ratio, check, its value, header, flags: `c`
-    // and `u` are the sizes that a header names.
+    // After the block's offset come the sizes, ratio, check type, check value, header size and
+    // flags. The `c` and `u` flags mean that the header stores the compressed and uncompressed
+    // sizes.
     let blocks: Vec<&str> = text
         .lines()
         .filter(|line| line.starts_with("block"))
@@ -114,7 +116,7 @@ fn xz_knows_the_blocks_and_their_sizes() {
 }
 
 #[test]
-fn the_bytes_do_not_depend_on_threads_or_company() {
+fn output_is_independent_of_thread_count_and_other_disks() {
     let disks = disks();
     for codec in [Codec::Zstd, Codec::Xz] {
         assert!(compressed(codec, &disks, 1) == files(codec), "threads");
@@ -125,7 +127,7 @@ fn the_bytes_do_not_depend_on_threads_or_company() {
 }
 
 #[test]
-fn a_writer_that_fails_ends_it() {
+fn writer_errors_are_propagated() {
     struct Full;
     impl Write for Full {
         fn write(&mut self, _: &[u8]) -> io::Result<usize> {

@@ -1,36 +1,38 @@
-//! A `.xz` file put together from blocks (the .xz file format 1.2.1):
+//! Assembles an `.xz` file from blocks (the .xz file format 1.2.1):
 //!
 //! ```text
 //! stream header │ block │ block │ … │ index: sizes of every block │ stream footer
 //! ```
 //!
-//! liblzma makes each block, as the only one of a small file of its own, which is taken apart
-//! here. Its multi-threaded encoder is used, with one thread: that one writes sizes into block
-//! headers, which decompressors need to work on several processors.
+//! liblzma compresses each block into a separate single-block file, from which the block is then
+//! extracted. The multi-threaded encoder is used with one thread because it writes sizes into the
+//! block headers, which parallel decompression requires.
 //!
-//! Most of a disk is layers, which are compressed already. xz would look for repetitions in them for most
-//! of the time, in vain, and so would every flasher that unpacks it: such blocks are stored as they are.
+//! Most of a disk consists of layers, which are already compressed. Such blocks are stored
+//! uncompressed, since recompressing them would waste time both here and in every flasher that
+//! unpacks the image.
 
 use super::block::{CompressedBlock, Sizes};
 use liblzma::stream::{Check, MtStreamBuilder};
 use liblzma::write::XzEncoder;
 use std::io::{self, Write as _};
 
-/// Magic bytes, flags (each block has a CRC-32, which every decompressor knows) and their CRC-32 (2.1.1).
+/// The stream header: magic bytes, flags and the flags' CRC-32 (2.1.1). The flags select CRC-32
+/// block checks, which every decompressor supports.
 pub(super) const HEADER: [u8; 12] = [
     0xFD, b'7', b'z', b'X', b'Z', 0, 0, 1, 0x69, 0x22, 0xDE, 0x36,
 ];
-/// The flags in the footer, which repeats them (2.1.2).
+/// The stream flags, which the footer repeats (2.1.2).
 const FLAGS: [u8; 2] = [0, 1];
 const MAGIC: [u8; 2] = *b"YZ";
 const FOOTER: usize = 12;
 
-/// A dictionary of 4 MiB; 48 MiB of memory for each block at work.
+/// This preset uses a 4 MiB dictionary and 48 MiB of memory for each block in progress.
 const PRESET: u32 = 4;
 
-/// A block that holds these bytes, at least one.
+/// Encodes `raw` as one block. `raw` must not be empty.
 pub(super) fn block(raw: &[u8]) -> io::Result<CompressedBlock> {
-    if is_dense(raw)? {
+    if is_incompressible(raw)? {
         return Ok(stored(raw));
     }
     let stream = MtStreamBuilder::new()
@@ -42,19 +44,19 @@ pub(super) fn block(raw: &[u8]) -> io::Result<CompressedBlock> {
     let mut encoder = XzEncoder::new_stream(Vec::new(), stream);
     encoder.write_all(raw)?;
     let file = encoder.finish()?;
-    take_apart(&file)
+    extract_block(&file)
         .filter(|packed| packed.sizes.raw == raw.len() as u64)
         .ok_or_else(|| io::Error::other("liblzma produced an unexpected number of blocks"))
 }
 
-/// Whether bytes are compressed already, but for a twentieth of them.
-fn is_dense(raw: &[u8]) -> io::Result<bool> {
+/// Whether `raw` is effectively incompressible, meaning that it shrinks by less than 5%.
+fn is_incompressible(raw: &[u8]) -> io::Result<bool> {
     let packed = zstd::bulk::compress(raw, 1)?;
     Ok(packed.len() > raw.len() / 20 * 19)
 }
 
-/// A block (3) with these bytes as they are: LZMA2's uncompressed chunks, each behind its kind and its
-/// length less one. The first one resets the dictionary.
+/// Encodes `raw` as a block (3) of uncompressed LZMA2 chunks. Each chunk is prefixed with its type
+/// and its length minus one, and the first chunk resets the dictionary.
 fn stored(raw: &[u8]) -> CompressedBlock {
     const CHUNK: usize = 1 << 16;
     let mut data = Vec::with_capacity(raw.len() + 3 * raw.len().div_ceil(CHUNK) + 64);
@@ -66,11 +68,12 @@ fn stored(raw: &[u8]) -> CompressedBlock {
     }
     data.push(0);
 
-    // Its own length comes first; one filter and both sizes follow (3.1).
+    // The header starts with its own length, followed by flags for one filter and both size fields
+    // (3.1).
     let mut bytes = vec![0, 0xC0];
     put_number(&mut bytes, data.len() as u64);
     put_number(&mut bytes, raw.len() as u64);
-    // LZMA2 with a dictionary of 64 KiB (5.3.1).
+    // LZMA2 with a 64 KiB dictionary (5.3.1).
     bytes.extend([0x21, 1, 8]);
     bytes.resize(bytes.len().next_multiple_of(4), 0);
     bytes[0] = u8::try_from(bytes.len() / 4).unwrap_or(u8::MAX);
@@ -87,8 +90,8 @@ fn stored(raw: &[u8]) -> CompressedBlock {
     }
 }
 
-/// The only block of a small file.
-fn take_apart(file: &[u8]) -> Option<CompressedBlock> {
+/// Extracts the block from a single-block `.xz` file.
+fn extract_block(file: &[u8]) -> Option<CompressedBlock> {
     let (rest, footer) = file.split_last_chunk::<FOOTER>()?;
     let index = u32::from_le_bytes([footer[4], footer[5], footer[6], footer[7]]);
     let index = (usize::try_from(index).ok()? + 1) * 4;
@@ -103,7 +106,7 @@ fn take_apart(file: &[u8]) -> Option<CompressedBlock> {
     padded.then_some(CompressedBlock { bytes, sizes })
 }
 
-/// Index and footer for these blocks (4, 2.1.2).
+/// Returns the index and stream footer for `blocks` (4, 2.1.2).
 pub(super) fn end(blocks: &[Sizes]) -> io::Result<Vec<u8>> {
     let mut out = vec![0];
     put_number(&mut out, blocks.len() as u64);
@@ -122,7 +125,7 @@ pub(super) fn end(blocks: &[Sizes]) -> io::Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Adds a number, seven bits in a byte, the lowest first (1.2).
+/// Appends a variable-length integer, seven bits per byte with the least significant first (1.2).
 fn put_number(out: &mut Vec<u8>, mut number: u64) {
     loop {
         let low = (number & 0x7F) as u8;
@@ -135,7 +138,7 @@ fn put_number(out: &mut Vec<u8>, mut number: u64) {
     }
 }
 
-/// Takes such a number from the front.
+/// Consumes a variable-length integer from the front of `from`.
 fn number(from: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..63).step_by(7) {
@@ -156,7 +159,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn numbers_are_read_as_written(value in 0_u64..1 << 63, more in any::<[u8; 3]>()) {
+        fn varints_round_trip(value in 0_u64..1 << 63, more in any::<[u8; 3]>()) {
             let mut bytes = Vec::new();
             put_number(&mut bytes, value);
             bytes.extend(more);
@@ -166,14 +169,15 @@ mod tests {
         }
 
         #[test]
-        fn what_is_no_file_is_nothing(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
-            prop_assert!(take_apart(&bytes).is_none());
+        fn random_bytes_yield_no_block(bytes in proptest::collection::vec(any::<u8>(), 0..80)) {
+            prop_assert!(extract_block(&bytes).is_none());
         }
     }
 
-    /// liblzma judges; a block of any length, the last chunk full or of a single byte.
+    /// Decodes with liblzma. The lengths include cases where the last chunk is full or a single
+    /// byte.
     #[test]
-    fn stored_blocks_are_read() {
+    fn liblzma_decodes_stored_blocks() {
         use std::io::Read as _;
         for length in [1, 2, 3, 4, 65_535, 65_536, 65_537, 200_000] {
             let raw: Vec<u8> = (0..length).map(|n: u32| n.to_le_bytes()[0]).collect();
@@ -183,17 +187,17 @@ mod tests {
             let mut decoder = liblzma::read::XzDecoder::new(&file[..]);
             decoder.read_to_end(&mut read).unwrap();
             assert_eq!(read, raw, "{length}");
-            assert_eq!(take_apart(&file).unwrap().sizes, block.sizes);
+            assert_eq!(extract_block(&file).unwrap().sizes, block.sizes);
         }
     }
 
     #[test]
-    fn the_header_has_its_checksum() {
+    fn header_checksum_is_correct() {
         assert_eq!(HEADER[8..], crc32fast::hash(&HEADER[6..8]).to_le_bytes());
     }
 
     #[test]
-    fn a_number_without_an_end_is_none() {
+    fn rejects_unterminated_varint() {
         assert_eq!(number(&mut &[0x80; 9][..]), None);
         assert_eq!(number(&mut &[0x80; 2][..]), None);
     }

@@ -1,12 +1,12 @@
-//! The disk in pieces of one size, as formats that store clusters or grains want it.
+//! Access to a disk in fixed-size cells, for formats that store clusters or grains.
 
 use super::DiskImage;
 use super::window::pad;
 use std::borrow::Cow;
 
 impl DiskImage {
-    /// The `index`-th piece of `size` bytes, zeros where no extent is and after the disk's
-    /// end. Borrowed where one extent holds all of it.
+    /// Returns the cell of `size` bytes at `index`, with holes and anything past the end of the
+    /// disk filled with zeros. The result is borrowed if it lies within one extent.
     pub(crate) fn cell(&self, index: u64, size: usize) -> Cow<'_, [u8]> {
         let start = index.saturating_mul(size as u64);
         let window = self.window(start..start.saturating_add(size as u64));
@@ -22,7 +22,7 @@ impl DiskImage {
     }
 }
 
-/// Whether there are bytes and all of them are zero.
+/// Whether `bytes` is non-empty and all zeros.
 #[must_use]
 pub fn is_zero(bytes: &[u8]) -> bool {
     bytes.first() == Some(&0) && bytes[1..] == bytes[..bytes.len() - 1]
@@ -38,7 +38,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn cells_are_the_disk_cut_up(
+        fn cells_match_chunks_of_the_flat_image(
             parts in proptest::collection::vec((0_u64..20, proptest::collection::vec(1_u8.., 0..20)), 0..8),
             tail in 0_u64..30,
             size in 1_usize..40,
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_within_an_extent_is_not_copied() {
+    fn cell_within_an_extent_is_borrowed() {
         let image = DiskImage::new(ByteSize::bytes(16), [Extent::new(2, "0123456789")]).unwrap();
         assert!(matches!(image.cell(1, 4), Cow::Borrowed(b"2345")));
         assert!(matches!(image.cell(0, 4), Cow::Owned(cell) if cell == b"\0\x0001"));
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_zeros() {
+    fn is_zero_requires_nonempty_zero_bytes() {
         assert!(is_zero(&[0; 7]) && !is_zero(&[]) && !is_zero(&[0, 0, 1]) && !is_zero(&[1, 1]));
     }
 }

@@ -1,7 +1,8 @@
-//! Hashing [`DiskImage`]s, many at once.
+//! Batch hashing of [`DiskImage`]s.
 //!
-//! The images of a cluster begin alike: the same boot files and layers lie before what is a
-//! node's own. SHA-256 over that part is computed once, and may be kept for the next build.
+//! A cluster's images share a prefix, because the common boot files and layers come before the
+//! node-specific data. The SHA-256 state for that prefix is computed once and can be cached for the
+//! next build.
 
 use super::{DiskImage, Extent};
 use imgbuild_base::{Digest, Hasher, SavedHasher, SparseHasher};
@@ -10,25 +11,25 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-/// SHA-256 after the part that images have in common.
+/// The SHA-256 state after hashing the images' shared prefix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrefixDigest {
     key: Digest,
     state: SavedHasher,
 }
 
-/// A stretch of the disk.
+/// A contiguous region of the disk.
 #[derive(Clone, Copy, Debug)]
 enum DiskPiece<'a> {
     Data(&'a Extent),
     Hole(u64),
 }
 
-/// The SHA-256 of whole images, holes as zeros. Each comes with the place up to which it is
-/// expected to be like the others; where it is not, hashing takes longer and that is all.
+/// Computes the SHA-256 of each image, treating holes as zeros. Each image is paired with the
+/// expected length of its shared prefix. A wrong length only makes hashing slower.
 ///
-/// `known` is what an earlier call gave; it saves hashing the common part again. What is to be
-/// known next time comes with the digests.
+/// `known` is the prefix state from an earlier call, which avoids hashing the prefix again. The
+/// state for the next call is returned along with the digests.
 #[must_use]
 pub fn digests(
     images: &[(&DiskImage, u64)],
@@ -83,14 +84,14 @@ pub fn digests(
     (digests, head)
 }
 
-/// What is still to be hashed of an image.
+/// The hash state and remaining pieces of an image.
 struct PendingDigest<'a> {
     hasher: SparseHasher,
     pieces: VecDeque<DiskPiece<'a>>,
 }
 
 impl PendingDigest<'_> {
-    /// Hashes data up to the next hole; the hasher, and how much of the hole is left.
+    /// Hashes data up to the next hole. Returns the hasher and the hole's remaining length.
     fn go_to_hole(&mut self) -> Option<(&mut SparseHasher, &mut u64)> {
         while let Some(DiskPiece::Data(_) | DiskPiece::Hole(0)) = self.pieces.front() {
             if let Some(DiskPiece::Data(extent)) = self.pieces.pop_front() {
@@ -104,7 +105,7 @@ impl PendingDigest<'_> {
     }
 }
 
-/// Hashes images to their ends, the holes of all of them at once.
+/// Finishes hashing several images, processing their holes together.
 fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
     loop {
         let holes = rests.iter_mut().filter_map(PendingDigest::go_to_hole);
@@ -120,7 +121,7 @@ fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
     rests.into_iter().map(|rest| rest.hasher.finish()).collect()
 }
 
-/// Adds what lies on the disk from one place to another.
+/// Feeds the bytes in `range` to `hasher`.
 fn add(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
     for piece in image.pieces(range) {
         match piece {
@@ -131,7 +132,7 @@ fn add(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
 }
 
 impl DiskImage {
-    /// The SHA-256 of the whole image, holes as zeros.
+    /// Returns the SHA-256 of the whole image, treating holes as zeros.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = SparseHasher::new();
@@ -139,8 +140,7 @@ impl DiskImage {
         hasher.finish()
     }
 
-    /// The disk from one place to another: extents and the holes between them. No extent may
-    /// reach across either place.
+    /// Splits `range` into extents and holes. No extent may cross either end of the range.
     fn pieces(&self, range: Range<u64>) -> Vec<DiskPiece<'_>> {
         let mut pieces = Vec::new();
         let mut at = range.start;
@@ -158,7 +158,7 @@ impl DiskImage {
         pieces
     }
 
-    /// The last place up to `limit` that lies within no extent.
+    /// Returns the largest offset up to `limit` that does not split an extent.
     fn whole_extents(&self, limit: u64) -> u64 {
         let limit = limit.min(self.size().get());
         let across = |extent: &&Extent| extent.offset < limit && limit < extent.end();
@@ -209,7 +209,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn as_if_each_file_had_been_read(
+        fn digests_match_hashing_the_flat_images(
             own in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..300), 1..8),
             common in 0_u64..2000,
             odd in any::<bool>(),
@@ -218,7 +218,7 @@ mod tests {
                 .iter()
                 .enumerate()
                 .map(|(number, own)| {
-                    // One may be unlike the others where all should be alike.
+                    // Optionally make one image differ within the supposedly shared prefix.
                     let first = if odd && number == 1 { 7 } else { 9 };
                     let size = 5000 + 64 * u64::try_from(number).unwrap();
                     image(size, &[(3, vec![first; 70]), (400, vec![1; 100]), (1000, own.clone())])
@@ -237,13 +237,13 @@ mod tests {
     }
 
     #[test]
-    fn a_head_is_used_for_its_own_images_only() {
+    fn cached_prefix_is_used_only_for_matching_images() {
         let [one, two] =
             [1, 2].map(|byte| image(1 << 20, &[(0, vec![byte; 1000]), (9000, vec![3])]));
         let (_, head) = digests(&[(&one, 5000)], None);
         let mut head = head.unwrap();
         assert_eq!(digests(&[(&two, 5000)], Some(&head)).0, [two.digest()]);
-        // That it is used shows when it is wrong.
+        // Corrupt the cached state to prove that it is used.
         head.state = SparseHasher::new().save();
         assert_ne!(digests(&[(&one, 5000)], Some(&head)).0, [one.digest()]);
         assert_eq!(digests(&[(&two, 5000)], Some(&head)).0, [two.digest()]);
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_lie_between_extents() {
+    fn pieces_include_holes_between_extents() {
         let image = image(
             10,
             &[(6, b"cd".to_vec()), (1, b"ab".to_vec()), (3, b"x".to_vec())],

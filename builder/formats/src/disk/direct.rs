@@ -1,23 +1,23 @@
-//! Writing long stretches past the page cache.
+//! Writes large regions while bypassing the page cache.
 //!
-//! What is written to a file is copied into memory that the kernel has to find first, and stays
-//! there for readers that an image seldom has. Direct writes (open(2), `O_DIRECT`) go from where
-//! the bytes are to the disk. They need whole pages, in the file and in memory; a file system
-//! that does not have them is written to as usual.
+//! A buffered write makes the kernel allocate memory, copy the data and keep it cached, although
+//! images are rarely read back. Direct writes (open(2), `O_DIRECT`) go straight to the disk, but
+//! must be page-aligned both in the file and in memory. File systems without `O_DIRECT` fall back
+//! to buffered writes.
 
 use fs_err::File;
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::ops::Range;
 
-/// What direct writes are aligned to: no disk has longer sectors.
+/// The alignment for direct writes. No disk has larger sectors.
 const PAGE: usize = 4096;
 
-/// How much is written at once, and from which length on a stretch is worth it.
+/// The size of each write, and the minimum length that is worth writing directly.
 const PIECE: usize = 1 << 20;
 
-/// The part of `bytes`, which lie at `offset` of a file, that is to be written directly: whole
-/// pages of the file, and many. Empty otherwise.
+/// Returns the page-aligned part of `bytes` to write directly, given that `bytes` starts at file
+/// offset `offset`. The range is empty if that part is too short.
 pub(super) fn part(offset: u64, bytes: &[u8]) -> Range<usize> {
     let page = PAGE as u64;
     let lead = usize::try_from(offset.next_multiple_of(page) - offset).unwrap_or(PAGE);
@@ -28,7 +28,7 @@ pub(super) fn part(offset: u64, bytes: &[u8]) -> Range<usize> {
     }
 }
 
-/// Writes such parts at their offsets, directly if the file system can.
+/// Writes each part at its offset, using direct I/O if the file system supports it.
 pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
     if parts.is_empty() {
         return Ok(());
@@ -40,7 +40,8 @@ pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
             file.seek(SeekFrom::Start(at))?;
             match file.write_all(buffer.aligned(piece)) {
                 Err(error) if error.kind() == ErrorKind::InvalidInput && mode.end() => {
-                    // A part may be written already, up to where alignment was lost.
+                    // Some of the piece may have been written before the alignment error, so seek
+                    // back.
                     file.seek(SeekFrom::Start(at))?;
                     file.write_all(piece)?;
                 }
@@ -51,14 +52,14 @@ pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
     Ok(())
 }
 
-/// How a file is written to; dropped, it is as it was before.
+/// A guard that enables `O_DIRECT` and restores the original flags on drop.
 struct DirectModeGuard<'a> {
     file: &'a File,
     before: Option<OFlags>,
 }
 
 impl<'a> DirectModeGuard<'a> {
-    /// Makes writes direct, if the file system has that.
+    /// Enables direct writes if the file system supports them.
     fn direct(file: &'a File) -> Self {
         let before = fcntl_getfl(file)
             .ok()
@@ -66,7 +67,7 @@ impl<'a> DirectModeGuard<'a> {
         Self { file, before }
     }
 
-    /// Makes writes what they were; true if they were direct until now.
+    /// Restores the original flags. Returns `true` if direct writes were enabled.
     fn end(&mut self) -> bool {
         self.before
             .take()
@@ -80,7 +81,7 @@ impl Drop for DirectModeGuard<'_> {
     }
 }
 
-/// A piece of memory that begins with a page.
+/// A page-aligned scratch buffer.
 struct AlignedBuffer(Vec<u8>);
 
 impl AlignedBuffer {
@@ -88,7 +89,7 @@ impl AlignedBuffer {
         Self(Vec::new())
     }
 
-    /// The piece where it is, or a copy of it, so that it begins with a page.
+    /// Returns `piece` if it is page-aligned, or an aligned copy otherwise.
     fn aligned<'a>(&'a mut self, piece: &'a [u8]) -> &'a [u8] {
         if piece.as_ptr().align_offset(PAGE) == 0 {
             return piece;
@@ -109,7 +110,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn whole_pages_and_many() {
+    fn part_selects_only_long_page_aligned_ranges() {
         let bytes = vec![0; PIECE + PAGE];
         assert_eq!(part(0, &bytes), 0..PIECE + PAGE);
         assert_eq!(part(10, &bytes), PAGE - 10..PAGE - 10 + PIECE);
@@ -117,7 +118,8 @@ mod tests {
         assert_eq!(part(u64::MAX - 4095, &bytes[..10]), 0..0);
     }
 
-    /// Parts that begin nowhere in particular in memory, one of them longer than a piece.
+    /// Writes parts that are unaligned in memory, one of which is longer than `PIECE`. Returns the
+    /// actual and expected file contents.
     fn written(dir: &Path, first: u64) -> (Vec<u8>, Vec<u8>) {
         let bytes: Vec<u8> = (0..=250).cycle().take(3 * PIECE + 2 * PAGE + 7).collect();
         let parts = [
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_is_at_its_place() {
+    fn writes_parts_at_their_offsets() {
         for dir in [std::env::temp_dir(), Path::new("/dev/shm").to_owned()] {
             let (found, expected) = written(&dir, PAGE as u64);
             assert!(found == expected, "in {}", dir.display());
@@ -148,8 +150,8 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_direct_is_written_all_the_same() {
-        // Not at a page of the file, which direct writes refuse.
+    fn falls_back_to_buffered_writes() {
+        // Direct writes reject this unaligned offset.
         let (found, expected) = written(&std::env::temp_dir(), 100);
         assert!(found == expected);
     }

@@ -4,20 +4,20 @@ use super::{DiskImage, direct};
 use fs_err::File;
 use std::io::{self, Seek, SeekFrom, Write};
 
-/// Zeros to compare blocks with. A block of this size at a multiple of it is left a hole when
-/// it is all zero, even inside an extent: every file system's block size divides it.
+/// Zeros to compare blocks against. An aligned all-zero block of this size is left as a hole, even
+/// inside an extent. The size is a multiple of every file system's block size.
 static ZEROS: [u8; BLOCK] = [0; BLOCK];
 const BLOCK: usize = 64 * 1024;
 
 impl DiskImage {
-    /// Writes the image as a sparse file, replacing all that `file` held: holes, and long
-    /// runs of zeros inside extents, take no space. Nothing is synchronised, though most goes
-    /// past the page cache.
+    /// Writes the image as a sparse file, replacing the contents of `file`. Holes and long runs of
+    /// zeros inside extents take no space. The file is not synced, although most writes bypass the
+    /// page cache.
     ///
     /// # Errors
-    /// What the file system reports, with the file's path.
+    /// I/O errors include the file's path.
     pub fn write_sparse(&self, file: &File) -> io::Result<()> {
-        // Down to nothing first, so that what the file held before cannot shine through.
+        // Truncate first so that no old data remains in the holes.
         file.set_len(0)?;
         file.set_len(self.size().get())?;
         let mut out = file;
@@ -35,8 +35,8 @@ impl DiskImage {
         direct::write(file, &long)
     }
 
-    /// Writes what is not zero, each run at its place. What lies between must be zero already,
-    /// or become so by being skipped, as it does in an empty file.
+    /// Writes each nonzero run at its offset. The gaps must read as zero when skipped, as they do
+    /// in an empty file.
     pub(crate) fn write_content(&self, out: &mut (impl Write + Seek)) -> io::Result<()> {
         for (offset, bytes) in self.runs() {
             out.seek(SeekFrom::Start(offset))?;
@@ -45,7 +45,7 @@ impl DiskImage {
         Ok(())
     }
 
-    /// What is to be written, and where.
+    /// Returns the runs to write, with their offsets.
     fn runs(&self) -> impl Iterator<Item = (u64, &[u8])> {
         self.extents()
             .iter()
@@ -53,9 +53,9 @@ impl DiskImage {
     }
 }
 
-/// The stretches of `bytes`, which lie at `offset`, without the aligned blocks of zeros.
+/// Splits `bytes`, which starts at `offset`, into runs that skip aligned all-zero blocks.
 fn nonzero_runs(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
-    // Up to the first multiple of BLOCK a part is written as it is.
+    // Data before the first BLOCK boundary is always written.
     let lead = (offset.next_multiple_of(BLOCK as u64) - offset).min(bytes.len() as u64);
     let lead = usize::try_from(lead).unwrap_or(bytes.len());
     let mut at = 0;
@@ -98,20 +98,20 @@ mod tests {
     }
 
     #[test]
-    fn runs_skip_aligned_zero_blocks_only() {
+    fn runs_skip_only_aligned_zero_blocks() {
         let mut bytes = vec![0; 3 * BLOCK];
         bytes[2 * BLOCK] = 1;
         let runs: Vec<(u64, usize)> = nonzero_runs(10, &bytes)
             .map(|(offset, run)| (offset, run.len()))
             .collect();
-        // The lead up to 64 KiB and the unaligned tail are kept; one block falls out.
+        // The lead up to 64 KiB and the unaligned tail are kept, and one block is skipped.
         let block = BLOCK as u64;
         assert_eq!(runs, [(10, BLOCK - 10), (2 * block, BLOCK + 10)]);
         assert_eq!(nonzero_runs(0, &bytes[..2 * BLOCK]).count(), 0);
     }
 
     #[test]
-    fn the_file_is_sparse_and_whole() {
+    fn written_file_is_sparse_and_complete() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("disk.img");
         fs_err::write(&path, vec![0xFF; 9 << 20]).unwrap();
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_the_file() {
+    fn write_error_includes_the_path() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("read-only.img");
         fs_err::write(&path, "").unwrap();

@@ -1,8 +1,8 @@
-//! Ranges of a disk.
+//! Helpers for ranges on a disk.
 
 use std::ops::Range;
 
-/// Ranges, given in any order, in rising order and joined where they touch or overlap.
+/// Sorts ranges and merges those that touch or overlap.
 pub(crate) fn joined(mut ranges: Vec<Range<u64>>) -> Vec<Range<u64>> {
     ranges.sort_by_key(|range| range.start);
     let mut joined: Vec<Range<u64>> = Vec::with_capacity(ranges.len());
@@ -20,7 +20,7 @@ mod tests {
     use super::joined;
 
     #[test]
-    fn touching_ranges_are_joined() {
+    fn merges_adjacent_and_overlapping_ranges() {
         assert_eq!(
             joined(vec![5..6, 0..2, 1..3, 3..4, 8..9, 5..6]),
             [0..4, 5..6, 8..9]

@@ -1,7 +1,7 @@
 use super::DiskImage;
 use std::io::{self, Read, Seek, SeekFrom};
 
-/// Reads a [`DiskImage`] as if it were a file, holes as zeros.
+/// Reads a [`DiskImage`] like a file, returning zeros for holes.
 #[derive(Clone, Debug)]
 pub struct DiskReader<'a> {
     image: &'a DiskImage,
@@ -9,7 +9,7 @@ pub struct DiskReader<'a> {
 }
 
 impl DiskImage {
-    /// A reader over the whole disk, from its first byte.
+    /// Returns a reader positioned at the start of the disk.
     #[must_use]
     pub const fn reader(&self) -> DiskReader<'_> {
         DiskReader {
@@ -24,7 +24,7 @@ impl Read for DiskReader<'_> {
         let at = self.position;
         let extents = &self.image.extents;
         let next = extents.partition_point(|extent| extent.end() <= at);
-        // `limit` is where the kind of content changes: end of the hole or of the extent.
+        // `limit` is the end of the current hole or extent.
         let (data, limit) = match extents.get(next) {
             Some(extent) if extent.offset <= at => (Some(extent), extent.end()),
             Some(extent) => (None, extent.offset),
@@ -70,7 +70,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reads_what_a_flat_copy_holds(
+        fn reader_matches_the_flat_image(
             parts in proptest::collection::vec((0_u8..20, proptest::collection::vec(1_u8.., 0..20)), 0..8),
             tail in 0_u64..30,
             step in 1_usize..40,
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn the_start_is_the_limit() {
+    fn seek_before_start_fails_and_past_end_reads_nothing() {
         let image = DiskImage::new(ByteSize::bytes(4), []).unwrap();
         assert!(image.reader().seek(SeekFrom::End(-5)).is_err());
         let mut reader = image.reader();

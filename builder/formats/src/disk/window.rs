@@ -1,4 +1,4 @@
-//! A stretch of a [`DiskImage`], to be compared, hashed or copied as one.
+//! A view of a range of a [`DiskImage`] that can be compared, hashed or copied.
 
 use super::DiskImage;
 use imgbuild_base::{Digest, SparseHasher};
@@ -6,17 +6,17 @@ use std::ops::Range;
 
 static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 
-/// The bytes of a disk from one place to another. Two windows are equal when a reader would
-/// see the same bytes in the same pieces; bytes that lie at the same place in memory, as those
-/// of a layer that several disks hold, are not looked at.
+/// A byte range of a disk. Two windows are equal if they contain the same bytes in the same pieces.
+/// Pieces that share memory, such as a layer used by several disks, compare equal without being
+/// read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskWindow<'a> {
     length: u64,
-    /// Content in rising order; zeros between.
+    /// The data pieces, sorted by offset. The gaps are zeros.
     parts: Vec<WindowContent<'a>>,
 }
 
-/// Content, by its distance from the window's start.
+/// A piece of data and its offset within the window.
 #[derive(Clone, Copy, Debug)]
 struct WindowContent<'a> {
     at: u64,
@@ -31,7 +31,7 @@ impl PartialEq for WindowContent<'_> {
 }
 
 impl DiskImage {
-    /// The bytes of a range, as far as it lies on the disk.
+    /// Returns a window over `range`, clamped to the size of the disk.
     #[must_use]
     pub fn window(&self, range: Range<u64>) -> DiskWindow<'_> {
         let end = range.end.min(self.size.get());
@@ -56,7 +56,7 @@ impl DiskImage {
 }
 
 impl<'a> DiskWindow<'a> {
-    /// Its bytes, if one extent holds all of them.
+    /// Returns the window's bytes if they lie within a single extent.
     pub(crate) fn in_one_piece(&self) -> Option<&'a [u8]> {
         match self.parts[..] {
             [WindowContent { at: 0, bytes }] if bytes.len() as u64 == self.length => Some(bytes),
@@ -64,13 +64,13 @@ impl<'a> DiskWindow<'a> {
         }
     }
 
-    /// How many bytes it has.
+    /// Returns the length in bytes.
     #[must_use]
     pub const fn length(&self) -> u64 {
         self.length
     }
 
-    /// Puts its bytes in the place of what `to` holds.
+    /// Replaces the contents of `to` with the window's bytes.
     pub fn read_into(&self, to: &mut Vec<u8>) {
         to.clear();
         for WindowContent { at, bytes } in &self.parts {
@@ -80,7 +80,7 @@ impl<'a> DiskWindow<'a> {
         pad(to, self.length);
     }
 
-    /// The SHA-256 of its bytes.
+    /// Returns the SHA-256 of the window's bytes.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = SparseHasher::new();
@@ -113,7 +113,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn shows_what_a_flat_copy_holds(
+        fn window_matches_the_flat_image(
             parts in proptest::collection::vec((0_u8..20, proptest::collection::vec(1_u8.., 0..20)), 0..8),
             tail in 0_u64..30,
             start in 0_u64..150,
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_when_the_bytes_are() {
+    fn windows_compare_by_content() {
         let image = |text: &'static str| {
             DiskImage::new(ByteSize::bytes(20), [Extent::new(3, text)]).unwrap()
         };

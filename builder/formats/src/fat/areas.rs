@@ -1,31 +1,31 @@
-//! The areas of a volume, as its boot sector has them.
+//! The layout of a volume, as described by its boot sector.
 
 use super::error::FatReadError;
 use crate::source::Source;
 use imgbuild_base::ByteSize;
 
-/// What a volume says about itself.
+/// Volume metadata from the boot sector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Info {
     pub volume_id: u32,
-    /// The label in the boot sector, without trailing blanks.
+    /// The boot sector's label, without trailing spaces.
     pub label: String,
     pub size: ByteSize,
     pub cluster: ByteSize,
     pub clusters: u32,
-    /// Sectors before the volume on its disk.
+    /// The number of sectors that precede the volume on its disk.
     pub hidden_sectors: u32,
 }
 
 /// Reads the boot sector.
 ///
 /// # Errors
-/// [`FatReadError`] when it is not one of a FAT32 volume that `volume` holds whole.
+/// Returns [`FatReadError`] if `volume` is not a complete FAT32 volume.
 pub fn info(volume: &(impl Source + ?Sized)) -> Result<Info, FatReadError> {
     Areas::new(volume).map(|areas| areas.info)
 }
 
-/// Where the areas of a volume are, in bytes.
+/// The byte offsets of a volume's areas.
 pub(super) struct Areas {
     pub(super) info: Info,
     pub(super) fat: u64,
@@ -62,8 +62,8 @@ impl Areas {
         if expected > found {
             return Err(FatReadError::Truncated { expected, found });
         }
-        // No more clusters than both the data area and the table have space for; entries 0 and 1 of
-        // the table are none.
+        // The cluster count is limited by both the data area and the FAT, whose entries 0 and 1 are
+        // reserved.
         let clusters = ((total - areas) / per_cluster).min((table * sector / 4).saturating_sub(2));
         Ok(Self {
             info: Info {
@@ -85,7 +85,7 @@ impl Areas {
     }
 }
 
-/// The `length` bytes of the volume from `at` on.
+/// Reads `length` bytes at offset `at`.
 pub(super) fn fetch(
     volume: &(impl Source + ?Sized),
     at: u64,

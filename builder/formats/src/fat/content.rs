@@ -1,22 +1,22 @@
-//! Where files' contents are on a volume, and reading them from there.
+//! Locating and reading file contents on a volume.
 
 use crate::source::Source;
 use imgbuild_base::ByteSize;
 use std::io;
 use std::ops::Range;
 
-/// Where a file's content lies: stretches of its volume in their order.
+/// The byte ranges of a volume that hold a file's contents, in file order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stretches(pub(super) Vec<Range<u64>>);
 
 impl Stretches {
-    /// How long the file is.
+    /// Returns the file size.
     #[must_use]
     pub fn size(&self) -> ByteSize {
         ByteSize::bytes(self.0.iter().map(|part| part.end - part.start).sum())
     }
 
-    /// Reads the content from the volume it was listed in.
+    /// Returns a reader for the file. `volume` must be the volume that it was listed from.
     pub fn reader<S: Source>(&self, volume: S) -> impl io::Read {
         FileReader {
             volume,
@@ -24,7 +24,8 @@ impl Stretches {
         }
     }
 
-    /// The content, to be read from any place, in the volume it was listed in.
+    /// Returns a random-access source for the file. `volume` must be the volume that it was listed
+    /// from.
     pub fn source<'a, S: Source + 'a>(&'a self, volume: S) -> impl Source + 'a {
         let ends = self.0.iter().scan(0, |end, part| {
             *end += part.end - part.start;
@@ -37,7 +38,7 @@ impl Stretches {
         }
     }
 
-    /// Leaves the first `size` bytes; whether there were as many.
+    /// Truncates to `size` bytes. Returns `false` if the ranges are shorter than that.
     pub(super) fn truncate(&mut self, size: u64) -> bool {
         let mut left = size;
         for part in &mut self.0 {
@@ -52,7 +53,7 @@ impl Stretches {
 struct FileSource<'a, S> {
     volume: S,
     parts: &'a [Range<u64>],
-    /// How far into the file each part reaches.
+    /// The file offset at which each part ends.
     ends: Vec<u64>,
 }
 

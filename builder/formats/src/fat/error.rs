@@ -1,10 +1,10 @@
-//! Errors of writing and reading FAT volumes.
+//! Errors from reading and writing FAT volumes.
 
 use imgbuild_base::{ByteSize, TreePath};
 
-/// Files and directories on a volume; imgbuild writes some fifty.
+/// The maximum number of files and directories on a volume. imgbuild writes about 50.
 pub(super) const MOST_ENTRIES: usize = 1 << 18;
-/// Bytes of all their paths.
+/// The maximum combined length of all paths, in bytes.
 pub(super) const MOST_NAMES: usize = 32 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -15,7 +15,7 @@ pub enum FatError {
     Size(u64),
     #[error("the files need {needed} but the volume holds {available}: make it larger")]
     Full {
-        /// What the files and directories take in whole clusters.
+        /// The space needed for all files and directories, in whole clusters.
         needed: ByteSize,
         available: ByteSize,
     },
@@ -25,7 +25,7 @@ pub enum FatError {
     Name { path: TreePath, why: &'static str },
     #[error("/{first} and /{second} have the same name on FAT, which ignores case: rename one")]
     Case {
-        /// The first in path order.
+        /// The path that sorts first.
         first: TreePath,
         second: TreePath,
     },
@@ -45,15 +45,15 @@ pub enum FatReadError {
     NotFat32(&'static str),
     #[error("the FAT volume has {expected} bytes, but only {found} are there")]
     Truncated {
-        /// What the boot sector says.
+        /// The size according to the boot sector.
         expected: u64,
         found: u64,
     },
     #[error("/{path}: {what} (cluster {cluster}): the volume is damaged, see fsck.fat")]
     Chain {
-        /// The file or directory; empty for the root.
+        /// The affected file or directory, or an empty string for the root.
         path: String,
-        /// The cluster at which it happened.
+        /// The cluster at which the error was found.
         cluster: u32,
         what: &'static str,
     },
@@ -63,7 +63,7 @@ pub enum FatReadError {
     Duplicate(TreePath),
     #[error("the FAT volume cannot be read at offset {at}: {reason}")]
     Medium {
-        /// Where, in bytes from the volume's start.
+        /// The byte offset from the start of the volume.
         at: u64,
         reason: String,
     },

@@ -1,17 +1,17 @@
-//! FAT32 volumes (Microsoft's FAT specification 1.03), the file system firmware reads.
+//! FAT32 volumes (Microsoft's FAT specification 1.03), the file system that firmware can read.
 //!
-//! [`layout`] places a tree: boot sector and its backup, two file allocation tables, all
-//! directories, then each file in one piece, in path order. Chosen ones lie at the very end,
-//! behind the free clusters, so that volumes which differ only in those share all that comes
-//! before. The result is a list of [`Extent`]s: bodies are referred to, never copied.
-//! [`read`] takes a volume apart again.
+//! [`layout`] lays out a tree as the boot sector and its backup, two file allocation tables, all
+//! directories, and then each file contiguously in path order. Selected entries go at the very end,
+//! after the free clusters, so that volumes that differ only in those entries share a prefix. The
+//! result is a list of [`Extent`]s that reference the file bodies without copying them. [`read`]
+//! parses a volume back into a tree.
 //!
-//! - [`name`]: long names and their deterministic 8.3 aliases;
-//! - `geometry`: how many clusters of which size;
-//! - `write`, `read`: the two directions;
-//! - `areas`, `content`: where a volume that is read has its areas, and each file its content.
+//! - [`name`]: long names and their deterministic 8.3 aliases.
+//! - `geometry`: the cluster size and count.
+//! - `write`, `read`: serialization and parsing.
+//! - `areas`, `content`: the locations of areas and file contents in an existing volume.
 //!
-//! FAT has no owners and modes: those of the tree are not stored.
+//! FAT does not support owners or modes, so they are not stored.
 
 mod areas;
 mod content;
@@ -32,19 +32,19 @@ pub use volume::{FatVolume, Label, LabelError, SMALLEST, VolumeOptions};
 use geometry::Geometry;
 use imgbuild_base::{ByteSize, Tree};
 
-/// Lays out a volume with the files of `tree`.
+/// Lays out a volume containing the files in `tree`.
 ///
 /// # Errors
-/// [`FatError`] when the tree cannot be represented or does not fit.
+/// Returns [`FatError`] if the tree cannot be represented or does not fit.
 pub fn layout(tree: &Tree, options: &VolumeOptions) -> Result<FatVolume, FatError> {
     let geometry = Geometry::new(options.size)?;
     write::VolumePlan::new(tree, &options.last)?.emit(&geometry, options)
 }
 
-/// The smallest volume, in whole MiB, that holds the files of `tree` and has `reserve` left.
+/// Returns the smallest volume size, in whole MiB, that fits `tree` with `reserve` to spare.
 ///
 /// # Errors
-/// [`FatError`] when the tree cannot be represented on any volume.
+/// Returns [`FatError`] if the tree cannot be represented at any size.
 pub fn min_size(tree: &Tree, reserve: ByteSize) -> Result<ByteSize, FatError> {
     const MIB: u64 = 1 << 20;
     let plan = write::VolumePlan::new(tree, &[])?;

@@ -1,27 +1,27 @@
-//! Names: each file has an 8.3 name in upper case, and a long one where that differs.
+//! File names. Every file has an uppercase 8.3 name, plus a long name if its real name differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// UTF-16 units in one long-name entry.
+/// The number of UTF-16 code units per long-name entry.
 pub(super) const UNITS: usize = 13;
 
-/// How a name is stored.
+/// The on-disk form of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StoredName {
-    /// The 8.3 name, blanks included, without the dot.
+    /// The 8.3 name, space-padded and without the dot.
     pub(super) short: [u8; 11],
-    /// The name as UTF-16; empty when the short one says it all.
+    /// The long name in UTF-16, or empty if the short name is sufficient.
     pub(super) long: Vec<u16>,
 }
 
 impl StoredName {
-    /// Directory entries it takes.
+    /// Returns the number of directory entries that the name occupies.
     pub(super) fn entries(&self) -> usize {
         1 + self.long.len().div_ceil(UNITS)
     }
 }
 
-/// What FAT has against a name.
+/// Returns the reason that `name` is invalid on FAT, if any.
 pub(super) fn problem(name: &str) -> Option<&'static str> {
     let bad = |c: char| c < ' ' || c == '\x7f' || "\"*/:<>?\\|".contains(c);
     if name.chars().any(bad) {
@@ -33,13 +33,13 @@ pub(super) fn problem(name: &str) -> Option<&'static str> {
     (name.encode_utf16().count() > 255).then_some("it has more than 255 UTF-16 units")
 }
 
-/// What names are compared by: FAT ignores case.
+/// Case-folds a name for comparison, since FAT is case-insensitive.
 pub(super) fn folded(name: &str) -> String {
     name.to_uppercase()
 }
 
-/// Stores the names of one directory. Names that are 8.3 but for their case get themselves as
-/// alias, first; the others `BASIS~N`, numbered in the order given.
+/// Assigns stored names within one directory. Names that are valid 8.3 apart from case are assigned
+/// first and keep that form as their alias. The rest get `BASIS~N`, numbered in input order.
 pub(super) fn assign(names: &[&str]) -> Vec<StoredName> {
     let mut taken = BTreeSet::new();
     let plain: Vec<Option<[u8; 11]>> = names
@@ -91,7 +91,7 @@ fn pack(base: &[u8], extension: &[u8]) -> [u8; 11] {
     short
 }
 
-/// The 8.3 form of a name that loses nothing but its case.
+/// Returns the 8.3 form of a name, if the conversion changes only its case.
 fn plain(name: &str) -> Option<[u8; 11]> {
     let upper = name.to_ascii_uppercase();
     let (base, extension) = upper.split_once('.').unwrap_or((&upper, ""));
@@ -102,7 +102,7 @@ fn plain(name: &str) -> Option<[u8; 11]> {
     fits.then(|| pack(base.as_bytes(), extension.as_bytes()))
 }
 
-/// Stem (up to 6) and extension (up to 3) a numbered alias is made from.
+/// Returns the stem (up to 6 bytes) and extension (up to 3) for a numbered alias.
 fn basis(name: &str) -> (Vec<u8>, Vec<u8>) {
     let clean = |part: &str, length| -> Vec<u8> {
         part.chars()
@@ -121,7 +121,7 @@ fn basis(name: &str) -> (Vec<u8>, Vec<u8>) {
     (base, clean(extension, 3))
 }
 
-/// What ties long-name entries to the short name they belong to.
+/// Computes the checksum that links long-name entries to their short name.
 pub(super) fn checksum(short: &[u8; 11]) -> u8 {
     short
         .iter()
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn aliases_are_the_expected_ones() {
+    fn generates_expected_short_aliases() {
         let names = [
             "BOOTX64.EFI",
             "config.txt",
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn many_alike_stay_apart() {
+    fn similar_names_get_unique_aliases() {
         let names: Vec<String> = (0..1200).map(|n| format!("a long name {n}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let aliases = aliases(&names);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_names() {
+    fn rejects_invalid_names() {
         for bad in ["a:b", "a.", "a ", " a", "a\nb", "a\\b", &"é".repeat(256)] {
             assert!(problem(bad).is_some(), "{bad:?}");
         }
@@ -191,8 +191,8 @@ mod tests {
     }
 
     #[test]
-    fn known_checksum() {
-        // Computed by hand for "A": 0x41, then ten blanks.
+    fn checksum_matches_known_value() {
+        // Computed by hand for "A", which is 0x41 followed by ten spaces.
         let by_hand = (0..10).fold(0x41_u8, |sum, _| sum.rotate_right(1).wrapping_add(0x20));
         assert_eq!(checksum(b"A          "), by_hand);
     }

@@ -1,8 +1,8 @@
-//! From a volume back to its files, trusting nothing in it.
+//! Reads files from an untrusted volume.
 //!
-//! Every cluster may belong to one chain only, which bounds all loops and all memory by the
-//! size of the volume; directories nest at most [`DEEPEST`] levels. [`list`] finds out where
-//! files are and leaves their contents where they lie; [`read`] is for volumes in memory.
+//! Each cluster may belong to only one chain, so the volume size bounds all loops and memory use.
+//! Directories may nest at most [`MAX_DEPTH`] levels. [`list`] locates files without reading their
+//! contents, while [`read`] loads an in-memory volume.
 
 use super::areas::{Areas, fetch, u16_at, u32_at};
 use super::content::Stretches;
@@ -14,34 +14,34 @@ use imgbuild_base::{Epoch, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// How deep directories may nest.
-const DEEPEST: usize = 64;
+/// The maximum directory depth.
+const MAX_DEPTH: usize = 64;
 const ENTRY: usize = 32;
-/// Bytes of the largest directory: 65536 entries.
+/// The maximum directory size in bytes (65536 entries).
 const LARGEST_DIRECTORY: u64 = 2 << 20;
-/// Bytes of the allocation table that are looked at together.
+/// The number of allocation table bytes to read at a time.
 const WINDOW: u64 = 64 << 10;
 
-/// A file or directory of a volume.
+/// A file or directory on a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
-    /// Time of last change, taken as UTC.
+    /// The modification time, interpreted as UTC.
     pub mtime: Epoch,
     pub kind: ListedKind,
 }
 
-/// What a volume's entry is.
+/// The type of an entry on a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListedKind {
-    /// A directory; its entries are the paths below it.
+    /// A directory. Its children are listed under their own paths.
     Directory,
     File(Stretches),
 }
 
-/// Finds all files and directories, reading no file.
+/// Lists all files and directories without reading file contents.
 ///
 /// # Errors
-/// [`FatReadError`] when the volume is damaged in any way that matters for its files.
+/// Returns [`FatReadError`] for any corruption that affects the files.
 pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed>, FatReadError> {
     let areas = Areas::new(volume)?;
     let mut reader = FatReader {
@@ -59,8 +59,9 @@ pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed
     Ok(reader.listing)
 }
 
-/// Reads all files. Bodies that lie in one piece, as those of [`super::layout`] do, are windows
-/// on `volume`. Modes are 0755 and 0644, owners root; times are taken as UTC.
+/// Reads all files into a tree. Contiguous files, such as those written by [`super::layout`], are
+/// zero-copy slices of `volume`. Entries are owned by root with mode 0755 or 0644, and times are
+/// interpreted as UTC.
 pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
     let mut tree = Tree::new();
     for (path, entry) in list(&volume[..])? {
@@ -79,7 +80,7 @@ pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
     Ok(tree)
 }
 
-/// A stretch that was found in this very volume.
+/// Slices `volume` by a range that was listed from it.
 fn slice(volume: &Bytes, part: &Range<u64>) -> Bytes {
     let index = |at: u64| usize::try_from(at).unwrap_or(usize::MAX).min(volume.len());
     volume.slice(index(part.start)..index(part.end))
@@ -88,17 +89,17 @@ fn slice(volume: &Bytes, part: &Range<u64>) -> Bytes {
 struct FatReader<'a, S: ?Sized> {
     volume: &'a S,
     areas: Areas,
-    /// Clusters that belong to a chain already followed.
+    /// Marks the clusters of chains that have already been followed.
     seen: Vec<bool>,
-    /// The part of the allocation table looked at last, and where it begins.
+    /// The offset and bytes of the most recently read part of the allocation table.
     window: (u64, Vec<u8>),
     listing: BTreeMap<TreePath, Listed>,
-    /// Bytes of all paths in the listing.
+    /// The combined length of all listed paths, in bytes.
     names: usize,
 }
 
 impl<S: Source + ?Sized> FatReader<'_, S> {
-    /// What the allocation table says of a cluster.
+    /// Returns the allocation table entry for `cluster`.
     fn next(&mut self, cluster: u32) -> Result<u32, FatReadError> {
         let at = self.areas.fat + u64::from(cluster) * 4;
         let (start, bytes) = &self.window;
@@ -113,7 +114,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
         Ok(u32_at(bytes, inside) & 0x0FFF_FFFF)
     }
 
-    /// The clusters from `first` on, at most `length` bytes of them.
+    /// Follows the cluster chain from `first`, truncating it to `length` bytes if given.
     fn chain(
         &mut self,
         path: &str,
@@ -160,7 +161,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
         Ok(stretches)
     }
 
-    /// The entries of the directory that begins at a cluster.
+    /// Reads the raw entries of the directory that starts at `cluster`.
     fn entries(&mut self, path: &str, cluster: u32) -> Result<Vec<u8>, FatReadError> {
         let stretches = self.chain(path, cluster, None)?;
         if stretches.size().get() > LARGEST_DIRECTORY {
@@ -192,7 +193,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
                 (0, _) => break,
                 (0xE5, _) => long = LongName::default(),
                 (_, attributes) if attributes & 0x3F == 0x0F => long.part(entry),
-                // A volume label, or the directory itself and its parent.
+                // Skip volume labels and the `.` and `..` entries.
                 (_, attributes) if attributes & 0x08 != 0 => long = LongName::default(),
                 (b'.', _) => long = LongName::default(),
                 (_, attributes) => {
@@ -228,7 +229,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
         let cluster = u32::from(u16_at(entry, 20)) << 16 | u32::from(u16_at(entry, 26));
         let size = u32_at(entry, 28);
         if attributes & 0x10 != 0 {
-            if path.components().count() > DEEPEST {
+            if path.components().count() > MAX_DEPTH {
                 return Err(FatReadError::TooDeep(path));
             }
             let kind = ListedKind::Directory;
@@ -246,7 +247,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
     }
 }
 
-/// The path of `name` in a directory, if it is one component.
+/// Joins `name` to `directory`. Returns `None` unless `name` is a single valid component.
 fn child(directory: Option<&TreePath>, name: &str) -> Option<TreePath> {
     if name.contains('/') || name == "." || name.is_empty() {
         return None;
@@ -257,13 +258,13 @@ fn child(directory: Option<&TreePath>, name: &str) -> Option<TreePath> {
     }
 }
 
-/// A long name under way: its parts come from the last to the first.
+/// A partially read long name. Its parts are stored in reverse order.
 #[derive(Default)]
 struct LongName {
-    /// The parts so far, the latest first.
+    /// The code units read so far. Each new part is prepended.
     units: Vec<u16>,
     checksum: u8,
-    /// The number the next part must have, plus one; 0 when nothing sound was begun.
+    /// One more than the expected number of the next part, or 0 if no valid name is in progress.
     left: u8,
 }
 
@@ -290,7 +291,7 @@ impl LongName {
         self.units.splice(0..0, units);
     }
 
-    /// The name, if it is complete and belongs to this short entry.
+    /// Returns the name if it is complete and its checksum matches the short `entry`.
     fn finish(self, entry: &[u8]) -> Option<String> {
         let short: [u8; 11] = entry[..11].try_into().ok()?;
         let sound = self.left == 1 && self.checksum == name::checksum(&short);
@@ -298,8 +299,8 @@ impl LongName {
     }
 }
 
-/// The 8.3 name with its dot; lower case where the flags Windows keeps in byte 12 say so.
-/// Bytes outside ASCII belong to an unknown code page and become U+FFFD.
+/// Formats the 8.3 name with its dot, applying the lowercase flags that Windows stores in byte 12.
+/// Non-ASCII bytes become U+FFFD because their code page is unknown.
 fn short_name(entry: &[u8]) -> String {
     let part = |bytes: &[u8], lower: bool| {
         let text: String = bytes

@@ -84,7 +84,7 @@ fn run(command: &mut Command) -> String {
 }
 
 #[test]
-fn foreign_tools_agree_at_every_cluster_size() {
+fn external_tools_accept_every_cluster_size() {
     let dir = tempfile::tempdir().unwrap();
     let image = dir.path().join("boot.img");
     let tree = sample();
@@ -106,7 +106,7 @@ fn foreign_tools_agree_at_every_cluster_size() {
 }
 
 #[test]
-fn extents_say_all_even_on_a_medium_with_a_past() {
+fn extents_form_a_valid_volume_on_a_dirty_medium() {
     let dir = tempfile::tempdir().unwrap();
     let image = dir.path().join("boot.img");
     let size = ByteSize::mib(64);
@@ -167,7 +167,7 @@ fn mtools_reads_every_file() {
 }
 
 #[test]
-fn what_was_written_is_read_without_copying() {
+fn round_trips_without_copying_file_contents() {
     let tree = sample();
     let volume = layout(&tree, &options(ByteSize::mib(33))).unwrap();
     let whole = Bytes::from(bytes(&volume));
@@ -188,7 +188,7 @@ fn what_was_written_is_read_without_copying() {
 }
 
 #[test]
-fn bodies_are_referred_to() {
+fn layout_references_bodies_without_copying() {
     let tree = sample();
     let volume = layout(&tree, &options(ByteSize::mib(64))).unwrap();
     let body = tree.file("layers/00-base-0123abcd.squashfs").unwrap();
@@ -197,7 +197,7 @@ fn bodies_are_referred_to() {
 }
 
 #[test]
-fn what_is_put_last_lies_at_the_end_and_changes_nothing_before_it() {
+fn entries_placed_last_do_not_affect_earlier_bytes() {
     let dir = tempfile::tempdir().unwrap();
     let image = dir.path().join("boot.img");
     let with = |name: &str, node: &[u8]| {
@@ -244,7 +244,7 @@ fn what_is_put_last_lies_at_the_end_and_changes_nothing_before_it() {
 }
 
 #[test]
-fn the_smallest_volume_fits_and_leaves_the_reserve() {
+fn min_size_fits_the_files_and_the_reserve() {
     for (length, reserve) in [(0, 0), (40 << 20, 0), (60 << 20, 10 << 20), (300 << 20, 1)] {
         let mut tree = Tree::new();
         tree.put(
@@ -273,7 +273,7 @@ fn the_smallest_volume_fits_and_leaves_the_reserve() {
 }
 
 #[test]
-fn what_fat_cannot_hold_is_refused() {
+fn rejects_trees_and_labels_that_fat_cannot_represent() {
     let small = options(SMALLEST);
     let fails = |files: &[(&str, Vec<u8>)]| layout(&tree(files), &small).unwrap_err();
     assert_eq!(
@@ -306,7 +306,7 @@ fn what_fat_cannot_hold_is_refused() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let volume = layout(&sample(), &options(SMALLEST)).unwrap();
     let disk = DiskImage::new(volume.size, volume.extents).unwrap();
     assert_eq!(
@@ -316,7 +316,7 @@ fn the_bytes_are_pinned() {
 }
 
 #[test]
-fn damage_is_named() {
+fn reports_truncation_and_chain_loops() {
     let tree = tree(&[("a", vec![1; 2000])]);
     let good = bytes(&layout(&tree, &options(SMALLEST)).unwrap());
     assert_eq!(
@@ -331,7 +331,8 @@ fn damage_is_named() {
             found: 1 << 20
         })
     );
-    // The file's four clusters follow the root directory's one: make the last lead back.
+    // The file's four clusters follow the root directory's single cluster. Point the last one back
+    // to the first.
     let fat = Geometry::new(SMALLEST).unwrap().fats()[0];
     let at = usize::try_from(fat).unwrap() + 6 * 4;
     let mut looped = good;
@@ -349,7 +350,7 @@ fn damage_is_named() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn no_damage_panics_the_reader(
+    fn corrupt_volumes_do_not_panic(
         area in 0_usize..3,
         changes in proptest::collection::vec((0_usize..4096, any::<u8>()), 1..40),
     ) {
@@ -371,7 +372,7 @@ thread_local! {
 }
 
 #[test]
-fn a_volume_is_listed_where_it_lies() {
+fn lists_and_reads_a_volume_in_place() {
     let tree = tree(&[("dir/long name.txt", vec![7; 5000]), ("empty", Vec::new())]);
     let volume = layout(&tree, &options(SMALLEST)).unwrap();
     let start = 1 << 20;
@@ -394,7 +395,7 @@ fn a_volume_is_listed_where_it_lies() {
     content.reader(&part).read_to_end(&mut bytes).unwrap();
     assert_eq!(bytes, vec![7; 5000]);
 
-    // In pieces, as on a volume that was used for long.
+    // A fragmented file, as found on a heavily used volume.
     let pieces = Stretches(vec![10..13, 4..6, 0..1]);
     let volume: &[u8] = b"0123456789abc";
     let mut text = String::new();

@@ -1,4 +1,5 @@
-//! FAT's dates: local time without a zone, taken as UTC here; 1980 to 2107 in steps of 2 s.
+//! FAT timestamps, which cover 1980 to 2107 with 2-second resolution. They have no time zone and
+//! are treated as UTC here.
 
 use imgbuild_base::Epoch;
 
@@ -7,7 +8,7 @@ const FIRST_DAY: u32 = 3652;
 const DAY: u32 = 86400;
 
 const fn leap(year: u32) -> bool {
-    // 2000 is one; 2100 is not.
+    // 2000 is a leap year, but 2100 is not.
     year.is_multiple_of(4) && year != 2100
 }
 
@@ -24,7 +25,8 @@ const fn year_days(year: u32) -> u32 {
     365 + leap(year) as u32
 }
 
-/// Date and time words of an instant; before 1980 those of its start.
+/// Converts a timestamp to DOS date and time words. Times before 1980 are clamped to the start of
+/// 1980.
 pub(super) fn to_dos(epoch: Epoch) -> (u16, u16) {
     let seconds = epoch.seconds_u32().saturating_sub(FIRST_DAY * DAY);
     let (mut days, rest) = (seconds / DAY, seconds % DAY);
@@ -43,7 +45,7 @@ pub(super) fn to_dos(epoch: Epoch) -> (u16, u16) {
     (word(date), word(time))
 }
 
-/// The instant of date and time words; nonsense in them becomes the nearest sensible value.
+/// Converts DOS date and time words to a timestamp, clamping out-of-range fields.
 pub(super) fn from_dos(date: u16, time: u16) -> Epoch {
     let (date, time) = (u32::from(date), u32::from(time));
     let year = 1980 + (date >> 9);
@@ -66,7 +68,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn known_dates() {
+    fn converts_known_dates() {
         // 2024-02-29T23:59:58Z
         let (date, time) = to_dos(Epoch::from_u32(1_709_251_198));
         assert_eq!((date >> 9, date >> 5 & 15, date & 31), (44, 2, 29));
@@ -76,13 +78,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn there_and_back(seconds in 315_532_800_u32..) {
+        fn timestamps_round_trip(seconds in 315_532_800_u32..) {
             let (date, time) = to_dos(Epoch::from_u32(seconds));
             prop_assert_eq!(from_dos(date, time), Epoch::from_u32(seconds & !1));
         }
 
         #[test]
-        fn any_words_are_some_instant(date: u16, time: u16) {
+        fn any_date_and_time_words_decode(date: u16, time: u16) {
             prop_assert!(from_dos(date, time).seconds() >= 315_532_800);
         }
     }

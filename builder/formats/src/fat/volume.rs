@@ -1,18 +1,18 @@
-//! A volume: what it is besides its files, and where its bytes are.
+//! Volume options and the resulting layout.
 
 use crate::disk::Extent;
 use imgbuild_base::{ByteSize, Epoch, TreePath};
 use std::str::FromStr;
 
-/// The smallest volume that is FAT32 beyond doubt: firmware takes fewer than 65525 clusters
-/// for FAT16.
+/// The smallest volume that is unambiguously FAT32. Firmware treats volumes with fewer than 65525
+/// clusters as FAT16.
 pub const SMALLEST: ByteSize = ByteSize::mib(33);
 
-/// A volume's name: 1 to 11 characters out of `A-Z`, `0-9`, `-`, `_` and inner spaces.
+/// A volume label of 1 to 11 characters from `A-Z`, `0-9`, `-`, `_` and inner spaces.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct Label(String);
 
-/// The text cannot name a FAT volume.
+/// An invalid FAT volume label.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} cannot name a FAT volume: expected 1 to 11 of A-Z, 0-9, '-', '_' and inner spaces")]
 pub struct LabelError(pub String);
@@ -38,32 +38,33 @@ impl Label {
     }
 }
 
-/// What a volume is besides its files.
+/// The properties of a volume other than its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VolumeOptions {
-    /// The serial number; tools show it as `ABCD-1234`, udev and findfs as UUID.
+    /// The serial number. Tools display it as `ABCD-1234`, and udev and findfs treat it as the
+    /// UUID.
     pub volume_id: u32,
     pub label: Label,
-    /// The whole size: a multiple of 512 bytes from [`SMALLEST`] up.
+    /// The total size, which must be a multiple of 512 bytes and at least [`SMALLEST`].
     pub size: ByteSize,
-    /// The time of everything on it; before 1980, FAT's first year, it is 1980.
+    /// The timestamp of all entries. Times before 1980, FAT's first year, are clamped to 1980.
     pub epoch: Epoch,
-    /// How many sectors lie before the volume on the disk: the partition's start.
+    /// The partition's start sector on the disk.
     pub hidden_sectors: u32,
-    /// Files, and directories' own listings, that are to lie at the end of the volume, behind
-    /// what is free, in this order.
+    /// Files and directory listings to place at the end of the volume, after the free space, in
+    /// this order.
     pub last: Vec<TreePath>,
 }
 
-/// A volume laid out.
+/// A laid-out volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FatVolume {
-    /// Where its bytes are, from the start of the volume.
+    /// The volume's contents, with offsets relative to its start.
     pub extents: Vec<Extent>,
     pub size: ByteSize,
     pub cluster: ByteSize,
-    /// What is still free, in whole clusters.
+    /// The remaining free space, in whole clusters.
     pub free: ByteSize,
-    /// Where that begins which [`VolumeOptions::last`] names, in bytes from the volume's start.
+    /// The byte offset within the volume at which the [`VolumeOptions::last`] entries start.
     pub last: u64,
 }

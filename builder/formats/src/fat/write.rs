@@ -1,4 +1,5 @@
-//! From a tree to a volume: [`VolumePlan::new`] names and measures, [`VolumePlan::emit`] places.
+//! Writes a tree as a volume. [`VolumePlan::new`] assigns names and sizes, and [`VolumePlan::emit`]
+//! allocates clusters.
 
 use super::error::FatError;
 use super::geometry::{Geometry, SECTOR};
@@ -10,8 +11,8 @@ use imgbuild_base::{Body, ByteSize, Kind, Tree, TreePath};
 use std::collections::BTreeMap;
 
 const ENTRY: usize = 32;
-/// The largest directory, in bytes.
-const LARGEST: usize = 65536 * ENTRY;
+/// The maximum directory size in bytes.
+const MAX_DIRECTORY_BYTES: usize = 65536 * ENTRY;
 const DIRECTORY: u8 = 0x10;
 const ARCHIVE: u8 = 0x20;
 const VOLUME: u8 = 0x08;
@@ -29,17 +30,17 @@ struct FatNode<'a> {
     parent: usize,
     stored: name::StoredName,
     what: NodeContent<'a>,
-    /// Bytes it takes in the data area.
+    /// The size in the data area, in bytes.
     length: u64,
 }
 
-/// A tree with FAT names, measured.
+/// A tree with FAT names and sizes assigned.
 pub(super) struct VolumePlan<'a> {
-    /// In path order; the root is first.
+    /// Nodes in path order, starting with the root.
     nodes: Vec<FatNode<'a>>,
-    /// Indices in the order in which contents are to lie: directories, then files.
+    /// Node indices in on-disk order: directories, then files.
     order: Vec<usize>,
-    /// Indices of those that lie at the volume's end instead, in order.
+    /// Indices of the nodes placed at the end of the volume instead, in order.
     last: Vec<usize>,
 }
 
@@ -111,7 +112,7 @@ impl<'a> VolumePlan<'a> {
         })
     }
 
-    /// How many clusters of that many bytes it takes.
+    /// Returns the number of clusters needed with a cluster size of `cluster` bytes.
     pub(super) fn clusters(&self, cluster: u64) -> u64 {
         let lengths = self.nodes.iter().map(|node| node.length.div_ceil(cluster));
         lengths.sum()
@@ -131,8 +132,8 @@ impl<'a> VolumePlan<'a> {
         let used = u32::try_from(needed).map_err(|_| full())?;
         let free = geometry.clusters.checked_sub(used).ok_or_else(full)?;
 
-        // Each node's first cluster, and the chains, which are all in one piece. What lies at
-        // the end follows the free clusters.
+        // Assign each node a contiguous chain and record its first cluster. The `last` nodes go
+        // after the free clusters.
         let mut starts = vec![0_u32; self.nodes.len()];
         let mut chains = |order: &[usize], first: u32, fat: &mut Vec<u32>| {
             let mut next = first;
@@ -155,8 +156,8 @@ impl<'a> VolumePlan<'a> {
         chains(&self.last, behind, &mut end_of_fat)?;
 
         let mut extents = vec![Extent::new(0, boot(geometry, options, free, next))];
-        // Entries of free clusters are zeros that a reader looks at: on a medium that held
-        // something else before, they have to be written.
+        // Write the zero entries for free clusters explicitly, because the medium may contain old
+        // data.
         let free_entries = vec![0; usize::try_from(free).map_err(|_| full())?];
         let entries = fat.iter().chain(&free_entries).chain(&end_of_fat);
         let table = Bytes::from_iter(entries.flat_map(|entry| entry.to_le_bytes()));
@@ -167,7 +168,7 @@ impl<'a> VolumePlan<'a> {
             extents.push(match &self.nodes[at].what {
                 NodeContent::Directory(children) => {
                     let mut listing = self.directory(at, children, &starts, options);
-                    // A listing ends at its first zero.
+                    // Zero-fill the rest of the cluster, since a zero entry ends the listing.
                     let end = listing.len() as u64;
                     let end = end.next_multiple_of(cluster);
                     listing.resize(usize::try_from(end).map_err(|_| full())?, 0);
@@ -199,7 +200,7 @@ impl<'a> VolumePlan<'a> {
             out.extend(entry(&options.label.padded(), VOLUME, 0, 0, stamp));
         } else {
             let parent = self.nodes[at].parent;
-            // The specification wants 0 for the root, though it lies at cluster 2.
+            // The specification requires 0 for the root, even though it is at cluster 2.
             let up = if parent == 0 { 0 } else { starts[parent] };
             out.extend(entry(b".          ", DIRECTORY, starts[at], 0, stamp));
             out.extend(entry(b"..         ", DIRECTORY, up, 0, stamp));
@@ -209,7 +210,7 @@ impl<'a> VolumePlan<'a> {
             long_entries(&node.stored, &mut out);
             let (attributes, size) = match &node.what {
                 NodeContent::Directory(_) => (DIRECTORY, 0),
-                // Checked when the plan was made.
+                // The size was validated when the plan was built.
                 NodeContent::File(body) => {
                     let size = u32::try_from(body.bytes().len());
                     (ARCHIVE, size.unwrap_or(u32::MAX))
@@ -227,7 +228,7 @@ impl<'a> VolumePlan<'a> {
     }
 }
 
-/// Gives the children of a directory their names and the directory its length.
+/// Assigns stored names to a directory's children and computes the directory's size.
 fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatError> {
     let NodeContent::Directory(children) = &nodes[directory].what else {
         return Ok(());
@@ -251,7 +252,7 @@ fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatE
     let stored = name::assign(&names);
     let own = if directory == 0 { 1 } else { 2 };
     let entries = own + stored.iter().map(name::StoredName::entries).sum::<usize>();
-    if entries * ENTRY > LARGEST {
+    if entries * ENTRY > MAX_DIRECTORY_BYTES {
         let path = nodes[directory].path.map(ToString::to_string);
         return Err(FatError::DirectoryTooLarge(path.unwrap_or_default()));
     }
@@ -279,7 +280,7 @@ fn entry(short: &[u8; 11], attributes: u8, cluster: u32, size: u32, stamp: (u16,
     out
 }
 
-/// The entries of a long name: its parts from the last to the first, padded with 0 and ffff.
+/// Appends the entries for a long name in reverse order, terminated with 0 and padded with 0xFFFF.
 fn long_entries(stored: &name::StoredName, out: &mut Vec<u8>) {
     let checksum = name::checksum(&stored.short);
     let parts: Vec<&[u16]> = stored.long.chunks(name::UNITS).collect();
@@ -307,8 +308,8 @@ fn out_take(bytes: &mut impl Iterator<Item = u8>, count: usize) -> Vec<u8> {
     bytes.take(count).collect()
 }
 
-/// The first nine sectors: boot sector, file system information and an empty third one,
-/// three unused, and the backup of the first three.
+/// Builds the first nine sectors: the boot sector, the FSInfo sector, an empty third sector, three
+/// unused sectors, and a backup of the first three.
 fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> Vec<u8> {
     let mut sector = Vec::with_capacity(9 * 512);
     sector.extend([0xEB, 0x58, 0x90]); // jump to the code below
@@ -334,7 +335,7 @@ fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> V
     sector.extend(options.volume_id.to_le_bytes());
     sector.extend(options.label.padded());
     sector.extend(b"FAT32   ");
-    // Nothing to boot here: hand over to the firmware's next choice (int 18h), else halt.
+    // The volume is not bootable, so ask the firmware to try the next device (int 18h), then halt.
     sector.extend([0xCD, 0x18, 0xF4, 0xEB, 0xFD]);
     finish_sector(&mut sector);
 
@@ -353,7 +354,7 @@ fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> V
     sector
 }
 
-/// Fills up to the next sector, which ends in the boot signature.
+/// Pads to the next sector boundary, ending with the boot signature.
 fn finish_sector(bytes: &mut Vec<u8>) {
     bytes.resize((bytes.len() + 2).next_multiple_of(512) - 2, 0);
     bytes.extend([0x55, 0xAA]);

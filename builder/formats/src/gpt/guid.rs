@@ -2,14 +2,14 @@ use imgbuild_base::{Digest, Hasher};
 use std::fmt;
 use std::str::FromStr;
 
-/// A GUID, kept in the order in which it is written as text (RFC 9562 section 4).
+/// A GUID, stored in textual byte order (RFC 9562 section 4).
 ///
-/// On disk the first three groups are little-endian (UEFI 2.10, appendix A): see
+/// On disk, the first three groups are little-endian (UEFI 2.10, appendix A). See
 /// [`Guid::to_disk`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Guid([u8; 16]);
 
-/// The text is not a GUID.
+/// An invalid GUID string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a GUID: expected 32 hexadecimal digits, as in \"0fc63daf-8483-4772-8e79-3d69d8477de4\""
@@ -17,25 +17,25 @@ pub struct Guid([u8; 16]);
 pub struct GuidError(pub String);
 
 impl Guid {
-    /// All zero: an unused entry.
+    /// The nil GUID, which marks an unused entry.
     pub const ZERO: Self = Self([0; 16]);
-    /// Type of an EFI system partition (UEFI 2.10, 5.3.3).
+    /// The EFI system partition type (UEFI 2.10, 5.3.3).
     pub const EFI_SYSTEM: Self = Self::from_u128(0xc12a7328_f81f_11d2_ba4b_00a0c93ec93b);
-    /// Type of a partition that holds a boot loader's core for a PC's BIOS (GRUB manual,
-    /// "BIOS installation").
+    /// The BIOS boot partition type, which holds a boot loader's core image (GRUB manual, "BIOS
+    /// installation").
     pub const BIOS_BOOT: Self = Self::from_u128(0x21686148_6449_6e6f_744e_656564454649);
-    /// Type of a partition mounted at /var (Discoverable Partitions Specification).
+    /// The partition type for /var (Discoverable Partitions Specification).
     pub const LINUX_VAR: Self = Self::from_u128(0x4d21b016_b534_45c2_a9fb_5c16e091fd2d);
 
-    /// From the text order's 128 bits.
+    /// Creates a GUID from its 128 bits in textual order.
     #[must_use]
     pub const fn from_u128(bits: u128) -> Self {
         Self(bits.to_be_bytes())
     }
 
-    /// A GUID that follows from what it names: the SHA-256 of the fields `guid`, `label` and
-    /// `digest` in the encoding of [`Hasher::field`], cut to 128 bits, with version 8 and the
-    /// variant of RFC 9562 section 5.8.
+    /// Derives a deterministic GUID. It is the SHA-256 of the fields `guid`, `label` and `digest`,
+    /// encoded with [`Hasher::field`] and truncated to 128 bits, with the version 8 and variant
+    /// bits of RFC 9562 section 5.8.
     #[must_use]
     pub fn derived(label: &str, digest: Digest) -> Self {
         let mut hasher = Hasher::new();
@@ -48,13 +48,13 @@ impl Guid {
         Self(bytes)
     }
 
-    /// The sixteen bytes in text order.
+    /// Returns the 16 bytes in textual order.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0
     }
 
-    /// As a partition table stores it.
+    /// Returns the bytes in on-disk order.
     #[must_use]
     pub fn to_disk(self) -> [u8; 16] {
         let mut bytes = self.0;
@@ -64,7 +64,7 @@ impl Guid {
         bytes
     }
 
-    /// From what a partition table stores.
+    /// Creates a GUID from bytes in on-disk order.
     #[must_use]
     pub fn from_disk(bytes: [u8; 16]) -> Self {
         // Swapping is its own inverse.
@@ -73,7 +73,7 @@ impl Guid {
 }
 
 impl fmt::Display for Guid {
-    /// Lower case with hyphens; `{:#}` is upper case, as sfdisk and sgdisk print it.
+    /// Formats in lowercase with hyphens. `{:#}` uses uppercase, like sfdisk and sgdisk.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::with_capacity(36);
         for (at, byte) in self.0.iter().enumerate() {
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_and_disk_forms() {
+    fn converts_between_text_and_disk_forms() {
         let guid: Guid = "C12A7328-F81F-11D2-BA4B-00A0C93EC93B".parse().unwrap();
         assert_eq!(guid, Guid::EFI_SYSTEM);
         assert_eq!(guid.to_string(), "c12a7328-f81f-11d2-ba4b-00a0c93ec93b");
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_guid() {
+    fn rejects_malformed_guids() {
         for bad in [
             "",
             "c12a7328f81f11d2ba4b00a0c93ec93b",
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn derived_is_pinned_and_of_version_8() {
+    fn derived_guid_is_stable_and_version_8() {
         let guid = Guid::derived("disk", Digest::of(b"content"));
         assert_eq!(guid.as_bytes()[6] >> 4, 8);
         assert_eq!(guid.as_bytes()[8] >> 6, 2);

@@ -42,7 +42,7 @@ fn run(command: &mut Command) -> String {
 }
 
 #[test]
-fn code_for_a_bios_leaves_the_table_as_it_is() {
+fn bios_boot_code_does_not_change_the_table() {
     let code = [0xEB; mbr::BOOT_CODE];
     let disk = DiskImage::new(SIZE, table().bootable(SIZE, &code).unwrap()).unwrap();
     let mut bytes = Vec::new();
@@ -57,7 +57,7 @@ fn code_for_a_bios_leaves_the_table_as_it_is() {
 }
 
 #[test]
-fn foreign_tools_agree() {
+fn external_tools_accept_the_table() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("disk.img");
     fs_err::write(&path, image(&table())).unwrap();
@@ -84,12 +84,12 @@ fn foreign_tools_agree() {
 }
 
 #[test]
-fn what_was_written_is_read() {
+fn table_round_trips() {
     assert_eq!(GptTable::read(&image(&table())), Ok(table()));
 }
 
 #[test]
-fn damage_is_named() {
+fn reports_which_copy_is_corrupt() {
     let good = image(&table());
     let with = |at: usize| {
         let mut bytes = good.clone();
@@ -120,7 +120,7 @@ fn damage_is_named() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn rejects_invalid_partitions_and_disk_sizes() {
     let with = |change: fn(&mut GptTable)| {
         let mut table = table();
         change(&mut table);
@@ -154,13 +154,13 @@ fn what_does_not_fit_is_refused() {
 
 proptest! {
     #[test]
-    fn no_damage_panics_the_reader(changes in proptest::collection::vec((0_usize..1200, any::<u8>()), 1..20), fix in any::<bool>()) {
+    fn corrupt_tables_do_not_panic(changes in proptest::collection::vec((0_usize..1200, any::<u8>()), 1..20), fix in any::<bool>()) {
         let mut bytes = image(&table());
         for (at, value) in changes {
             bytes[512 + at] = value;
         }
         if fix {
-            // With sound checksums the reader has to survive the values themselves.
+            // Fix the checksums so that the reader has to handle the corrupt values themselves.
             let start = u64_at(&bytes, 512 + 72);
             if start == 2 {
                 let crc = crc32fast::hash(&bytes[1024..1024 + 16384]);

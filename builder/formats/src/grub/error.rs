@@ -1,9 +1,9 @@
-//! Errors of assembling and inspecting GRUB.
+//! Errors from assembling and inspecting GRUB.
 
-/// The memory below 0x78000 that decompressor and payload share from 0x9000 on.
+/// The memory from 0x9000 to 0x78000, which the decompressor and payload must fit in.
 pub(super) const LARGEST: usize = 0x78000 - 0x9000;
 
-/// Why there is no loader, or a core cannot be taken apart.
+/// An error from assembling a loader or parsing a core image.
 #[derive(Debug, thiserror::Error)]
 pub enum GrubError {
     #[error("GRUB's folder i386-pc has no {0}")]
@@ -21,7 +21,8 @@ pub enum GrubError {
     Lzma(#[from] liblzma::stream::Error),
     #[error("GRUB's payload: {0}")]
     Stream(#[from] std::io::Error),
-    /// The core is not what [`assemble`](super::assemble) or `grub-mkimage` makes.
+    /// The core does not match the format produced by [`assemble`](super::assemble) or
+    /// `grub-mkimage`.
     #[error("GRUB's core is damaged: {0}")]
     Damaged(&'static str),
 }

@@ -1,9 +1,9 @@
-//! What a loader is put together from.
+//! The inputs for assembling a boot loader.
 
 use super::error::GrubError;
 use std::collections::BTreeMap;
 
-/// Files of GRUB's folder `i386-pc`, by name.
+/// The files in GRUB's `i386-pc` directory, keyed by name.
 pub type GrubFiles<'a> = BTreeMap<&'a str, &'a [u8]>;
 
 pub(super) fn file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], GrubError> {
@@ -11,16 +11,16 @@ pub(super) fn file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], Gr
     found.ok_or_else(|| GrubError::Missing(name.to_owned()))
 }
 
-/// Modules, commands and position of a loader.
+/// A loader's modules, commands and location on disk.
 #[derive(Clone, Copy, Debug)]
 pub struct LoaderFeatures<'a> {
-    /// Modules by name; what they depend on comes with them.
+    /// The names of the modules to embed. Their dependencies are included automatically.
     pub modules: &'a [&'a str],
-    /// Commands to run, one a line.
+    /// Commands to run, one per line.
     pub commands: &'a str,
-    /// What `$prefix` is and, before its `)`, `$root`; `(,gpt1)/` is the root directory of the
-    /// first partition of the disk that was booted.
+    /// The value of `$prefix`. The part in parentheses also sets `$root`. For example, `(,gpt1)/`
+    /// is the root directory of the boot disk's first partition.
     pub prefix: &'a str,
-    /// The sector from which the core lies on the disk.
+    /// The disk sector at which the core image starts.
     pub sector: u64,
 }

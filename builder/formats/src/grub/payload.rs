@@ -1,9 +1,9 @@
-//! What GRUB's decompressor unpacks: the kernel, and behind it records.
+//! The payload that GRUB's decompressor unpacks, which is the kernel followed by records.
 //!
-//! `mimg`, the offset of the first record (12) and the size of all this, then for each record
-//! its kind and its size with these eight bytes, and the content, filled up with zeros to a
-//! multiple of 4. Numbers are little-endian and have 32 bits. Modules come in the order in which
-//! they are loaded: each after those that it depends on.
+//! The records start with a header: `mimg`, the offset of the first record (12) and the total size.
+//! Each record has a kind, a size that includes those eight bytes, and contents that are
+//! zero-padded to a multiple of 4. All numbers are 32-bit little-endian. Modules appear in load
+//! order, after their dependencies.
 
 use super::error::GrubError;
 use super::inputs::{GrubFiles, LoaderFeatures, file};
@@ -15,18 +15,18 @@ use std::collections::BTreeMap;
 const MAGIC: &[u8; 4] = b"mimg";
 const HEADER: usize = 12;
 const RECORD_HEADER: usize = 8;
-/// Where the kernel is linked to begin.
+/// The kernel's link address.
 const KERNEL_ADDRESS: u64 = 0x9000;
 
-/// A record's kind, as GRUB numbers it.
+/// A GRUB record type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordKind {
     Module,
-    /// Commands to run at the start.
+    /// Commands to run at startup.
     Commands,
-    /// What `$prefix` is.
+    /// The value of `$prefix`.
     Prefix,
-    /// Anything else that GRUB knows.
+    /// Any other record type.
     Other(u32),
 }
 
@@ -50,15 +50,15 @@ impl RecordKind {
     }
 }
 
-/// A record behind the kernel.
+/// A record that follows the kernel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayloadRecord {
     pub kind: RecordKind,
-    /// Its content, with the zeros it is filled up with.
+    /// The contents, including zero padding.
     pub bytes: Bytes,
 }
 
-/// The payload with the requested modules and commands.
+/// Builds the payload with the requested modules and commands.
 pub(super) fn build(
     files: &GrubFiles<'_>,
     features: &LoaderFeatures<'_>,
@@ -97,7 +97,7 @@ fn narrow(size: usize) -> Result<u32, GrubError> {
     u32::try_from(size).map_err(|_| GrubError::TooLarge { size })
 }
 
-/// The kernel as it lies in memory, without what starts as zeros.
+/// Returns the kernel's in-memory image, excluding zero-initialized data.
 fn kernel(image: &[u8]) -> Result<Vec<u8>, GrubError> {
     let unexpected = |what| GrubError::Unexpected {
         file: "kernel.img",
@@ -114,7 +114,8 @@ fn kernel(image: &[u8]) -> Result<Vec<u8>, GrubError> {
     }
 }
 
-/// The modules and what they depend on, by GRUB's `moddep.lst`: lines `NAME: NAME NAME …`.
+/// Returns the requested modules and their dependencies in load order. Dependencies come from the
+/// `NAME: NAME NAME …` lines of GRUB's `moddep.lst`.
 pub(super) fn load_order<'a>(
     files: &GrubFiles<'a>,
     wanted: &[&'a str],
@@ -161,15 +162,15 @@ fn add_module<'a>(
     Ok(())
 }
 
-/// The kernel and the records of a payload.
+/// Splits a payload into the kernel and its records.
 pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubError> {
     let damaged = GrubError::Damaged;
     let number = |at: usize| {
         let field = payload.get(at..)?.first_chunk::<4>()?;
         usize::try_from(u32::from_le_bytes(*field)).ok()
     };
-    // The kernel holds the magic word as well, in the code that looks for it: the right one is
-    // followed by sizes that add up.
+    // The kernel's own code also contains the magic, so look for the occurrence that is followed by
+    // consistent sizes.
     let start = (0..payload.len())
         .step_by(4)
         .find(|&at| {

@@ -1,5 +1,5 @@
-//! `grub-mkimage` is the judge: with the files of the package `grub-pc-bin` that is installed next
-//! to it, its core and ours hold the same.
+//! Uses `grub-mkimage` as the oracle. Given the files from the installed `grub-pc-bin` package, its
+//! core image and ours must have the same contents.
 
 use super::*;
 use proptest::prelude::*;
@@ -10,7 +10,7 @@ use std::process::Command;
 const FOLDER: &str = "/usr/lib/grub/i386-pc";
 const MODULES: [&str; 4] = ["biosdisk", "part_gpt", "fat", "linux"];
 const COMMANDS: &str = "linux /vmlinuz\nboot\n";
-const WISHES: LoaderFeatures<'_> = LoaderFeatures {
+const FEATURES: LoaderFeatures<'_> = LoaderFeatures {
     modules: &MODULES,
     commands: COMMANDS,
     prefix: "(,gpt1)/",
@@ -38,7 +38,7 @@ fn mkimage(dir: &Path) -> Vec<u8> {
     let (config, core) = (dir.join("commands"), dir.join("core.img"));
     fs_err::write(&config, COMMANDS).unwrap();
     let mut command = Command::new("grub-mkimage");
-    command.args(["-O", "i386-pc", "-d", FOLDER, "-p", WISHES.prefix]);
+    command.args(["-O", "i386-pc", "-d", FOLDER, "-p", FEATURES.prefix]);
     command.arg("-c").arg(config).arg("-o").arg(&core);
     let output = command.args(MODULES).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -46,19 +46,19 @@ fn mkimage(dir: &Path) -> Vec<u8> {
 }
 
 #[test]
-fn the_core_is_grub_mkimages() {
+fn core_matches_grub_mkimage() {
     let folder = folder();
-    let loader = assemble(&borrowed(&folder), &WISHES).unwrap();
+    let loader = assemble(&borrowed(&folder), &FEATURES).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let theirs = mkimage(dir.path());
 
     let stored = GrubLoader::from_bytes(&loader.to_bytes().into()).unwrap();
     assert_eq!(stored, loader);
 
-    // Both unpack to the same; only the compressors differ, and where the core lies, which
-    // grub-bios-setup fills in.
+    // Both decompress to the same payload. They differ only in the compressor and in the core's
+    // location, which grub-bios-setup fills in.
     let (our, their) = (inspect(&loader.core).unwrap(), inspect(&theirs).unwrap());
-    // Modules that do not depend on each other may come in any order.
+    // Independent modules may appear in any order.
     let sorted = |core: &Core| {
         let mut records: Vec<(u32, Bytes)> = core
             .records
@@ -88,17 +88,17 @@ fn the_core_is_grub_mkimages() {
 }
 
 #[test]
-fn what_is_not_there_is_named() {
+fn errors_name_the_missing_or_malformed_file() {
     let folder = folder();
     let mut files = borrowed(&folder);
     let other = LoaderFeatures {
         modules: &["nosuchthing"],
-        ..WISHES
+        ..FEATURES
     };
     let error = assemble(&files, &other).unwrap_err();
     assert!(matches!(&error, GrubError::Missing(what) if what.contains("nosuchthing")));
     files.insert("boot.img", &[0; 512]);
-    let error = assemble(&files, &WISHES).unwrap_err();
+    let error = assemble(&files, &FEATURES).unwrap_err();
     assert!(
         matches!(
             error,
@@ -110,7 +110,7 @@ fn what_is_not_there_is_named() {
         "{error}"
     );
     files.remove("boot.img");
-    let error = assemble(&files, &WISHES).unwrap_err();
+    let error = assemble(&files, &FEATURES).unwrap_err();
     assert!(
         matches!(&error, GrubError::Missing(what) if what == "boot.img"),
         "{error}"
@@ -118,7 +118,7 @@ fn what_is_not_there_is_named() {
 }
 
 #[test]
-fn more_than_fits_is_refused() {
+fn rejects_oversized_core() {
     let folder = folder();
     let mut files = borrowed(&folder);
     let mut state = 1_u32;
@@ -129,7 +129,7 @@ fn more_than_fits_is_refused() {
     .take(LARGEST)
     .collect();
     files.insert("fat.mod", &noise);
-    let error = assemble(&files, &WISHES).unwrap_err();
+    let error = assemble(&files, &FEATURES).unwrap_err();
     assert!(
         matches!(error, GrubError::TooLarge { size } if size > LARGEST),
         "{error}"
@@ -137,7 +137,7 @@ fn more_than_fits_is_refused() {
 }
 
 #[test]
-fn modules_come_after_those_they_need() {
+fn modules_load_after_their_dependencies() {
     let files = GrubFiles::from([("moddep.lst", &b"a: b c\nb: d\nc: d b\nd:\ne: a\n"[..])]);
     assert_eq!(
         payload::load_order(&files, &["a", "e"]).unwrap(),
@@ -146,13 +146,13 @@ fn modules_come_after_those_they_need() {
 }
 
 #[test]
-fn circles_of_modules_end() {
+fn rejects_module_dependency_cycles() {
     let folder = folder();
     let mut files = borrowed(&folder);
     files.insert("moddep.lst", b"fat: boot\nboot: fat\n");
     let features = LoaderFeatures {
         modules: &["fat"],
-        ..WISHES
+        ..FEATURES
     };
     let error = assemble(&files, &features).unwrap_err();
     assert!(
@@ -169,13 +169,13 @@ fn circles_of_modules_end() {
 
 proptest! {
     #[test]
-    fn no_bytes_make_the_reader_panic(bytes in proptest::collection::vec(any::<u8>(), 0..2048)) {
+    fn arbitrary_input_does_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..2048)) {
         let _ = inspect(&bytes);
         let _ = payload::read(bytes.into());
     }
 
     #[test]
-    fn a_damaged_payload_is_read_or_refused(at in 0_usize..200, value: u8) {
+    fn corrupt_payload_is_rejected_or_parsed_consistently(at in 0_usize..200, value: u8) {
         let mut bytes = b"kernmimg\x0c\0\0\0\x1c\0\0\0\x02\0\0\0\x10\0\0\0boot\n\0\0\0".to_vec();
         let whole = payload::read(bytes.clone().into()).unwrap();
         prop_assert_eq!(whole.1.len(), 1);

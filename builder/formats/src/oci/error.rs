@@ -1,4 +1,4 @@
-//! Errors of making container images.
+//! Errors from building container images.
 
 use super::reference::ImageReference;
 use imgbuild_base::PathError;
@@ -6,10 +6,10 @@ use std::io;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OciError {
-    /// A path of the image, or the store's, cannot exist.
+    /// A path in the image or the store is invalid.
     #[error(transparent)]
     Path(#[from] PathError),
-    /// A file cannot be in a layer's archive, as when its path is too long.
+    /// A file cannot be added to the layer archive, for example because its path is too long.
     #[error("/{path} cannot be in an image: {source}")]
     Archive { path: String, source: io::Error },
     #[error("the images {0} and {1} are the same: expected different names and files")]

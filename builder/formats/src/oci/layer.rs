@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use tar::{Builder, EntryType, Header};
 
-/// A layer as its tar archive would be.
+/// A layer's files and the metadata of its tar archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OciLayer {
     /// SHA-256 of the archive.
     pub(super) digest: Digest,
-    /// Its size in bytes.
+    /// The archive size in bytes.
     pub(super) size: u64,
-    /// The users its files belong to.
+    /// The UIDs that own the layer's files.
     pub(super) users: BTreeSet<u32>,
     pub(super) groups: BTreeSet<u32>,
     pub(super) root: Tree,
 }
 
 impl OciLayer {
-    /// The layer of a tree.
+    /// Creates a layer from a tree.
     pub(super) fn of(root: &Tree) -> Result<Self, OciError> {
         let (digest, size) = archive(root, Hashed::new(io::sink()))?.finish();
         let owners = |id: fn(&Entry) -> u32| root.iter().map(|(_, entry)| id(entry)).collect();
@@ -32,8 +32,8 @@ impl OciLayer {
     }
 }
 
-/// Writes the archive: the tree's entries in their order, as POSIX' ustar has them, with paths
-/// that do not begin with a slash, and two blocks of zeros at the end.
+/// Writes the tree as a POSIX ustar archive, with entries in tree order, no leading slashes and two
+/// zero blocks at the end.
 pub(super) fn archive<W: Write>(root: &Tree, out: W) -> Result<W, OciError> {
     let mut archive = Builder::new(out);
     for (path, entry) in root.iter() {

@@ -1,10 +1,10 @@
 use std::str::FromStr;
 
-/// An image's name with its tag, such as `localhost/etcd:3.6.16`.
+/// An image name and tag, such as `localhost/etcd:3.6.16`.
 ///
-/// The grammar is the distribution-spec's: a host, one or more parts of lower-case letters and
-/// digits joined by `.`, `_`, `__` or `-`, and a tag of at most 128 letters, digits, `_`, `.`
-/// and `-`. The host is never left out: a name without one is looked for in registries.
+/// The grammar follows the distribution-spec: a host, one or more components of lowercase letters
+/// and digits joined by `.`, `_`, `__` or `-`, and a tag of at most 128 letters, digits, `_`, `.`
+/// and `-`. The host is required, because a name without one would be looked up in registries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ImageReference(String);
 
@@ -13,7 +13,6 @@ pub struct ImageReference(String);
 pub struct ReferenceError(String);
 
 impl ImageReference {
-    /// The name as it is written.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -32,7 +31,7 @@ impl FromStr for ImageReference {
     }
 }
 
-/// `localhost`, or a name with a dot, with or without a port.
+/// Whether `host` is `localhost` or a dotted name, with an optional port.
 fn is_host(host: &str) -> bool {
     let (name, port) = host.split_once(':').unwrap_or((host, "0"));
     (name == "localhost" || name.contains('.'))
@@ -64,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_have_a_host_and_a_tag() {
+    fn reference_requires_a_host_and_a_tag() {
         for good in [
             "localhost/etcd:3.6.16",
             "registry.example.org:5000/a/b__c/d-e--f.g:v1_2",

@@ -1,5 +1,5 @@
-//! Images as containers/storage keeps them with its overlay driver (`images.go`, `layers.go`
-//! and `drivers/overlay` of that project say what is where).
+//! The on-disk layout used by the containers/storage overlay driver. See `images.go`, `layers.go`
+//! and `drivers/overlay` in that project.
 
 use super::{Assembled, OciError, OciImage, oci_digest};
 use base64::Engine as _;
@@ -9,11 +9,12 @@ use imgbuild_base::{Digest, Epoch, Meta, Tree, TreePath};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A store of `images` in the directory `at`, to be named among `additionalimagestores` in
-/// storage.conf(5). All of its files but the images' own are of time `epoch`.
+/// Builds a store of `images` in the directory `at`, for use in `additionalimagestores` in
+/// storage.conf(5). The store's metadata files are timestamped `epoch`, while the images' files
+/// keep their own times.
 ///
 /// # Errors
-/// [`OciError`] when an image cannot be made, or two are the same.
+/// Returns [`OciError`] if an image cannot be assembled or two images are duplicates.
 pub fn store(images: &[OciImage], at: &TreePath, epoch: Epoch) -> Result<Tree, OciError> {
     let assembled = images
         .iter()
@@ -82,13 +83,14 @@ impl ContainerStore<'_> {
     }
 }
 
-/// The short name of a layer: 26 capitals and digits, which podman makes by chance and we from
-/// the layer's digest.
+/// Returns a layer's short link name of 26 uppercase letters and digits. podman picks this at
+/// random, but here it is derived from the layer digest.
 fn link(layer: Digest) -> String {
     layer.to_string().to_uppercase().chars().take(26).collect()
 }
 
-/// What is kept with an image, by name: the manifest (under two), and the configuration.
+/// Returns the named data items stored with an image: the manifest, under two names, and the
+/// configuration.
 fn big_data(image: &Assembled) -> BTreeMap<String, Bytes> {
     let manifest = oci_digest(Digest::of(&image.manifest));
     let config = oci_digest(Digest::of(&image.config));
@@ -99,8 +101,8 @@ fn big_data(image: &Assembled) -> BTreeMap<String, Bytes> {
     ])
 }
 
-/// The file for a name: the name itself if it is lower-case letters, digits and dots only, else
-/// `=` and its base64.
+/// Returns the file name for a data item. Names with only lowercase letters, digits and dots are
+/// used as is. Any other name becomes `=` followed by its Base64 encoding.
 fn file_name(name: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'.';
     if name.bytes().all(plain) {
@@ -110,7 +112,7 @@ fn file_name(name: &str) -> String {
     }
 }
 
-/// An entry of layers.json.
+/// An entry in layers.json.
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
 struct LayerRecord<'a> {
@@ -142,7 +144,7 @@ impl<'a> LayerRecord<'a> {
     }
 }
 
-/// An entry of images.json.
+/// An entry in images.json.
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
 struct StoredImage<'a> {

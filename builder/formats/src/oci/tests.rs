@@ -33,7 +33,7 @@ fn text(tree: &Tree, path: &str) -> String {
 }
 
 #[test]
-fn an_image_is_named_by_its_content() {
+fn image_digests_are_derived_from_content() {
     let assembled = image("localhost/etcd:1", "etcd").assemble().unwrap();
     let config: serde_json::Value = serde_json::from_slice(&assembled.config).unwrap();
     assert_eq!(config["architecture"], "arm");
@@ -53,16 +53,16 @@ fn an_image_is_named_by_its_content() {
     assert_eq!(again.manifest, assembled.manifest);
     let other = image("localhost/etcd:1", "etcdctl").assemble().unwrap();
     assert_ne!(other.manifest, assembled.manifest);
-    // The bytes are pinned: a change of them is a change of the format.
+    // The digest is pinned, because any change to it is a format change.
     assert_eq!(
         Digest::of(&assembled.manifest).to_string(),
         "7f1a63b2d9d354471a511030299a74c05ec6c03bec0a6843550a70478d3d0e2c"
     );
 }
 
-/// tar reads the archive that a layer stands for, and sha256sum comes to the layer's digest.
+/// tar must be able to list the layer archive, and sha256sum must match the layer digest.
 #[test]
-fn a_layer_is_an_archive() {
+fn layer_is_a_valid_tar_archive() {
     let image = image("localhost/etcd:1", "etcd");
     let file = tempfile::NamedTempFile::new().unwrap();
     let bytes = layer::archive(&image.root, Vec::new()).unwrap();
@@ -100,7 +100,7 @@ fn a_layer_is_an_archive() {
 }
 
 #[test]
-fn a_store_has_what_its_indexes_say() {
+fn store_contents_match_its_indexes() {
     let images = [
         image("localhost/etcd:1", "etcd"),
         image("localhost/pause:1", "pause"),
@@ -148,7 +148,7 @@ fn a_store_has_what_its_indexes_say() {
     assert!(matches!(error, OciError::Twice(..)), "{error}");
 }
 
-/// As coreutils' base64 has it.
+/// Encodes `text` with coreutils' base64.
 fn base64_of(text: &str) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs_err::write(file.path(), text).unwrap();

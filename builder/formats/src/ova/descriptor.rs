@@ -1,30 +1,30 @@
-//! The descriptor: XML made of numbers, ids and [`FileName`]s only, none of which needs
-//! escaping.
+//! The OVF descriptor. It interpolates only numbers, IDs and [`FileName`]s, so no XML escaping is
+//! needed.
 
 use super::{Appliance, OvfFirmware};
 use crate::FileName;
 use crate::gpt::Guid;
 use imgbuild_base::ByteSize;
 
-/// The network of VirtualBox that imported machines are on.
+/// The VirtualBox internal network that imported machines are attached to.
 const INTERNAL_NETWORK: &str = "imgbuild";
 
-/// What the descriptor says about the disk's file.
+/// The descriptor's metadata for the disk file.
 pub(super) struct DiskFile<'a> {
     pub(super) name: &'a FileName,
-    /// Bytes of the file.
+    /// The file size in bytes.
     pub(super) length: u64,
-    /// Bytes of the disk in it.
+    /// The size of the virtual disk in bytes.
     pub(super) capacity: ByteSize,
 }
 
-/// The descriptor's text.
+/// Renders the descriptor.
 ///
-/// Its devices are those that both sides have and the image's kernel knows: SATA (AHCI), and a
-/// vmxnet3 card, in whose place VirtualBox puts its virtio card. VirtualBox learns of EFI from
-/// its own section only, which the others may skip. There the card is on an internal network: it
-/// needs nothing on the host, and its machines see each other, as they do not behind NAT. Its cable
-/// must be connected explicitly: in a section without a `version`, the default is unplugged.
+/// It uses only devices that both hypervisors and the image's kernel support: SATA (AHCI) and a
+/// vmxnet3 NIC, which VirtualBox replaces with virtio. VirtualBox reads the EFI setting only from
+/// its own section, which other importers may skip. That section attaches the NIC to an internal
+/// network, which needs no host setup and, unlike NAT, lets the machines reach each other. The
+/// cable must be connected explicitly, because a section without a `version` defaults to unplugged.
 pub(super) fn descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
     let Appliance {
         name,

@@ -6,11 +6,11 @@ use crate::vmdk::{self, ContentId};
 use imgbuild_base::{Digest, Hashed};
 use std::io::{Seek, SeekFrom, Write};
 
-/// Writes `image` as the disk of an appliance from `out`'s start on, and leaves the position at
-/// the end. The bytes depend on the two only, not on the number of threads.
+/// Writes `image` as an appliance, starting at the beginning of `out` and leaving the position at
+/// the end. The output depends only on `image` and `appliance`, not on the thread count.
 ///
 /// # Errors
-/// [`OvaError`] when a name or the disk is too long, or `out` fails.
+/// Returns [`OvaError`] if a name is too long, the disk is too large or writing fails.
 pub fn write<W: Write + Seek>(
     image: &DiskImage,
     appliance: &Appliance,
@@ -30,7 +30,8 @@ pub fn write<W: Write + Seek>(
     let mf = |ovf: Digest, disk: Digest| {
         format!("SHA256({ovf_name})= {ovf}\nSHA256({disk_name})= {disk}\n")
     };
-    // Neither gets longer than this: the first has the longest number, digests are all alike.
+    // These are upper bounds, since `u64::MAX` is the longest number and all digests have the same
+    // length.
     let ovf_room = ovf(u64::MAX).len();
     let mf_room = mf(Digest::of(b""), Digest::of(b"")).len();
     let disk_start = member_length(ovf_room) + member_length(mf_room) + member_length(0);
@@ -43,11 +44,11 @@ pub fn write<W: Write + Seek>(
     if length > LARGEST {
         return Err(OvaError::TooLarge(length));
     }
-    // A VMDK consists of whole blocks. Two of zeros end the archive.
+    // A VMDK is already block-aligned. Two zero blocks terminate the archive.
     out.write_all(&[0; 2 * BLOCK])?;
     let end = out.stream_position()?;
 
-    // White space may follow a document: it fills the space that the number did not take.
+    // XML allows trailing whitespace, so use it to pad to the reserved size.
     let mut ovf = ovf(length);
     ovf.extend(std::iter::repeat_n('\n', ovf_room - ovf.len()));
     let mf = mf(Digest::of(ovf.as_bytes()), disk_digest);

@@ -1,61 +1,62 @@
-//! The structures of the file. All numbers are big-endian.
+//! On-disk qcow2 structures. All numbers are big-endian.
 
 use crate::FileName;
 use std::num::NonZeroU32;
 
-/// Bytes of a cluster; 64 KiB, as `qemu-img create` has it.
+/// The cluster size in bytes. 64 KiB is the `qemu-img create` default.
 pub(super) const CLUSTER: usize = 1 << CLUSTER_BITS;
 const CLUSTER_BITS: u32 = 16;
-/// The same as the disk counts its blocks.
+/// The cluster size as a block size for block maps.
 pub(super) const CLUSTER_BLOCK: NonZeroU32 =
     NonZeroU32::new(1 << CLUSTER_BITS).expect("more than nothing");
-/// The same where places are counted.
+/// The cluster size as a `u64`, for offset arithmetic.
 pub(super) const CLUSTER_BYTES: u64 = CLUSTER as u64;
-/// Entries of an L2 table, which is one cluster.
+/// The number of entries in an L2 table, which occupies one cluster.
 pub(super) const L2_ENTRIES: u64 = CLUSTER_BYTES / 8;
-/// Entries of a refcount block, which is one cluster of 16-bit numbers.
+/// The number of 16-bit entries in a refcount block, which occupies one cluster.
 pub(super) const REFCOUNT_ENTRIES: usize = CLUSTER / 2;
-/// The largest disk: QEMU reads L1 tables of at most 32 MiB.
+/// The maximum disk size, given that QEMU limits L1 tables to 32 MiB.
 pub(super) const LARGEST: u64 = (32 << 20) / 8 * L2_ENTRIES * CLUSTER_BYTES;
-/// The disk's size is counted in these.
+/// The disk size is a multiple of this many bytes.
 pub(super) const SECTOR: u64 = 512;
 
 const MAGIC: [u8; 4] = *b"QFI\xfb";
 const VERSION: u32 = 3;
 const HEADER_LENGTH: u32 = 104;
-/// log2 of the bits of a refcount.
+/// The base-2 logarithm of the refcount width in bits.
 const REFCOUNT_ORDER: u32 = 4;
-/// Type of the header extension that names the backing file's format.
+/// The header extension type for the backing file's format.
 const BACKING_FORMAT: u32 = 0xE279_2ACA;
 
-/// Flag of an L1 or L2 entry: the cluster it points to is used once, by this entry.
+/// L1 or L2 entry flag meaning that the cluster has a refcount of exactly one.
 pub(super) const COPIED: u64 = 1 << 63;
-/// Flag of an L2 entry: the cluster is deflated.
+/// L2 entry flag for a compressed cluster.
 const COMPRESSED: u64 = 1 << 62;
-/// L2 entry of a cluster that reads as zeros, whatever the backing file has.
+/// The L2 entry for a cluster that reads as zeros regardless of the backing file.
 pub(super) const ZERO: u64 = 1;
 
-/// L2 entry of a deflated cluster: `length` bytes at `offset`. The number of further 512-byte
-/// sectors that it touches stands above the offset.
+/// Returns the L2 entry for a compressed cluster of `length` bytes at `offset`. The bits above the
+/// offset hold the number of additional 512-byte sectors that it spans.
 pub(super) const fn compressed_entry(offset: u64, length: u64) -> u64 {
     let further = (offset + length - 1) / SECTOR - offset / SECTOR;
     COMPRESSED | further << (62 - (CLUSTER_BITS - 8)) | offset
 }
 
-/// What the header says.
+/// The qcow2 header fields.
 pub(super) struct Qcow2Header<'a> {
-    /// Bytes of the disk, whole sectors.
+    /// The disk size in bytes, a multiple of the sector size.
     pub(super) size: u64,
     pub(super) l1_entries: u32,
     pub(super) l1_offset: u64,
     pub(super) refcount_offset: u64,
     pub(super) refcount_clusters: u32,
-    /// A qcow2 image in the same directory.
+    /// The backing file, which is a qcow2 image in the same directory.
     pub(super) backing: Option<&'a FileName>,
 }
 
 impl Qcow2Header<'_> {
-    /// The header, its extensions and the backing file's name; less than a cluster.
+    /// Encodes the header, its extensions and the backing file name. The result is smaller than a
+    /// cluster.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut extensions = Vec::new();
         if self.backing.is_some() {
@@ -100,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sectors_a_deflated_cluster_touches() {
+    fn compressed_entry_counts_additional_sectors() {
         for (offset, length, further) in [
             (0x1_0000, 512, 0),
             (0x1_0000, 513, 1),
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_lies_where_the_header_says() {
+    fn header_points_to_the_backing_file_name() {
         let name = "base.qcow2".parse().unwrap();
         let mut header = Qcow2Header {
             size: 512,

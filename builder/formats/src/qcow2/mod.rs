@@ -1,9 +1,9 @@
-//! QEMU's disk images, qcow2 version 3, with deflated clusters.
+//! QEMU's qcow2 disk image format, version 3, with deflate-compressed clusters.
 //!
-//! [`write()`] writes a whole disk; [`write_thin`] only what sets a disk apart from another one,
-//! which the file then names as its backing file. Every QEMU since 1.1 reads both.
+//! [`write()`] writes a whole disk. [`write_thin`] writes only the differences from a base disk,
+//! which becomes the backing file. QEMU 1.1 and later can read both.
 //!
-//! What the file holds, in clusters of 64 KiB:
+//! The file layout, in 64 KiB clusters:
 //!
 //! | where | what |
 //! |---|---|
@@ -13,17 +13,16 @@
 //! | then | the L1 table: where the L2 tables lie |
 //! | at the end | refcount blocks and the refcount table: what is in use, and how often |
 //!
-//! A cluster that no extent touches, or that is all zero, takes no space. One is stored as it
-//! is unless deflating saves an eighth of it: so a run of clusters that do not shrink lies in
-//! one piece and is read without inflating, and a file is never larger than the disk and its
-//! tables. The header is written last: what a broken run leaves behind is not taken for an
-//! image.
+//! Unmapped and all-zero clusters take no space. A cluster is compressed only if that saves at
+//! least an eighth of its size. Incompressible runs therefore stay contiguous and can be read
+//! without inflating, and the file is never larger than the disk plus its tables. The header is
+//! written last, so an interrupted write does not look like a valid image.
 //!
-//! Besides the clusters in flight (at most 32 MiB), 2 bytes per cluster of the file are kept
-//! in memory, and 8 bytes per 512 MiB of the disk.
+//! Memory use is at most 32 MiB for clusters in flight, plus 2 bytes per file cluster and 8 bytes
+//! per 512 MiB of disk.
 //!
-//! Source: QEMU's `docs/interop/qcow2.txt`. That inflating must need no more than 4 KiB of
-//! history is from QEMU's `block/qcow2-threads.c`.
+//! Source: QEMU's `docs/interop/qcow2.txt`. The 4 KiB limit on the deflate window comes from QEMU's
+//! `block/qcow2-threads.c`.
 
 mod layout;
 mod write;

@@ -10,25 +10,25 @@ use crate::in_order::in_order;
 use std::borrow::Cow;
 use std::io::{Seek, SeekFrom, Write};
 
-/// A cluster is deflated if that makes it no larger than this.
-const WORTH_IT: usize = CLUSTER / 8 * 7;
+/// A cluster is stored compressed only if it shrinks to at most this size.
+const MAX_COMPRESSED_SIZE: usize = CLUSTER / 8 * 7;
 
-/// Writes `image` from `out`'s start on, and leaves the position at the end. The bytes depend
-/// on the image only, not on the number of threads. A size that is not a multiple of 512 is
-/// rounded up to one.
+/// Writes `image`, starting at the beginning of `out` and leaving the position at the end. The
+/// output does not depend on the thread count. The disk size is rounded up to a multiple of 512.
 ///
 /// # Errors
-/// [`Qcow2WriteError`] when the disk is too large or `out` fails.
+/// Returns [`Qcow2WriteError`] if the disk is too large or writing fails.
 pub fn write<W: Write + Seek>(image: &DiskImage, out: &mut W) -> Result<(), Qcow2WriteError> {
     write_over(None, image, out)
 }
 
-/// Writes what sets `image` apart from `base` as [`write`] does. To be read, the file must lie next
-/// to one of the name `base_name` that holds `base` in qcow2; that file must never change. Where
-/// `image` is zero and `base` is not, the file says so. The sizes may differ.
+/// Like [`write`], but stores only the clusters of `image` that differ from `base`. Reading the
+/// result requires a qcow2 copy of `base` named `base_name` in the same directory, and that file
+/// must never change. Clusters that are zero in `image` but not in `base` are explicitly marked as
+/// zero. The two sizes may differ.
 ///
 /// # Errors
-/// [`Qcow2WriteError`] when the disk is too large or `out` fails.
+/// Returns [`Qcow2WriteError`] if the disk is too large or writing fails.
 pub fn write_thin<W: Write + Seek>(
     base: &DiskImage,
     base_name: &FileName,
@@ -48,7 +48,7 @@ fn write_over<W: Write + Seek>(
         return Err(Qcow2WriteError::TooLarge(size));
     }
     let base = backing.map(|(base, _)| base);
-    // In memory only up to LARGEST, so that the numbers of tables fit.
+    // The size is at most LARGEST, so the L1 table fits in memory.
     let tables = size.div_ceil(CLUSTER_BYTES * L2_ENTRIES);
     let mut file = Qcow2Writer {
         out,
@@ -70,7 +70,7 @@ fn write_over<W: Write + Seek>(
     file.finish(size, backing.map(|(_, name)| name))
 }
 
-/// The clusters that some extent touches, by number.
+/// Returns the indices of the clusters that overlap an extent in either image.
 fn clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item = u64> {
     let end = image.size().get().div_ceil(CLUSTER_BYTES);
     let images = [Some(image), base].into_iter().flatten();
@@ -81,14 +81,14 @@ fn clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item =
         .take_while(move |&index| index < end)
 }
 
-/// A cluster as it goes to the file.
+/// A cluster encoded for writing.
 enum Qcow2Cluster<'a> {
     Zero,
     Plain(Cow<'a, [u8]>),
     Deflated(Vec<u8>),
 }
 
-/// What the file must hold of a cluster; nothing if it is what it would be anyway.
+/// Encodes a cluster. Returns `None` if it would read correctly without being stored.
 fn pack<'a>(
     image: &'a DiskImage,
     base: Option<&DiskImage>,
@@ -100,12 +100,12 @@ fn pack<'a>(
     match base.map(|base| base.cell(index, CLUSTER)) {
         None if zero => return None,
         None => {}
-        // The same place in memory is the same without looking, as with files both share.
+        // Compare pointers first, which is enough for files that both images share.
         Some(below) if std::ptr::eq(&*below, &*bytes) || below == bytes => return None,
         Some(_) if zero => return Some(Qcow2Cluster::Zero),
         Some(_) => {}
     }
-    Some(match deflater.shrink(&bytes, WORTH_IT) {
+    Some(match deflater.shrink(&bytes, MAX_COMPRESSED_SIZE) {
         Some(deflated) => Qcow2Cluster::Deflated(deflated),
         None => Qcow2Cluster::Plain(bytes),
     })
@@ -113,18 +113,18 @@ fn pack<'a>(
 
 struct Qcow2Writer<'o, W> {
     out: &'o mut W,
-    /// Where the next byte goes.
+    /// The current write offset.
     at: u64,
-    /// How often each cluster up to `at` is used.
+    /// The refcount of each cluster up to `at`.
     refcounts: Vec<u16>,
     l1: Vec<u64>,
-    /// The L2 table being filled, and its place in `l1`.
+    /// The index in `l1` and the entries of the L2 table being filled.
     l2: Option<(usize, Vec<u64>)>,
 }
 
 impl<W: Write + Seek> Qcow2Writer<'_, W> {
     fn cluster(&mut self, index: u64, cluster: &Qcow2Cluster<'_>) -> Result<(), Qcow2WriteError> {
-        let table = place(index / L2_ENTRIES);
+        let table = to_usize(index / L2_ENTRIES);
         if self.l2.as_ref().is_some_and(|(open, _)| *open != table) {
             self.close_l2()?;
         }
@@ -136,9 +136,9 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
                 compressed_entry(offset, bytes.len() as u64)
             }
         };
-        let empty = || (table, vec![0; place(L2_ENTRIES)]);
+        let empty = || (table, vec![0; to_usize(L2_ENTRIES)]);
         let (_, entries) = self.l2.get_or_insert_with(empty);
-        entries[place(index % L2_ENTRIES)] = entry;
+        entries[to_usize(index % L2_ENTRIES)] = entry;
         Ok(())
     }
 
@@ -149,21 +149,23 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
         Ok(())
     }
 
-    /// Writes `bytes` right here, and counts one use of each cluster they touch.
+    /// Writes `bytes` at the current offset and increments the refcount of each cluster that they
+    /// touch.
     fn append(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
         let offset = self.at;
         self.out.write_all(bytes)?;
         self.at += bytes.len() as u64;
-        let touched = place(offset / CLUSTER_BYTES)..place(self.at.div_ceil(CLUSTER_BYTES));
+        let touched = to_usize(offset / CLUSTER_BYTES)..to_usize(self.at.div_ceil(CLUSTER_BYTES));
         self.refcounts.resize(touched.end, 0);
         for count in &mut self.refcounts[touched] {
-            // A deflated cluster takes dozens of bytes, so that thousands meet in one at most.
+            // A compressed cluster is at least dozens of bytes, so at most a few thousand share one
+            // cluster.
             *count = count.saturating_add(1);
         }
         Ok(offset)
     }
 
-    /// Writes `bytes` from the next cluster on, zeros up to the cluster's end after them.
+    /// Writes `bytes` at the next cluster boundary, zero-padded to whole clusters.
     fn clusters(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
         self.fill()?;
         let offset = self.append(bytes)?;
@@ -171,10 +173,10 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
         Ok(offset)
     }
 
-    /// Writes zeros up to the next cluster.
+    /// Pads with zeros to the next cluster boundary.
     fn fill(&mut self) -> Result<(), Qcow2WriteError> {
         let next = self.at.next_multiple_of(CLUSTER_BYTES);
-        self.out.write_all(&vec![0; place(next - self.at)])?;
+        self.out.write_all(&vec![0; to_usize(next - self.at)])?;
         self.at = next;
         Ok(())
     }
@@ -186,12 +188,12 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
         let l1_offset = self.clusters(&numbers(&l1))?;
         self.fill()?;
 
-        // Refcount blocks and their table count themselves: add some until all are counted.
-        let used = place(self.at / CLUSTER_BYTES);
+        // The refcount blocks and table need refcounts too, so iterate until their sizes converge.
+        let used = to_usize(self.at / CLUSTER_BYTES);
         let (mut blocks, mut table) = (0, 0);
         loop {
             let needed = (used + blocks + table).div_ceil(REFCOUNT_ENTRIES);
-            let needed_table = needed.div_ceil(place(L2_ENTRIES));
+            let needed_table = needed.div_ceil(to_usize(L2_ENTRIES));
             if (needed, needed_table) == (blocks, table) {
                 break;
             }
@@ -226,8 +228,8 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
     }
 }
 
-/// A number of things that lie in memory.
-fn place(number: u64) -> usize {
+/// Converts an in-memory count or index to `usize`.
+fn to_usize(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 

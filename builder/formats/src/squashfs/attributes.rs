@@ -1,8 +1,8 @@
-//! Extended attributes, of which images have one: the capabilities of programs.
+//! Extended attributes. Images use only one, which stores file capabilities.
 //!
-//! A file's inode names an entry of the attribute table, and that the place where its attributes
-//! are listed. Behind the table's blocks lie where the lists start, how many entries there are, and
-//! the positions of the blocks.
+//! A file's inode refers to an entry in the attribute table, which points to the file's attribute
+//! list. The table's blocks are followed by the offset of the lists, the entry count and the block
+//! offsets.
 
 use super::SquashWriteError;
 use super::codec::BlockCodec;
@@ -12,28 +12,29 @@ use super::metadata::{MetadataWriter, lookup_table};
 use super::stored::StoredImageBytes;
 use imgbuild_base::FileCapabilities;
 
-/// The attribute's namespace, `security.`, as a number.
+/// The numeric ID of the `security.` namespace.
 const SECURITY: u16 = 2;
-/// Its name behind that.
+/// The attribute name without its namespace.
 const NAME: &[u8; 10] = b"capability";
-/// Bytes of an entry of the table.
+/// The size of a table entry in bytes.
 const ENTRY: usize = 16;
-/// Bytes of a list with one attribute: two numbers, the name, the value's length, the value.
+/// The size in bytes of a single-attribute list: two 16-bit fields, the name, the value length and
+/// the value.
 const LIST: u32 = 4 + 10 + 4 + VALUE;
-/// Bytes of the value.
+/// The size of the attribute value in bytes.
 const VALUE: u32 = 20;
-/// Zeros behind the lists, and entries behind the table's last: they take next to no space, and
-/// make both longer than the zstd frames that hold them, so that they have checksums.
+/// The number of zeroed padding entries after both the lists and the table. They take almost no
+/// space but make both compressible, so that they are stored as zstd frames with checksums.
 const UNUSED: usize = 16;
 
-/// The different capabilities of a tree's files, in the order they were met.
+/// The distinct capability sets in a tree, in order of first appearance.
 #[derive(Default)]
 pub(super) struct Attributes {
     known: Vec<FileCapabilities>,
 }
 
 impl Attributes {
-    /// The number that a file's inode stores.
+    /// Returns the index to store in a file's inode, adding `capabilities` if it is new.
     pub(super) fn index(
         &mut self,
         capabilities: FileCapabilities,
@@ -49,8 +50,8 @@ impl Attributes {
         })
     }
 
-    /// The bytes to store at `position` in the image, and where in the image the table's header
-    /// starts; `None` when no file has any.
+    /// Returns the bytes to write at `position` and the image offset of the table header. Returns
+    /// `None` if no file has capabilities.
     pub(super) fn store(
         &self,
         codec: &BlockCodec,
@@ -99,7 +100,8 @@ fn list(capabilities: FileCapabilities) -> Vec<u8> {
     list
 }
 
-/// The capabilities that inodes name by number, and where their part of the image starts.
+/// Reads the capability sets that inodes refer to by index. Also returns the offset at which the
+/// attribute data starts.
 pub(super) fn read(
     source: &mut StoredImageBytes<'_>,
     header: u64,

@@ -1,4 +1,4 @@
-//! Compresses blocks; contexts are kept and used again, whichever thread asks.
+//! Block compression, using a pool of reusable zstd contexts shared between threads.
 
 use super::{Level, SquashWriteError};
 use std::borrow::Cow;
@@ -6,17 +6,17 @@ use std::sync::{Mutex, PoisonError};
 use zstd::bulk::Compressor;
 use zstd::zstd_safe;
 
-/// What is known about a block before compressing it.
+/// A hint about how compressible a block is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BlockKind {
     Plain,
-    /// It comes from files that are compressed already: a glance at the fastest level decides
-    /// whether the real one is worth its time.
+    /// The block comes from already compressed files. A trial at the fastest level decides whether
+    /// the configured level is worthwhile.
     Packed,
 }
 
 impl BlockKind {
-    /// Judges a file by its first bytes.
+    /// Classifies a file by its magic bytes.
     pub(super) fn of(body: &[u8]) -> Self {
         const MAGICS: [&[u8]; 7] = [
             b"\xfd7zXZ\0",
@@ -35,12 +35,13 @@ impl BlockKind {
     }
 }
 
-/// A block as it goes to the image.
+/// A block encoded for writing.
 #[derive(Debug)]
 pub(super) enum Block<'a> {
-    /// As it was: no frame that the format allows for it would hold it. It has no checksum.
+    /// Stored uncompressed because its frame would exceed the format's size limit. It has no
+    /// checksum.
     Raw(Cow<'a, [u8]>),
-    /// A zstd frame, which ends with a checksum of its content.
+    /// A zstd frame, which ends with a content checksum.
     Zstd(Vec<u8>),
 }
 
@@ -57,12 +58,12 @@ impl Block<'_> {
     }
 }
 
-/// What a frame of incompressible bytes is longer than they are, at most (RFC 8878 3.1.1): 10
-/// bytes of header for contents below 4 GiB, 3 for each of the at most 8 blocks of 128 KiB, 4
-/// of checksum, and what [`super::placement`] adds; rounded up.
+/// An upper bound on the frame overhead for incompressible data (RFC 8878 3.1.1). It covers a
+/// 10-byte header for contents under 4 GiB, 3 bytes for each of up to 8 blocks of 128 KiB, a 4-byte
+/// checksum and the padding from [`super::placement`], rounded up.
 pub(super) const FRAME_OVERHEAD: usize = 64;
 
-/// One thread's tools while it works on a block.
+/// The zstd contexts that a thread uses to compress one block.
 struct BlockTools {
     full: Compressor<'static>,
     glance: Compressor<'static>,
@@ -89,7 +90,7 @@ impl BlockTools {
     ) -> Result<Option<Vec<u8>>, SquashWriteError> {
         if nature == BlockKind::Packed {
             let glance = shrink(&mut self.glance, input, room)?;
-            // A sixteenth is the least a packed file must yield at a glance.
+            // Use the configured level only if the trial saves at least a sixteenth.
             if glance
                 .as_ref()
                 .is_none_or(|frame| frame.len() > input.len() / 16 * 15)
@@ -101,7 +102,7 @@ impl BlockTools {
     }
 }
 
-/// Compresses blocks at one level.
+/// Compresses blocks at a fixed level.
 pub(super) struct BlockCodec {
     level: Level,
     checksum: bool,
@@ -117,8 +118,8 @@ impl BlockCodec {
         }
     }
 
-    /// One whose frames have no checksum, for tables of so many frames that some would end where
-    /// Linux cannot read them ([`super::placement`]).
+    /// Creates a codec that omits checksums. This is for tables with so many frames that some would
+    /// inevitably end where Linux cannot read them ([`super::placement`]).
     pub(super) const fn without_checksums(level: Level) -> Self {
         Self {
             level,
@@ -127,10 +128,10 @@ impl BlockCodec {
         }
     }
 
-    /// Compresses one block to a frame of at most `room` bytes; readers refuse a longer one.
-    /// The same bytes give the same result, whatever came before.
+    /// Compresses a block into a frame of at most `room` bytes, since readers reject longer ones.
+    /// The output does not depend on earlier calls.
     ///
-    /// A frame that is longer than its content is taken too, for the sake of its checksum.
+    /// A frame is used even if it is larger than its contents, because it provides a checksum.
     pub(super) fn pack<'a>(
         &self,
         input: Cow<'a, [u8]>,
@@ -148,19 +149,19 @@ impl BlockCodec {
     }
 
     fn idle(&self) -> std::sync::MutexGuard<'_, Vec<BlockTools>> {
-        // Nothing can be half done in a list of idle tools.
+        // Poisoning is harmless, because the idle list cannot be left inconsistent.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The frame, if it fits into `room` bytes.
+/// Compresses `input`, or returns `None` if the frame exceeds `room` bytes.
 fn shrink(
     compressor: &mut Compressor<'static>,
     input: &[u8],
     room: usize,
 ) -> Result<Option<Vec<u8>>, SquashWriteError> {
     let mut frame = Vec::with_capacity(room);
-    // Vec may have taken more than asked for, and the result must not hang on that.
+    // The `Vec` may have more capacity than requested, which must not affect the result.
     match compressor.context_mut().compress2(&mut frame, input) {
         Ok(length) if length <= room => Ok(Some(frame)),
         Ok(_) => Ok(None),
@@ -171,8 +172,8 @@ fn shrink(
     }
 }
 
-/// Whether zstd gave up for want of space (`ZSTD_error_dstSize_tooSmall`, 70). Error codes are
-/// negated error numbers.
+/// Whether `code` is `ZSTD_error_dstSize_tooSmall` (70). zstd returns errors as negated error
+/// numbers.
 fn is_too_small(code: usize) -> bool {
     code.wrapping_neg() == 70
 }
@@ -201,12 +202,12 @@ mod tests {
     }
 
     #[test]
-    fn a_used_context_compresses_like_a_new_one() {
+    fn reused_context_matches_a_fresh_one() {
         for level in [1, 3, 9, 15, 19] {
             let text: Vec<u8> = noise(20_000).iter().map(|byte| byte & 7).collect();
             let used = BlockCodec::new(Level::new(level).unwrap());
             for round in 0..20 {
-                // Too little space truncates a frame.
+                // Too little space makes zstd abandon a frame midway.
                 pack(&used, &noise(5_000 + round), BlockKind::Plain, 5_000);
                 pack(&used, &text[round..], BlockKind::Packed, 20_000);
             }
@@ -221,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_has_a_checksum_and_only_what_has_no_room_for_one_stays_raw() {
+    fn blocks_have_checksums_unless_the_frame_does_not_fit() {
         let codec = BlockCodec::new(Level::new(9).unwrap());
         for nature in [BlockKind::Plain, BlockKind::Packed] {
             for (bytes, room, raw) in [
@@ -237,7 +238,7 @@ mod tests {
                     assert_eq!(packed, bytes);
                     continue;
                 }
-                // RFC 8878 3.1.1.1.1.5: bit 2 of the descriptor says that there is a checksum.
+                // RFC 8878 3.1.1.1.1.5: bit 2 of the descriptor is the checksum flag.
                 assert_eq!(packed[4] & 4, 4);
                 assert_eq!(zstd::bulk::decompress(&packed, bytes.len()).unwrap(), bytes);
             }
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn natures() {
+    fn detects_compressed_files_by_magic() {
         assert_eq!(BlockKind::of(b"\xfd7zXZ\0abc"), BlockKind::Packed);
         assert_eq!(BlockKind::of(b"\x7fELF"), BlockKind::Plain);
         assert_eq!(BlockKind::of(b""), BlockKind::Plain);

@@ -1,7 +1,8 @@
-//! Single flipped bits: reading a damaged image gives an error or the right content.
+//! Tests that reading an image with a single flipped bit gives either an error or the correct
+//! contents.
 //!
-//! Judges are the crate's own reader and unsquashfs; a guest of the boot tests reads flipped
-//! copies with Linux.
+//! These tests use this crate's reader and unsquashfs. The boot tests cover Linux by reading
+//! corrupted copies in a guest.
 
 use super::layout::{METADATA_RAW, SUPERBLOCK, Superblock};
 use super::*;
@@ -13,12 +14,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::Command;
 
-/// A sequence of numbers that looks random and is the same in every run.
+/// A deterministic pseudorandom number generator.
 struct Sequence(u64);
 
 impl Sequence {
     fn next(&mut self) -> u64 {
-        // Knuth's MMIX; the high bits are the good ones.
+        // Knuth's MMIX generator. Its high bits are the most random.
         self.0 = self
             .0
             .wrapping_mul(6_364_136_223_846_793_005)
@@ -58,8 +59,8 @@ impl Bit {
     }
 }
 
-/// Files of all sorts, all of whose blocks leave space for a checksum; few, because unsquashfs
-/// unpacks them many times.
+/// Returns a varied tree in which every block has space for a checksum. It is small because
+/// unsquashfs unpacks it many times.
 fn tree() -> Tree {
     let mut sequence = Sequence(1);
     let time = Epoch::from_u32(1_600_000_000);
@@ -109,7 +110,7 @@ fn image(tree: &Tree) -> (Vec<u8>, Summary) {
     (out.into_inner(), summary)
 }
 
-/// The parts of an image that [`image`] made.
+/// Returns the named regions of an image built by [`image`].
 fn regions(image: &[u8]) -> BTreeMap<&'static str, Range<usize>> {
     let superblock = Superblock::decode(image).unwrap();
     let at = |position: u64| usize::try_from(position).unwrap();
@@ -124,7 +125,7 @@ fn regions(image: &[u8]) -> BTreeMap<&'static str, Range<usize>> {
     let (fragment_blocks, id_blocks) =
         (first(superblock.fragment_table), first(superblock.id_table));
     let attributes = at(superblock.attribute_table);
-    // The list's header starts with where the capabilities lie.
+    // The attribute table header starts with the offset of the capability lists.
     let capabilities = first(superblock.attribute_table);
     BTreeMap::from([
         ("superblock", 0..SUPERBLOCK),
@@ -143,8 +144,8 @@ fn regions(image: &[u8]) -> BTreeMap<&'static str, Range<usize>> {
     ])
 }
 
-/// Every bit of what has no checksum, the superblock, the headers of metadata blocks and the
-/// lists of their positions, and `count` bits of each of the other parts.
+/// Selects the bits to flip. This includes every bit without a checksum (the superblock, metadata
+/// block headers and block offset lists) and `count` bits from each other region.
 fn flips(image: &[u8], count: usize) -> Vec<(&'static str, Bit)> {
     let mut sequence = Sequence(2);
     let mut flips = Vec::new();
@@ -154,7 +155,7 @@ fn flips(image: &[u8], count: usize) -> Vec<(&'static str, Bit)> {
             continue;
         }
         if name != "data" {
-            // Each of these tables fits into one block here.
+            // In this image, each of these tables fits in one block.
             let header = Bit::all_of(range.start..range.start + 2);
             flips.extend(header.map(|bit| (name, bit)));
         }
@@ -178,7 +179,7 @@ fn every_block_carries_a_checksum() {
 }
 
 #[test]
-fn the_reader_takes_no_wrong_content_from_a_flipped_bit() {
+fn reader_never_returns_wrong_content_after_a_bit_flip() {
     let tree = tree();
     let (image, _) = image(&tree);
     let mut failed = BTreeMap::<_, usize>::new();
@@ -188,13 +189,13 @@ fn the_reader_takes_no_wrong_content_from_a_flipped_bit() {
             Err(_) => *failed.entry(region).or_default() += 1,
         }
     }
-    // A bit of zstd's own that does not matter is rare; here there is none.
+    // Only rarely does a bit in a zstd frame have no effect.
     for region in ["data", "inodes", "directories", "fragments", "ids"] {
         assert!(failed[region] >= 390, "{region}: {failed:?}");
     }
 }
 
-/// What unsquashfs unpacks: contents, owners, modes and times, by path.
+/// Unpacks an image with unsquashfs. Returns the contents, owner, mode and time of each path.
 fn unsquashfs(image: &[u8]) -> Result<BTreeMap<String, Unpacked>, String> {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("image");
@@ -229,7 +230,7 @@ struct Unpacked {
     content: Vec<u8>,
 }
 
-/// The capabilities that the kernel finds at a path.
+/// Reads a path's capabilities from the kernel.
 fn capabilities(path: &Path) -> Option<FileCapabilities> {
     let mut value = [0; 64];
     let length = rustix::fs::lgetxattr(path, FileCapabilities::ATTRIBUTE, &mut value).ok()?;
@@ -290,7 +291,7 @@ fn expected(tree: &Tree) -> BTreeMap<String, Unpacked> {
 }
 
 #[test]
-fn unsquashfs_takes_no_wrong_content_from_a_flipped_bit() {
+fn unsquashfs_never_returns_wrong_content_after_a_bit_flip() {
     let tree = tree();
     let (image, _) = image(&tree);
     let expected = expected(&tree);
@@ -299,14 +300,15 @@ fn unsquashfs_takes_no_wrong_content_from_a_flipped_bit() {
         let Ok(found) = unsquashfs(&bit.flipped(&image)) else {
             continue;
         };
-        // The root's reference may lead to another directory: then only names are missing.
+        // A corrupt root reference may point to a different directory, in which case entries are
+        // only missing.
         let other_root = region == "superblock" && (32..40).contains(&bit.byte);
         let same = found == expected || other_root && is_below(&found, &expected);
         assert!(same, "{region}: {bit:?} is read as another tree");
     }
 }
 
-/// Whether `found` is what one of the directories in `whole` holds.
+/// Whether `found` equals the contents of some directory in `whole`.
 fn is_below(found: &BTreeMap<String, Unpacked>, whole: &BTreeMap<String, Unpacked>) -> bool {
     whole.keys().any(|directory| {
         let inside = whole.iter().filter_map(|(path, one)| {

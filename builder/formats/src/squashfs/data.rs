@@ -1,8 +1,7 @@
-//! The bodies of files: cut into blocks, compressed side by side, stored in order.
+//! Splits file bodies into blocks, compresses them in parallel and writes them in order.
 //!
-//! The calling thread walks the files and hands out blocks; the threads of the rayon pool
-//! compress them; the calling thread stores each when its turn has come. At most
-//! [`in_flight`] blocks are between the two, which bounds the memory.
+//! The calling thread submits blocks to the rayon pool for compression and writes the results in
+//! order. At most [`in_flight`] blocks are pending at a time, which bounds memory use.
 
 use super::SquashWriteError;
 use super::codec::{Block, BlockCodec, BlockKind, FRAME_OVERHEAD};
@@ -18,15 +17,15 @@ use std::io::Write;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, sync_channel};
 use std::time::Duration;
 
-/// Where one body lies in the image.
+/// The location of a file body in the image.
 #[derive(Debug, Default)]
 pub(super) struct BodyLocation {
-    /// Position of the first stored block.
+    /// The offset of the first stored block.
     start: Option<u64>,
     pub(super) size: u64,
     pub(super) sparse: u64,
     pub(super) tail: Option<Tail>,
-    /// Stored size of each block, 0 for zeros.
+    /// The stored size of each block, or 0 for an all-zero block.
     pub(super) blocks: Vec<u32>,
 }
 
@@ -36,7 +35,7 @@ impl BodyLocation {
     }
 }
 
-/// Where a fragment block lies in the image, and its stored size.
+/// The offset and stored size of a fragment block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Fragment {
     pub(super) start: u64,
@@ -48,24 +47,24 @@ pub(super) struct DataBlocks {
     files: Vec<BodyLocation>,
     by_digest: HashMap<Digest, usize>,
     pub(super) fragments: Vec<Fragment>,
-    /// Bodies that were stored before.
+    /// The number of bodies that duplicate an earlier one.
     pub(super) duplicates: u32,
-    /// Bytes of all bodies, duplicates counted each time.
+    /// The total size of all bodies in bytes, including duplicates.
     pub(super) content: u64,
-    /// Bytes in blocks that are stored as they are, without a checksum.
+    /// The number of bytes in uncompressed blocks, which have no checksum.
     pub(super) unprotected: u64,
-    /// The first byte after the last block.
+    /// The offset just past the last block.
     pub(super) end: u64,
 }
 
 impl DataBlocks {
-    /// Where a body lies that was stored.
+    /// Returns the location of a stored body.
     pub(super) fn of(&self, body: &Body) -> Option<&BodyLocation> {
         self.files.get(*self.by_digest.get(&body.digest())?)
     }
 }
 
-/// Stores the bodies from `start` on.
+/// Writes the bodies, starting at image offset `start`.
 pub(super) fn store<'t>(
     bodies: impl Iterator<Item = &'t Body>,
     block_size: u32,
@@ -94,12 +93,12 @@ pub(super) fn store<'t>(
     })
 }
 
-/// How many blocks may wait for their turn.
+/// Returns the maximum number of pending blocks.
 fn in_flight() -> usize {
     (4 * rayon::current_num_threads()).clamp(8, 64)
 }
 
-/// What a block belongs to.
+/// The file or fragment that a block belongs to.
 #[derive(Clone, Copy)]
 enum BlockOwner {
     File { file: usize, block: usize },
@@ -122,7 +121,8 @@ struct BlockPipeline<'a, 'scope, W> {
     waiting: VecDeque<(BlockOwner, Receiver<BlockResult<'scope>>)>,
     room: usize,
     block_size: usize,
-    /// By [`BlockKind`]: what is compressed already does not mix with what is not.
+    /// One open fragment per [`BlockKind`], so that compressed and uncompressed files are not
+    /// mixed.
     tails: [Tails; 2],
     data: DataBlocks,
 }
@@ -161,16 +161,16 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         Ok(())
     }
 
-    /// Puts the end of a file into a fragment block; a full one is handed out. Only between
-    /// files, because a file's blocks must lie side by side.
+    /// Adds a file's tail to a fragment block, first submitting the block if it is full. Call this
+    /// only between files, because a file's blocks must be contiguous.
     fn tail(
         &mut self,
         file: usize,
         tail: &[u8],
         nature: BlockKind,
     ) -> Result<(), SquashWriteError> {
-        // Room is left for a frame around bytes that do not compress, so that each fragment
-        // block has a checksum. Only a tail that has hardly any space by itself may lack one.
+        // Leave space for frame overhead so that even an incompressible fragment block gets a
+        // checksum. Only a tail that nearly fills a block on its own may lack one.
         let capacity = self.block_size - FRAME_OVERHEAD;
         if self.tails[slot(nature)].bytes.len() + tail.len() > capacity {
             self.close(nature)?;
@@ -219,19 +219,19 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         }
         let (done, result) = sync_channel(1);
         let codec = self.codec;
-        // No frame may be longer than what readers expect it to hold: the whole block for a
-        // fragment block, and for a file's block its content, which is a whole block as well. It
-        // may still grow when it is stored.
-        let room = self.block_size - placement::MOST_GROWTH;
+        // Readers reject a frame that is larger than its expected contents, which is one whole
+        // block for both fragment and file blocks. Leave space for the padding that may be added
+        // when the frame is written.
+        let room = self.block_size - placement::MAX_PADDING;
         self.scope.spawn_fifo(move |_| {
-            // The receiver is gone if storing has failed.
+            // The receiver is dropped if writing has failed.
             let _ = done.send(codec.pack(bytes, nature, room));
         });
         self.waiting.push_back((owner, result));
         Ok(())
     }
 
-    /// Stores the block whose turn it is.
+    /// Waits for the oldest pending block and writes it.
     fn settle(&mut self) -> Result<(), SquashWriteError> {
         let Some((owner, result)) = self.waiting.pop_front() else {
             return Ok(());
@@ -242,7 +242,7 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         }
         let bytes = block.bytes();
         self.out.write_all(bytes)?;
-        // At most a block: 1 MiB.
+        // The length is at most one block (1 MiB).
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let size = if block.is_raw() {
             self.data.unprotected += u64::from(length);
@@ -280,8 +280,8 @@ const fn slot(nature: BlockKind) -> usize {
     }
 }
 
-/// Waits for a block. A thread of the pool itself lends a hand meanwhile: in a pool of one
-/// thread nobody else would.
+/// Waits for a block. On a pool thread, this runs queued jobs in the meantime, since a
+/// single-threaded pool would otherwise deadlock.
 fn wait<'t>(result: &Receiver<BlockResult<'t>>) -> BlockResult<'t> {
     let lost = || {
         Err(SquashWriteError::Compress(

@@ -1,4 +1,4 @@
-//! What can go wrong.
+//! Errors from reading and writing squashfs images.
 
 use std::io;
 
@@ -13,7 +13,7 @@ pub enum SquashWriteError {
     #[error("/{path} links to a target of {length} bytes: expected 1 to 4095")]
     Target {
         path: String,
-        /// Bytes in its target.
+        /// The target length in bytes.
         length: usize,
     },
     #[error("/{path} is device {major}:{minor}: squashfs holds at most 4095:1048575")]
@@ -24,9 +24,9 @@ pub enum SquashWriteError {
     },
     #[error("the tree has too many {what} for squashfs: at most {limit}")]
     TooMany {
-        /// What there are too many of.
+        /// The kind of item that exceeded the limit.
         what: &'static str,
-        /// The most that fit.
+        /// The maximum allowed count.
         limit: u64,
     },
     #[error("compressing a block: {0}")]
@@ -35,7 +35,7 @@ pub enum SquashWriteError {
     Io(#[from] io::Error),
 }
 
-/// Why bytes are not a squashfs image that can be read.
+/// An error from reading a squashfs image.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SquashReadError {
     #[error("not a squashfs image: it starts with {found:#010x}, not with \"hsqs\"")]
@@ -47,7 +47,7 @@ pub enum SquashReadError {
     Unsupported {
         what: &'static str,
         found: u64,
-        /// The value that can be read.
+        /// The supported value.
         expected: u64,
     },
     #[error(
@@ -67,10 +67,10 @@ pub enum SquashReadError {
         at: u64,
         reason: String,
     },
-    /// More than the [`Limits`](super::ReadLimits) allow.
+    /// The image exceeds the [`Limits`](super::ReadLimits).
     #[error("the squashfs image is too large: it has more than {limit} {what}")]
     TooLarge {
-        /// What there is too much of.
+        /// The kind of item that exceeded the limit.
         what: &'static str,
         limit: u64,
     },

@@ -1,49 +1,50 @@
-//! Inodes: what an entry is, who owns it, and where its content or listing lies.
+//! Inodes, which store an entry's type, its owner and the location of its contents or listing.
 
 use super::error::SquashReadError;
 use super::layout::{FieldReader, MetadataRef, NONE_32};
 use std::borrow::Cow;
 
-/// Where the end of a file lies: the fragment block's number and the byte in it.
+/// The location of a file's tail, as a fragment block index and an offset within that block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Tail {
     pub(super) fragment: u32,
     pub(super) offset: u32,
 }
 
-/// What an inode is, by its basic type's number.
+/// Type-specific inode data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum InodeKind<'a> {
-    /// 1 or 8.
+    /// Inode type 1 (basic) or 8 (extended).
     Directory {
         listing: MetadataRef,
-        /// Bytes of the listing and [`super::layout::DOTS`].
+        /// The listing size in bytes, plus [`super::layout::DOTS`].
         size: u32,
         links: u32,
-        /// Inode number of the directory above.
+        /// The inode number of the parent directory.
         parent: u32,
     },
-    /// 2 or 9.
+    /// Inode type 2 (basic) or 9 (extended).
     File {
-        /// Where the first block lies in the image.
+        /// The image offset of the first block.
         start: u64,
         size: u64,
-        /// Bytes in blocks that are all zero and therefore not stored.
+        /// The number of bytes in all-zero blocks, which are not stored.
         sparse: u64,
         tail: Option<Tail>,
-        /// The entry of the attribute table that has its capabilities.
+        /// The index of the file's capabilities in the attribute table.
         attributes: Option<u32>,
-        /// The stored sizes of its blocks with [`super::layout::DATA_RAW`]; 0 for a block of zeros.
+        /// The stored size of each block, including the [`super::layout::DATA_RAW`] flag. An
+        /// all-zero block has size 0.
         blocks: Cow<'a, [u32]>,
     },
-    /// 3.
+    /// Inode type 3.
     Symlink { target: &'a [u8] },
-    /// 5.
+    /// Inode type 5.
     CharDevice { device: u32 },
 }
 
 impl InodeKind<'_> {
-    /// The type as directories store it.
+    /// Returns the basic type number, as stored in directory entries.
     pub(super) const fn basic_type(&self) -> u16 {
         match self {
             Self::Directory { .. } => 1,
@@ -54,7 +55,7 @@ impl InodeKind<'_> {
     }
 }
 
-/// An inode; owners are places in the id table.
+/// An inode. `uid` and `gid` are indices into the ID table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Inode<'a> {
     pub(super) mode: u16,
@@ -66,7 +67,7 @@ pub(super) struct Inode<'a> {
 }
 
 impl Inode<'_> {
-    /// Appends the inode, in its basic form where that is wide enough.
+    /// Appends the encoded inode, using the basic form if the values fit.
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let mut body = Vec::new();
         let mut put = |numbers: &[u32]| {
@@ -88,7 +89,7 @@ impl Inode<'_> {
                 }
                 Err(_) => {
                     put(&[*links, *size, listing.block, *parent]);
-                    // No index entries; then the offset.
+                    // An index count of zero, followed by the offset.
                     put(&[u32::from(listing.offset) << 16, NONE_32]);
                     8
                 }
@@ -142,7 +143,7 @@ impl Inode<'_> {
 }
 
 impl<'a> Inode<'a> {
-    /// Reads an inode; files of up to `largest` bytes.
+    /// Decodes an inode, rejecting files of more than `largest` bytes.
     pub(super) fn decode(
         bytes: &'a [u8],
         block_log: u8,
@@ -229,8 +230,8 @@ const fn tail(fragment: u32, offset: u32) -> Option<Tail> {
     Some(Tail { fragment, offset })
 }
 
-/// The list of blocks ends a file's inode: as many as are full, and one more if the rest is
-/// not in a fragment.
+/// Decodes the block list at the end of a file inode. It has one entry per full block, plus one for
+/// the remainder if that is not in a fragment.
 fn file<'a>(
     fields: &mut FieldReader<'a>,
     block_log: u8,
@@ -263,13 +264,14 @@ fn file<'a>(
     })
 }
 
-/// A device's number as Linux encodes it: twelve bits of major amid twenty of minor.
+/// Encodes a device number as Linux does, with the 12 major bits between the two parts of the 20
+/// minor bits.
 pub(super) fn device(major: u32, minor: u32) -> Option<u32> {
     (major <= 0xfff && minor <= 0xf_ffff)
         .then_some((minor & 0xff) | major << 8 | (minor & 0xf_ff00) << 12)
 }
 
-/// The major and minor number of a device.
+/// Decodes a device number into its major and minor parts.
 pub(super) const fn major_minor(device: u32) -> (u32, u32) {
     (device >> 8 & 0xfff, device & 0xff | device >> 12 & 0xf_ff00)
 }
@@ -297,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn inodes_come_back() {
+    fn inodes_round_trip() {
         let listing = MetadataRef {
             block: 70_000,
             offset: 8191,
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn device_numbers() {
+    fn device_numbers_round_trip() {
         for (major, minor) in [(5, 1), (4095, 1_048_575), (0, 256)] {
             assert_eq!(major_minor(device(major, minor).unwrap()), (major, minor));
         }

@@ -1,37 +1,38 @@
-//! The structures of squashfs 4.0, each described once for writer and reader.
+//! On-disk squashfs 4.0 structures, shared by the reader and writer.
 //!
-//! All numbers are little-endian. An image is, in this order: superblock, data and fragment
-//! blocks, inode table, directory table, fragment table, id table, attribute table, padding.
+//! All numbers are little-endian. An image consists of the superblock, data and fragment blocks,
+//! inode table, directory table, fragment table, ID table, attribute table and padding, in that
+//! order.
 
 use super::error::SquashReadError;
 
-/// Bytes of the superblock.
+/// The superblock size in bytes.
 pub(super) const SUPERBLOCK: usize = 96;
-/// Uncompressed bytes in a metadata block.
+/// The uncompressed size of a metadata block in bytes.
 pub(super) const METADATA: usize = 8192;
-/// In a metadata block's header: the block is not compressed.
+/// Flag in a metadata block header that marks the block as uncompressed.
 pub(super) const METADATA_RAW: u16 = 1 << 15;
-/// In the size of a data or fragment block: the block is not compressed.
+/// Flag in a data or fragment block's size that marks the block as uncompressed.
 pub(super) const DATA_RAW: u32 = 1 << 24;
-/// Where there is no table, fragment or attribute.
+/// Marks an absent table, fragment or attribute.
 pub(super) const NONE_64: u64 = u64::MAX;
-/// As [`NONE_64`], in narrow fields.
+/// The 32-bit equivalent of [`NONE_64`].
 pub(super) const NONE_32: u32 = u32::MAX;
-/// Bytes of a fragment table's entry.
+/// The size of a fragment table entry in bytes.
 pub(super) const FRAGMENT: usize = 16;
-/// Entries after which a directory needs a new header.
+/// The maximum number of entries per directory header.
 pub(super) const HEADER_ENTRIES: usize = 256;
-/// A directory's size counts this much for `.` and `..`, which are not stored.
+/// The amount added to a directory's size for `.` and `..`, which are not stored.
 pub(super) const DOTS: u32 = 3;
 
 const MAGIC: u32 = u32::from_le_bytes(*b"hsqs");
 const ZSTD: u16 = 6;
-/// Fragments of any file, duplicates found.
+/// Superblock flags: files of any size may use fragments, and duplicates are removed.
 const FLAGS: u16 = 0x0020 | 0x0040;
 const FLAG_NO_FRAGMENTS: u16 = 0x0010;
 const FLAG_NO_ATTRIBUTES: u16 = 0x0200;
 
-/// Takes numbers off the front of some bytes.
+/// Reads little-endian fields from the front of a byte slice.
 pub(super) struct FieldReader<'a> {
     rest: &'a [u8],
     what: &'static str,
@@ -71,8 +72,8 @@ impl<'a> FieldReader<'a> {
     }
 }
 
-/// A place in a metadata table: the block, in bytes from the table's start as stored, and the
-/// byte in the block as decompressed.
+/// A position in a metadata table. `block` is the stored block's byte offset from the start of the
+/// table, and `offset` is relative to the decompressed block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MetadataRef {
     pub(super) block: u32,
@@ -97,7 +98,7 @@ impl MetadataRef {
     }
 }
 
-/// The first 96 bytes, as far as they vary.
+/// The variable fields of the 96-byte superblock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Superblock {
     pub(super) inodes: u32,
@@ -111,7 +112,7 @@ pub(super) struct Superblock {
     pub(super) inode_table: u64,
     pub(super) directory_table: u64,
     pub(super) fragment_table: u64,
-    /// [`NONE_64`] where no file has extended attributes.
+    /// [`NONE_64`] if no file has extended attributes.
     pub(super) attribute_table: u64,
 }
 

@@ -1,22 +1,22 @@
-//! Limits for reading images from anywhere.
+//! Resource limits for reading untrusted images.
 
-/// What an image may cost at most. An image of some kilobytes can be made to hold any amount of
-/// zeros and any number of names, so each has its own limit.
+/// Limits on the resources that reading an image may use. An image of a few kilobytes can expand to
+/// any amount of zeros or any number of names, so each resource is limited separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadLimits {
-    /// Bytes of all different files together.
+    /// The total size of all distinct files, in bytes.
     pub content: u64,
-    /// Bytes of each metadata table, decompressed.
+    /// The decompressed size of each metadata table, in bytes.
     pub metadata: u64,
-    /// Entries in all directories.
+    /// The total number of directory entries.
     pub entries: u64,
-    /// Bytes of all paths and of the targets of all links together.
+    /// The combined length of all paths and symlink targets, in bytes.
     pub names: u64,
 }
 
 impl Default for ReadLimits {
-    /// For images from anywhere: 384 MiB of content, 16 MiB for a table, 2^18 entries with
-    /// 32 MiB of names. A tree of that size takes less than 512 MiB of memory.
+    /// Limits for untrusted images: 384 MiB of content, 16 MiB per table, and 2^18 entries with 32
+    /// MiB of names. A tree of that size needs less than 512 MiB of memory.
     fn default() -> Self {
         Self {
             content: 384 << 20,
@@ -28,8 +28,8 @@ impl Default for ReadLimits {
 }
 
 impl ReadLimits {
-    /// For layers that were made here, and for [`check`](super::check), which keeps no content: 4 GiB of it,
-    /// and a million entries.
+    /// Limits of 4 GiB of content and a million entries. These suit locally built layers and
+    /// [`check`](super::check), which does not keep contents in memory.
     pub const GENEROUS: Self = Self {
         content: 4 << 30,
         metadata: 64 << 20,

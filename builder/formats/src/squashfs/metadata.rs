@@ -1,4 +1,4 @@
-//! Metadata tables: streams cut into blocks of 8 KiB, each compressed on its own.
+//! Metadata tables, which are byte streams split into independently compressed 8 KiB blocks.
 
 use super::SquashWriteError;
 use super::codec::{Block, BlockCodec, BlockKind};
@@ -6,21 +6,21 @@ use super::layout::{METADATA, METADATA_RAW, MetadataRef};
 use super::placement::settle;
 use std::borrow::Cow;
 
-/// A table that grows.
+/// Builds a metadata table incrementally.
 pub(super) struct MetadataWriter<'a> {
     codec: &'a BlockCodec,
     stored: Vec<u8>,
     open: Vec<u8>,
-    /// Where the table will start in the image, if that is known already.
+    /// The table's offset in the image, if already known.
     position: Option<u64>,
-    /// Where the frames end, from the table's start on.
+    /// The end offset of each frame, relative to the start of the table.
     ends: Vec<u64>,
 }
 
-/// A table as it is stored.
+/// A metadata table in its on-disk form.
 pub(super) struct StoredTable {
     pub(super) bytes: Vec<u8>,
-    /// Where the frames in it end, from its start on: [`super::placement`] wants to know.
+    /// The end offset of each frame relative to the start of the table, for [`super::placement`].
     pub(super) ends: Vec<u64>,
 }
 
@@ -35,7 +35,7 @@ impl<'a> MetadataWriter<'a> {
         }
     }
 
-    /// A table that will start at `position` in the image.
+    /// Creates a writer for a table at image offset `position`.
     pub(super) fn at(codec: &'a BlockCodec, position: u64) -> Self {
         Self {
             position: Some(position),
@@ -43,7 +43,7 @@ impl<'a> MetadataWriter<'a> {
         }
     }
 
-    /// Where the next byte will lie.
+    /// Returns a reference to the next byte to be written.
     pub(super) fn place(&self) -> Result<MetadataRef, SquashWriteError> {
         let too_many = |_| SquashWriteError::TooMany {
             what: "bytes of metadata",
@@ -67,7 +67,7 @@ impl<'a> MetadataWriter<'a> {
         Ok(())
     }
 
-    /// Ends the block that is being filled; a frame for it may have `room` bytes.
+    /// Finishes the current block, compressing it into at most `room` bytes.
     fn close(&mut self, room: usize) -> Result<(), SquashWriteError> {
         const HEADER: u64 = 2;
         let open = Cow::Borrowed(&self.open[..]);
@@ -94,10 +94,10 @@ impl<'a> MetadataWriter<'a> {
         Ok(())
     }
 
-    /// The table as it is stored.
+    /// Finishes the table and returns its on-disk form.
     pub(super) fn finish(mut self) -> Result<StoredTable, SquashWriteError> {
         if !self.open.is_empty() {
-            // Linux reads no longer metadata block than this, compressed or not.
+            // Linux rejects metadata blocks larger than this, whether compressed or not.
             self.close(METADATA)?;
         }
         Ok(StoredTable {
@@ -107,11 +107,11 @@ impl<'a> MetadataWriter<'a> {
     }
 }
 
-/// A table found through a list of its blocks' positions: the bytes to store at `position` in
-/// the image, and where in the image the list starts.
+/// Builds a table that is located through a list of block offsets. Returns the bytes to write at
+/// `position` and the image offset of the list.
 ///
-/// A block of `entries` that cannot be shrunk is stored raw: unsquashfs knows how long each
-/// has to be and refuses a longer frame.
+/// Incompressible blocks of `entries` are stored raw, because unsquashfs rejects a frame that is
+/// larger than the expected contents.
 pub(super) fn lookup_table(
     codec: &BlockCodec,
     entries: &[u8],

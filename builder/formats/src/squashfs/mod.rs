@@ -1,37 +1,36 @@
-//! Squashfs 4.0 images with zstd: what a layer is.
+//! Squashfs 4.0 images with zstd compression, the format used for layers.
 //!
-//! [`write`] turns a [`Tree`] into an image, [`read`] turns an image back into a tree. Both
-//! speak through `layout` and `inode`, where each on-disk structure is described once; `data` compresses
-//! the bodies of files on all processors, `metadata` packs inodes and directories.
+//! [`write`] converts a [`Tree`] to an image, and [`read`] converts it back. Both use the on-disk
+//! structures defined in `layout` and `inode`. `data` compresses file bodies in parallel, and
+//! `metadata` packs inodes and directories.
 //!
-//! What the writer promises:
-//! - the image depends on the tree and the [`SquashOptions`] only, not on the number of threads;
-//! - equal bodies are stored once, tails shorter than a block share fragment blocks;
-//! - no more than 64 blocks are in flight, however large the tree.
+//! The writer guarantees that:
+//! - the image depends only on the tree and the [`SquashOptions`], not on the thread count;
+//! - identical bodies are stored once, and tails shorter than a block share fragment blocks;
+//! - at most 64 blocks are in flight, regardless of the tree's size.
 //!
 //! # What a damaged medium does
 //!
-//! Each compressed block is a zstd frame that ends with a checksum of its content (the low half
-//! of XXH64, RFC 8878 3.1.1), which Linux, unsquashfs and [`read`] check: a flipped bit in it is
-//! an input/output error, not other content. All inodes, directories and tables are such
-//! frames, and so are all fragment blocks, for which space is left where they do not compress.
-//! What has no checksum, and what protects it:
-//! - *A whole block of a file that zstd cannot shrink* is stored as it is, because Linux refuses
-//!   a frame that is longer than its block ([`Summary::unprotected`] counts them). In a Debian
-//!   system these are parts of files that are compressed already and carry checksums of their
-//!   own (kernel modules in xz). Otherwise only the layer's digest tells: `flash` reads back
-//!   what it wrote, `verify` and `inspect` compare digests.
-//! - *The superblock.* A wrong position, size, version or compressor leads to where nothing can
-//!   be decompressed, so mounting fails. The flags, the time, and the number of inodes are for
-//!   display only. The reference to the root can lead to another directory, in which the names
-//!   that are looked for are missing; [`read`] refuses it.
-//! - *Two bytes of header before each metadata block*, and *the lists of the tables' positions*.
-//!   A wrong length or position leads into the midst of a frame. Linux takes a block that is
-//!   wrongly said to be uncompressed as it is, which makes inodes and directories that it
-//!   refuses; owners would be wrong, and lie therefore behind the bytes that such a block has.
+//! Each compressed block is a zstd frame that ends with a content checksum (the low half of XXH64,
+//! RFC 8878 3.1.1). Linux, unsquashfs and [`read`] all verify it, so a flipped bit causes an I/O
+//! error rather than wrong data. All inodes, directories and tables are stored in such frames. So
+//! are all fragment blocks, which reserve space for the frame in case they do not compress. The
+//! following parts have no checksum:
+//! - *Full file blocks that zstd cannot shrink* are stored raw, because Linux rejects a frame that
+//!   is larger than its block ([`Summary::unprotected`] counts them). On a Debian system, they
+//!   belong to compressed files that have their own checksums, such as xz kernel modules.
+//!   Otherwise, only the layer digest detects corruption: `flash` reads back what it wrote, and
+//!   `verify` and `inspect` compare digests.
+//! - *The superblock.* A wrong offset, size, version or compressor makes decompression fail, so the
+//!   image does not mount. The flags, time and inode count are only informational. A corrupt root
+//!   reference can point to a different directory, where lookups then fail. [`read`] rejects this.
+//! - *The two-byte header of each metadata block* and *the lists of table block offsets*. A wrong
+//!   length or offset lands in the middle of a frame. If a block is wrongly flagged as
+//!   uncompressed, Linux uses its raw bytes, which yield inodes and directories that it rejects.
+//!   Owner IDs would be silently wrong, so they are placed beyond the length of such a block.
 //!
-//! Left out, because nothing here needs it: extended attributes, hard links as such (entries
-//! share their data instead), the NFS export table and directory indexes.
+//! Unsupported because they are not needed: extended attributes other than capabilities, real hard
+//! links (entries share their data instead), the NFS export table and directory indexes.
 //!
 //! Source: the Linux kernel's `Documentation/filesystems/squashfs.rst` and
 //! `fs/squashfs/squashfs_fs.h`.
@@ -64,19 +63,18 @@ pub use write::write;
 #[cfg(doc)]
 use imgbuild_base::Tree;
 
-/// How an image is written. Every field changes the bytes of the image.
+/// Options for writing an image. Every field affects the output bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SquashOptions {
-    /// Size of a data block.
     pub block_size: BlockSize,
     pub level: Level,
-    /// The time the image claims to be made at; also the root directory's.
+    /// The creation time recorded in the image, which is also the root directory's mtime.
     pub epoch: Epoch,
 }
 
 impl SquashOptions {
-    /// Blocks of 256 KiB at zstd level 9, which on a Debian root is six times as fast as
-    /// level 15 and 4 % larger.
+    /// Uses 256 KiB blocks and zstd level 9. On a Debian root, that is six times as fast as level
+    /// 15 and 4% larger.
     #[must_use]
     pub const fn new(epoch: Epoch) -> Self {
         Self {
@@ -87,15 +85,16 @@ impl SquashOptions {
     }
 }
 
-/// A size of data blocks that squashfs knows: a power of two from 4 KiB to 1 MiB.
+/// A valid squashfs data block size, which is a power of two from 4 KiB to 1 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BlockSize(u8);
 
 impl BlockSize {
-    /// Takes a size in bytes.
+    /// Creates a block size from a number of bytes.
     ///
     /// # Errors
-    /// [`SquashWriteError::BlockSize`] when it is not a power of two from 4 KiB to 1 MiB.
+    /// Returns [`SquashWriteError::BlockSize`] unless `bytes` is a power of two from 4 KiB to 1
+    /// MiB.
     pub fn new(bytes: u32) -> Result<Self, SquashWriteError> {
         (12..=20)
             .find(|&log| 1_u32 << log == bytes)
@@ -103,13 +102,13 @@ impl BlockSize {
             .ok_or(SquashWriteError::BlockSize(bytes))
     }
 
-    /// The size in bytes.
+    /// Returns the size in bytes.
     #[must_use]
     pub const fn bytes(self) -> u32 {
         1 << self.0
     }
 
-    /// The size as a power of two.
+    /// Returns the base-2 logarithm of the size.
     const fn log(self) -> u8 {
         self.0
     }
@@ -120,10 +119,10 @@ impl BlockSize {
 pub struct Level(u8);
 
 impl Level {
-    /// Takes a level.
+    /// Validates a compression level.
     ///
     /// # Errors
-    /// [`SquashWriteError::Level`] when it is not from 1 to 22.
+    /// Returns [`SquashWriteError::Level`] if `level` is outside 1 to 22.
     pub fn new(level: u8) -> Result<Self, SquashWriteError> {
         (1..=22)
             .contains(&level)
@@ -131,7 +130,7 @@ impl Level {
             .ok_or(SquashWriteError::Level(level))
     }
 
-    /// The level as zstd takes it.
+    /// Returns the level as the `i32` that zstd expects.
     #[must_use]
     pub const fn get(self) -> i32 {
         self.0 as i32
@@ -140,16 +139,16 @@ impl Level {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Length of the image with its padding to 4096 bytes.
+    /// The image size, including padding to a multiple of 4096 bytes.
     pub size: ByteSize,
-    /// Sum of the lengths of all regular files.
+    /// The total size of all regular files.
     pub content: ByteSize,
-    /// Bytes of content in blocks that have no checksum.
+    /// The amount of content in blocks without a checksum.
     pub unprotected: ByteSize,
-    /// Inodes, the root included.
+    /// The number of inodes, including the root.
     pub inodes: u32,
-    /// Regular files that share another one's data.
+    /// The number of regular files that share their data with an earlier file.
     pub duplicates: u32,
-    /// Fragment blocks: each holds the ends of many files.
+    /// The number of fragment blocks, each of which holds the tails of many files.
     pub fragments: u32,
 }

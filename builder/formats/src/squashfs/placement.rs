@@ -1,28 +1,29 @@
-//! Frames lie where Linux can read them to their end.
+//! Positions zstd frames so that Linux can read them completely.
 //!
-//! Linux gives zstd a frame page by page, as the frame lies in the image, and stops with an error
-//! when the content is complete, its last page full, and the frame still is not at its end
-//! (`zstd_uncompress` in fs/squashfs/zstd_wrapper.c, seen with 6.12 and 6.18). That happens where a
-//! page boundary separates the content from the frame's checksum, or goes through the checksum: a
-//! block that is sound, and that unsquashfs reads, cannot be read on the node.
+//! Linux feeds a frame to zstd one image page at a time. It reports an error if the output is
+//! complete and its last page is full before the frame has ended (`zstd_uncompress` in
+//! fs/squashfs/zstd_wrapper.c, observed in 6.12 and 6.18). This happens when a page boundary falls
+//! just before or inside the frame's checksum. The block is then unreadable on the node, even
+//! though it is valid and unsquashfs accepts it.
 
-/// Bytes of the smallest page of a machine that reads images. Larger pages are multiples of it.
+/// The smallest page size of any machine that reads images, in bytes. Larger page sizes are
+/// multiples of it.
 const PAGE: u64 = 4096;
 
-/// An empty block of raw bytes that is not the frame's last (RFC 8878 3.1.1.2).
+/// An empty, non-final raw block (RFC 8878 3.1.1.2).
 const EMPTY_BLOCK: [u8; 3] = [0; 3];
 
-/// The most bytes by which [`settle`] makes a frame longer.
-pub(super) const MOST_GROWTH: usize = 2 * EMPTY_BLOCK.len();
+/// The maximum number of bytes that [`settle`] adds to a frame.
+pub(super) const MAX_PADDING: usize = 2 * EMPTY_BLOCK.len();
 
-/// Whether a page boundary lies right before or in the 4 bytes of checksum of a frame that ends at
-/// this position.
+/// Whether a page boundary falls just before or inside the 4-byte checksum of a frame that ends at
+/// `end`.
 const fn is_split(end: u64) -> bool {
     matches!(end % PAGE, 1..=4)
 }
 
-/// Makes a frame that will start at `start` end elsewhere, if it has to: empty blocks go in front of
-/// the others.
+/// Prepends empty blocks to a frame at offset `start` until its checksum is no longer split by a
+/// page boundary.
 pub(super) fn settle(frame: &mut Vec<u8>, start: u64) {
     let header = header_length(frame);
     while is_split(start + frame.len() as u64) {
@@ -30,7 +31,7 @@ pub(super) fn settle(frame: &mut Vec<u8>, start: u64) {
     }
 }
 
-/// The bytes in front of a frame's first block (RFC 8878 3.1.1.1).
+/// Returns the length of a frame's header (RFC 8878 3.1.1.1).
 fn header_length(frame: &[u8]) -> usize {
     const MAGIC_AND_DESCRIPTOR: usize = 5;
     let descriptor = frame.get(4).copied().unwrap_or(0);
@@ -46,9 +47,9 @@ fn header_length(frame: &[u8]) -> usize {
     MAGIC_AND_DESCRIPTOR + window + dictionary + content_size
 }
 
-/// How many bytes to leave free behind `start` so that none of the frames that follow is split;
-/// `ends` are theirs, counted from the first one's start. With more than about a thousand frames
-/// there may be no such distance.
+/// Returns the padding needed at `start` so that none of the following frames is split. `ends`
+/// holds their end offsets, relative to the first frame's start. With more than about a thousand
+/// frames, there may be no solution.
 pub(super) fn distance(start: u64, ends: &[u64]) -> Option<u64> {
     (0..PAGE).find(|distance| !ends.iter().any(|end| is_split(start + distance + end)))
 }
@@ -58,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_moves_its_end_and_keeps_its_content() {
+    fn padding_moves_the_frame_end_and_preserves_content() {
         for size in [1_usize, 200, 300, 70_000, 262_144] {
             let content: Vec<u8> = (0..size)
                 .map(|at| u8::try_from(at % 251).unwrap())
@@ -77,14 +78,14 @@ mod tests {
                     (1..=4).contains(&behind),
                     "{size} {behind}"
                 );
-                assert!(settled.len() <= frame.len() + MOST_GROWTH);
+                assert!(settled.len() <= frame.len() + MAX_PADDING);
                 assert_eq!(zstd::bulk::decompress(&settled, size).unwrap(), content);
             }
         }
     }
 
     #[test]
-    fn tables_keep_their_distance() {
+    fn distance_avoids_split_frames() {
         assert_eq!(distance(96, &[1000, 2000]), Some(0));
         assert_eq!(distance(96, &[4001]), Some(4));
         assert_eq!(distance(0, &[PAGE + 1, PAGE - 3]), Some(8));

@@ -1,5 +1,5 @@
-//! An image as a tree. The image may come from anywhere: whatever it holds, the reader ends,
-//! stays within its [`ReadLimits`] and does not panic.
+//! Reads an untrusted image into a tree. For any input, the reader terminates, stays within its
+//! [`ReadLimits`] and does not panic.
 
 use super::attributes;
 use super::error::SquashReadError;
@@ -14,38 +14,39 @@ use crate::source::Source;
 use imgbuild_base::{Body, Entry, Epoch, FileCapabilities, Kind, Meta, Tree, TreePath};
 use std::collections::{HashMap, HashSet, VecDeque};
 
-/// Bytes in the longest path that is read.
+/// The maximum path length in bytes.
 const LONGEST_PATH: usize = 4096;
-/// How many times the most content may be unpacked in all.
-const MOST_UNPACKED: u64 = 8;
-/// Fragment blocks kept decompressed: files side by side share few of them.
-const RECENT: usize = 8;
+/// The limit on total decompressed bytes, as a multiple of the content limit.
+const MAX_UNPACK_FACTOR: u64 = 8;
+/// The number of decompressed fragment blocks to cache. Adjacent files use only a few.
+const FRAGMENT_CACHE_SIZE: usize = 8;
 
-/// Reads an image as [`super::write`] makes it (zstd, no extended attributes but capabilities),
-/// within the default [`ReadLimits`]. The root directory's own owner and mode are not part of a tree.
+/// Reads an image with the default [`ReadLimits`]. Only the features that [`super::write`] uses are
+/// supported: zstd, and no extended attributes other than capabilities. The root directory's owner
+/// and mode are not part of the tree.
 ///
 /// # Errors
-/// [`SquashReadError`] when the image is damaged, too large, or uses what imgbuild does not write.
+/// Returns [`SquashReadError`] if the image is corrupt, too large or uses unsupported features.
 pub fn read(image: &[u8]) -> Result<Tree, SquashReadError> {
     read_with(image, &ReadLimits::default())
 }
 
-/// As [`read`], within the given limits.
+/// Like [`read`], but with custom limits.
 pub fn read_with(image: &[u8], limits: &ReadLimits) -> Result<Tree, SquashReadError> {
     read_where(&image, limits, |_| true)
 }
 
-/// Reads every block of an image and keeps nothing of it.
+/// Verifies every block of an image without keeping its contents.
 pub fn check(image: &dyn Source, limits: &ReadLimits) -> Result<(), SquashReadError> {
     let mut reader = SquashReader::open(image, limits, ContentMode::Nothing)?;
     reader.walk(&|_| true)
 }
 
-/// Reads of an image what is `wanted`, with the directories it lies in; of the rest only the
-/// tables are looked at. So a few files can be read from a large image on a slow medium.
+/// Reads only the `wanted` entries and their parent directories. The contents of other files are
+/// not accessed, so a few files can be read from a large image on a slow medium.
 ///
 /// # Errors
-/// As [`read`], and [`SquashReadError::Medium`].
+/// Returns the same errors as [`read`], plus [`SquashReadError::Medium`].
 pub fn read_where(
     image: &dyn Source,
     limits: &ReadLimits,
@@ -56,14 +57,14 @@ pub fn read_where(
     Ok(reader.tree)
 }
 
-/// What becomes of what is read.
+/// Whether to keep or discard the contents that are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ContentMode {
     Tree,
     Nothing,
 }
 
-/// Adds to what was counted, up to the limit.
+/// Adds `more` to `sum`, and fails if the total exceeds `limit`.
 fn count(sum: &mut u64, more: u64, what: &'static str, limit: u64) -> Result<(), SquashReadError> {
     *sum = sum.saturating_add(more);
     if *sum > limit {
@@ -76,7 +77,7 @@ fn index(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// The owners' numbers, and where their table starts.
+/// Reads the ID table. Returns the IDs and the table's start offset.
 fn ids(
     source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
@@ -89,7 +90,8 @@ fn ids(
     Ok((ids?, start))
 }
 
-/// Where the fragment blocks lie with their stored sizes, and where the table of them starts.
+/// Reads the fragment table. Returns each block's offset and stored size, and the table's start
+/// offset.
 fn fragments(
     source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
@@ -107,7 +109,7 @@ fn fragments(
     Ok((fragments, start))
 }
 
-/// What makes two inodes' content one.
+/// Identifies a file's contents, so that inodes that share data also share a body.
 type ContentKey = (u64, u64, Option<Tail>, Vec<u32>);
 
 struct SquashReader<'a> {
@@ -123,17 +125,17 @@ struct SquashReader<'a> {
     content: u64,
     entries: u64,
     names: u64,
-    /// Blocks in the lists of all files that were looked at.
+    /// The total number of block list entries in the files visited.
     lists: u64,
-    /// Bytes that blocks were unpacked to.
+    /// The total number of decompressed bytes.
     unpacked: u64,
     bodies: HashMap<ContentKey, Body>,
-    /// The fragment blocks read last, with their numbers.
+    /// The most recently read fragment blocks, with their indices.
     recent: VecDeque<(u32, Vec<u8>)>,
     tree: Tree,
 }
 
-/// A directory to be read.
+/// A directory that is queued for reading.
 struct PendingDirectory {
     path: Option<TreePath>,
     listing: MetadataRef,
@@ -174,7 +176,7 @@ impl<'a> SquashReader<'a> {
             lists: 0,
             unpacked: 0,
             bodies: HashMap::new(),
-            recent: VecDeque::with_capacity(RECENT),
+            recent: VecDeque::with_capacity(FRAGMENT_CACHE_SIZE),
             tree: Tree::new(),
         })
     }
@@ -183,7 +185,7 @@ impl<'a> SquashReader<'a> {
         let root = self.superblock.root;
         let mut seen = HashSet::from([root]);
         let (listing, size) = match self.inode(root)?.node {
-            // Nothing but the root lies in a directory that is not in the image.
+            // Only the root has a parent inode number beyond the inode count.
             InodeKind::Directory {
                 listing,
                 size,
@@ -264,8 +266,9 @@ impl<'a> SquashReader<'a> {
         count(&mut self.names, bytes as u64, "names", limit)
     }
 
-    /// Any number of entries may be the same file with a long list of blocks: then only the
-    /// lists cost something. No more blocks can be needed than the content has.
+    /// Limits the total length of block lists. Many entries can refer to one file with a long list,
+    /// which the content limit alone would not catch. The bound is the number of blocks that the
+    /// allowed content could need.
     fn count_blocks(&mut self, blocks: usize) -> Result<(), SquashReadError> {
         let most = (self.limits.content >> self.superblock.block_log) + self.limits.entries;
         let what = "blocks in files";
@@ -307,7 +310,7 @@ impl<'a> SquashReader<'a> {
         })
     }
 
-    /// Names and inodes of a directory's entries.
+    /// Returns the name and inode reference of each entry in a directory.
     fn listing(
         &mut self,
         dir: &PendingDirectory,
@@ -363,7 +366,8 @@ impl<'a> SquashReader<'a> {
         )?;
         let block_size = 1_usize << self.superblock.block_log;
         let size = index(*size);
-        // Grown as blocks arrive: a damaged size must not reserve memory for nothing.
+        // Grow the buffer as blocks arrive, so that a corrupt size cannot trigger a large
+        // allocation.
         let mut bytes = Vec::new();
         let (mut at, mut done) = (*start, 0);
         for &stored in blocks {
@@ -392,7 +396,7 @@ impl<'a> SquashReader<'a> {
         Ok(body)
     }
 
-    /// Adds a block to a file's bytes, where they are kept.
+    /// Appends a block to a file's bytes, unless contents are being discarded.
     fn append(&self, bytes: &mut Vec<u8>, block: Vec<u8>) {
         match self.keep {
             ContentMode::Tree if bytes.is_empty() => *bytes = block,
@@ -408,9 +412,9 @@ impl<'a> SquashReader<'a> {
         most: usize,
         what: &'static str,
     ) -> Result<Vec<u8>, SquashReadError> {
-        // Files may share blocks, and fragment blocks are unpacked again when they are needed
-        // again, which for a sound image is seldom.
-        let most_work = self.limits.content.saturating_mul(MOST_UNPACKED);
+        // Shared blocks and evicted fragment blocks are decompressed repeatedly, so bound the total
+        // work. Repeats are rare in a valid image.
+        let most_work = self.limits.content.saturating_mul(MAX_UNPACK_FACTOR);
         let what_for = "bytes to unpack";
         count(&mut self.unpacked, most as u64, what_for, most_work)?;
         let length = index((stored & !DATA_RAW).into());
@@ -433,7 +437,7 @@ impl<'a> SquashReader<'a> {
                 .ok_or(astray.clone())?;
             let most = 1 << self.superblock.block_log;
             let bytes = self.block(start, stored, most, "a fragment block")?;
-            self.recent.truncate(RECENT - 1);
+            self.recent.truncate(FRAGMENT_CACHE_SIZE - 1);
             self.recent.push_front((tail.fragment, bytes));
         }
         self.recent

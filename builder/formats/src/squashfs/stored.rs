@@ -1,4 +1,4 @@
-//! Blocks and tables of an image as they are stored, read one at a time.
+//! Low-level access to an image's stored blocks and tables.
 
 use super::error::SquashReadError;
 use super::layout::{FieldReader, METADATA, METADATA_RAW, MetadataRef, NONE_64, Superblock};
@@ -6,23 +6,23 @@ use crate::source::{Source, SourceRange};
 use std::collections::HashMap;
 use zstd::bulk::Decompressor;
 
-/// What a zstd frame begins with (RFC 8878 3.1.1).
+/// The zstd frame magic (RFC 8878 3.1.1).
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
-/// The image's bytes and the means to decompress them.
+/// An image source and a decompressor for its blocks.
 pub(super) struct StoredImageBytes<'a> {
     image: SourceRange<&'a dyn Source>,
     decompressor: Decompressor<'static>,
 }
 
-/// A metadata table, decompressed, and where in it each stored block starts.
+/// A decompressed metadata table, with the position of each stored block within it.
 pub(super) struct MetadataTable {
     bytes: Vec<u8>,
     blocks: HashMap<u32, usize>,
 }
 
 impl MetadataTable {
-    /// The bytes from a place on.
+    /// Returns the bytes from `place` to the end of the table.
     pub(super) fn at(
         &self,
         place: MetadataRef,
@@ -42,7 +42,7 @@ impl MetadataTable {
 }
 
 impl<'a> StoredImageBytes<'a> {
-    /// The image as long as its superblock says.
+    /// Opens the image, limited to the size given in its superblock.
     pub(super) fn new(
         image: &'a dyn Source,
         superblock: &Superblock,
@@ -76,7 +76,7 @@ impl<'a> StoredImageBytes<'a> {
         })
     }
 
-    /// Decompresses a block to at most `most` bytes.
+    /// Decompresses a block into at most `most` bytes.
     pub(super) fn unpack(
         &mut self,
         at: u64,
@@ -96,7 +96,7 @@ impl<'a> StoredImageBytes<'a> {
         Ok(out)
     }
 
-    /// One metadata block and the position after it.
+    /// Reads one metadata block. Returns its contents and the offset of the next block.
     fn metadata(&mut self, at: u64) -> Result<(Vec<u8>, u64), SquashReadError> {
         let what = "a metadata block";
         let header = FieldReader::new(&self.bytes(at, 2, what)?, what).u16()?;
@@ -124,7 +124,8 @@ impl<'a> StoredImageBytes<'a> {
         Ok((bytes, start.saturating_add(length as u64)))
     }
 
-    /// All metadata blocks from `start` to `end`: full ones, and a last one that ends there.
+    /// Reads the metadata blocks from `start` to `end`. All but the last must be full, and the last
+    /// must finish exactly at `end`.
     pub(super) fn table(
         &mut self,
         start: u64,
@@ -162,8 +163,8 @@ impl<'a> StoredImageBytes<'a> {
         Ok(table)
     }
 
-    /// A table of `length` bytes whose blocks are listed at `list`, and where it starts; an
-    /// empty one starts nowhere.
+    /// Reads a table of `length` bytes whose block offsets are listed at `list`. Also returns its
+    /// start offset, which is `NONE_64` for an empty table.
     pub(super) fn lookup_table(
         &mut self,
         list: u64,
@@ -197,7 +198,7 @@ impl<'a> StoredImageBytes<'a> {
     }
 }
 
-/// The medium's own fault.
+/// Wraps an I/O error from the underlying medium.
 pub(super) fn medium(at: u64, error: &std::io::Error) -> SquashReadError {
     SquashReadError::Medium {
         at,

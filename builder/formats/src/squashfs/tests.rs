@@ -1,4 +1,4 @@
-//! Writer against reader, against itself on other threads, and against squashfs-tools.
+//! Tests the writer against the reader, across thread counts and against squashfs-tools.
 
 use super::*;
 use imgbuild_base::{Digest, Entry, FileCapabilities, Kind, Meta, Tree, TreePath};
@@ -35,8 +35,8 @@ fn noise(length: usize, seed: u32) -> Vec<u8> {
         .collect()
 }
 
-/// A tree with every case: empty, small, exactly a block, larger, holes, noise, packed,
-/// duplicates, many entries, odd owners, links, a device.
+/// Returns a tree that covers every case: empty, small, one-block and larger files, holes, random
+/// and compressed data, duplicates, many entries, unusual owners, symlinks and a device.
 fn sample() -> Tree {
     let time = Epoch::from_u32(1_600_000_000);
     let meta = Meta::root(0o644, time);
@@ -79,7 +79,7 @@ fn sample() -> Tree {
 }
 
 #[test]
-fn a_tree_comes_back() {
+fn tree_round_trips() {
     let tree = sample();
     for block_size in [4096, 262_144] {
         let (image, summary) = image(&tree, &options(block_size));
@@ -91,7 +91,7 @@ fn a_tree_comes_back() {
 }
 
 #[test]
-fn an_empty_tree_comes_back() {
+fn empty_tree_round_trips() {
     let (image, summary) = image(&Tree::new(), &options(4096));
     assert_eq!(read(&image).unwrap(), Tree::new());
     assert_eq!(
@@ -100,9 +100,9 @@ fn an_empty_tree_comes_back() {
     );
 }
 
-/// Changing this digest is a change of every layer: say so in the changelog.
+/// Any change to the output bytes changes every layer, so mention it in the changelog.
 #[test]
-fn the_image_is_the_same_for_any_number_of_threads() {
+fn output_is_independent_of_thread_count() {
     let mut tree = sample();
     let text: Vec<u8> = noise(3_000_000, 4).iter().map(|byte| byte & 15).collect();
     tree.put_file(path("text"), Meta::root(0o644, Epoch::ZERO), text);
@@ -119,7 +119,7 @@ fn the_image_is_the_same_for_any_number_of_threads() {
 }
 
 #[test]
-fn an_image_may_start_anywhere_in_the_output() {
+fn image_can_start_at_any_output_offset() {
     let tree = sample();
     let mut out = Cursor::new(vec![1; 512]);
     out.set_position(512);
@@ -128,7 +128,7 @@ fn an_image_may_start_anywhere_in_the_output() {
 }
 
 #[test]
-fn duplicates_cost_an_inode_only() {
+fn duplicate_file_costs_only_an_inode() {
     let meta = Meta::root(0o644, Epoch::ZERO);
     let mut tree = Tree::new();
     tree.put_file(path("a"), meta, noise(200_000, 3));
@@ -140,7 +140,7 @@ fn duplicates_cost_an_inode_only() {
 }
 
 #[test]
-fn refusals() {
+fn rejects_invalid_options_trees_and_magic() {
     assert!(matches!(
         BlockSize::new(5000),
         Err(SquashWriteError::BlockSize(5000))
@@ -170,7 +170,7 @@ fn refusals() {
 }
 
 #[test]
-fn limits_hold() {
+fn enforces_each_read_limit() {
     let (image, _) = image(&sample(), &options(4096));
     let limits = ReadLimits::default();
     for tight in [
@@ -198,9 +198,9 @@ fn limits_hold() {
     }
 }
 
-/// A thousand files of 16 MiB of zeros each take 20 KiB as an image and 16 GiB as a tree.
+/// Files of zeros compress almost completely, so a tiny image can expand to a tree of many GiB.
 #[test]
-fn a_bomb_of_zeros_is_refused_before_it_takes_memory() {
+fn rejects_decompression_bomb_before_allocating() {
     let meta = Meta::root(0o644, Epoch::ZERO);
     let mut tree = Tree::new();
     for number in 0..64_u32 {
@@ -214,14 +214,14 @@ fn a_bomb_of_zeros_is_refused_before_it_takes_memory() {
     let limit = ReadLimits::default().content;
     let what = "bytes of content";
     assert_eq!(error, SquashReadError::TooLarge { what, limit });
-    // Looking at all of it without keeping it is another matter.
+    // Checking does not keep the contents, so it can use higher limits.
     assert_eq!(check(&&bomb[..], &ReadLimits::GENEROUS), Ok(()));
     assert!(check(&&bomb[..], &ReadLimits::default()).is_err());
 }
 
-/// The deepest tree that paths allow is an image of a few kilobytes.
+/// The deepest tree that the path limit allows fits in an image of a few kilobytes.
 #[test]
-fn a_deep_tree_is_read_at_once() {
+fn reads_a_deep_tree_quickly() {
     let dir = Entry {
         meta: Meta::root(0o755, Epoch::ZERO),
         kind: Kind::Directory,
@@ -241,7 +241,7 @@ fn run(command: &mut Command) -> String {
     let output = command.output().expect("squashfs-tools must be installed");
     let errors = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(output.status.success(), "{command:?}: {errors}");
-    // It says on stderr what it does not like, and exits with success.
+    // The tools can report problems on stderr and still exit successfully.
     assert!(
         !errors.contains("FATAL") && !errors.contains("rror"),
         "{errors}"
@@ -249,10 +249,10 @@ fn run(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// It holds the numbers in the superblock against each other: no more fragments than inodes, no
-/// more owners than two for each. etcd's layer has ten entries.
+/// unsquashfs cross-checks the superblock's counts, allowing at most one fragment and two owners
+/// per inode. Small trees matter because the etcd layer has only ten entries.
 #[test]
-fn unsquashfs_takes_small_trees() {
+fn unsquashfs_accepts_small_trees() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("small.squashfs");
     for count in [0, 1, 2, 3, 5, 10, 15, 16, 17, 30] {
@@ -274,7 +274,7 @@ fn unsquashfs_takes_small_trees() {
 }
 
 #[test]
-fn unsquashfs_sees_the_same_tree() {
+fn unsquashfs_reads_the_same_tree() {
     let tree = sample();
     let dir = tempfile::tempdir().unwrap();
     for block_size in [4096, 262_144] {
@@ -330,7 +330,7 @@ fn unsquashfs_sees_the_same_tree() {
     }
 }
 
-/// Names and contents small enough to be many, with repetition so that there are duplicates.
+/// Generates trees of many small entries, with enough repetition to produce duplicates.
 fn trees() -> impl Strategy<Value = Tree> {
     let name = "[a-c]{1,3}|[a-zé~#]{1,40}";
     let place = prop::collection::vec(name, 1..4).prop_map(|parts| path(&parts.join("/")));
@@ -373,7 +373,7 @@ fn trees() -> impl Strategy<Value = Tree> {
     prop::collection::vec((place, entry), 0..60).prop_map(|entries| {
         let mut tree = Tree::new();
         for (path, entry) in entries {
-            // Only directories hold something.
+            // Only directories can have children.
             let free = path.ancestors().all(|dir| {
                 tree.get(&dir)
                     .is_none_or(|entry| entry.kind == Kind::Directory)
@@ -390,7 +390,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn any_tree_comes_back(tree in trees()) {
+    fn arbitrary_trees_round_trip(tree in trees()) {
         let (image, _) = image(&tree, &options(4096));
         prop_assert_eq!(read(&image).unwrap(), tree);
     }
@@ -399,9 +399,9 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(600))]
 
-    /// A damaged image gives a tree or an error, never a panic, and soon.
+    /// Reading a corrupt image must promptly return a tree or an error, and never panic.
     #[test]
-    fn damage_is_survived(
+    fn corrupt_images_do_not_panic(
         hits in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..12),
         front in prop::collection::vec((0..96_usize, any::<u8>()), 0..3),
         cut in prop::option::weighted(0.2, any::<prop::sample::Index>()),
@@ -427,8 +427,8 @@ proptest! {
     }
 }
 
-/// A small image whose metadata is raw, so that damage reaches behind the compression: names
-/// and numbers are noise to zstd.
+/// A small image with incompressible names and numbers. Its metadata is therefore stored raw, so
+/// corruption reaches the parser instead of failing in zstd.
 static DAMAGED: std::sync::LazyLock<Vec<u8>> = std::sync::LazyLock::new(|| {
     let mut tree = Tree::new();
     for (number, word) in noise(48, 77).chunks(4).enumerate() {
@@ -441,9 +441,10 @@ static DAMAGED: std::sync::LazyLock<Vec<u8>> = std::sync::LazyLock::new(|| {
     image(&tree, &options(4096)).0
 });
 
-/// mksquashfs makes the image, with metadata that can be read; then a directory is its own child.
+/// Builds an image with uncompressed metadata using mksquashfs, then patches a directory to be its
+/// own child.
 #[test]
-fn directories_in_a_circle_are_refused() {
+fn rejects_directory_cycles() {
     let dir = tempfile::tempdir().unwrap();
     fs_err::create_dir_all(dir.path().join("root/outer-dir/inner-dir")).unwrap();
     fs_err::write(dir.path().join("root/file"), "content").unwrap();
@@ -463,7 +464,7 @@ fn directories_in_a_circle_are_refused() {
     assert!(made.unwrap().success());
     let mut image = fs_err::read(&file).unwrap();
     read(&image).unwrap();
-    // An entry of a directory is: place of the inode, its number, type, length of the name, name.
+    // A directory entry consists of the inode offset, inode number, type, name length and name.
     let entry = |image: &[u8], name: &str| {
         let found = image
             .windows(name.len())

@@ -1,5 +1,5 @@
-//! A tree as an image: data first, then inodes and directories from the leaves up, then the
-//! tables that say where all of it lies, and at last the superblock.
+//! Writes a tree as an image. The data comes first, then the inodes and directories from the leaves
+//! up, then the lookup tables, and finally the superblock.
 
 use super::attributes::Attributes;
 use super::codec::BlockCodec;
@@ -14,20 +14,21 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{Seek, SeekFrom, Write};
 
-/// The image's length is a multiple of this, so that it can be loop-mounted.
+/// The image is padded to a multiple of this size so that it can be loop-mounted.
 const PADDING: u64 = 4096;
 
-/// The most entries behind the fragment table's last that nothing refers to. Their zeros make even
-/// a small table longer than the zstd frame that holds it, and only then may it be a frame.
-/// unsquashfs accepts at most one entry an inode.
+/// The maximum number of unused entries appended to the fragment table. Their zeros make even a
+/// small table compressible, which it must be to be stored as a zstd frame. unsquashfs accepts at
+/// most one entry per inode.
 const UNUSED_FRAGMENTS: usize = 16;
 
-/// Writes `tree` as an image from `out`'s position on, and leaves the position at its end.
+/// Writes `tree` as an image at the current position of `out`, leaving the position at the end of
+/// the image.
 ///
-/// The superblock is written last: what a broken run leaves behind is not taken for an image.
+/// The superblock is written last, so an interrupted write does not look like a valid image.
 ///
 /// # Errors
-/// [`SquashWriteError`] when the tree does not fit the format or `out` fails.
+/// Returns [`SquashWriteError`] if the tree exceeds the format's limits or writing fails.
 pub fn write<W: Write + Seek>(
     tree: &Tree,
     options: &SquashOptions,
@@ -134,14 +135,14 @@ fn narrow(number: usize, what: &'static str) -> Result<u32, SquashWriteError> {
     })
 }
 
-/// User and group numbers in the order they were met.
+/// UIDs and GIDs, in order of first appearance.
 struct IdTable {
     ids: Vec<u32>,
     index: HashMap<u32, u16>,
 }
 
 impl IdTable {
-    /// The most entries before the first that is used.
+    /// The maximum number of padding entries at the start of the table.
     const MOST_UNUSED: usize = 256;
 
     const TOO_MANY: SquashWriteError = SquashWriteError::TooMany {
@@ -149,13 +150,12 @@ impl IdTable {
         limit: 65_535 - Self::MOST_UNUSED as u64,
     };
 
-    /// Starts the table with entries that nothing refers to.
+    /// Creates a table that starts with unused padding entries.
     ///
-    /// Were the table's metadata block taken for an uncompressed one, because the bit that
-    /// tells so in its header had flipped, then bytes of the zstd frame would silently be
-    /// owners. Behind zeros, which take next to no space, an owner lies beyond the end of such
-    /// a short block, which Linux reports as an error. unsquashfs accepts at most two entries
-    /// an inode.
+    /// If a bit flip marked the table's metadata block as uncompressed, the bytes of the zstd frame
+    /// would silently be read as IDs. The zero padding takes almost no space but pushes the real
+    /// IDs past the end of that short block, so Linux reports an error instead. unsquashfs accepts
+    /// at most two entries per inode.
     fn new(tree: &Tree) -> Self {
         let owners = tree
             .iter()
@@ -182,7 +182,7 @@ impl IdTable {
     }
 }
 
-/// One line of a directory's listing.
+/// An entry in a directory listing.
 struct Child<'t> {
     name: &'t str,
     place: MetadataRef,
@@ -190,7 +190,7 @@ struct Child<'t> {
     kind: u16,
 }
 
-/// A directory whose entries are still coming.
+/// A directory whose entries are still being collected.
 struct OpenDirectory<'t> {
     path: Option<&'t TreePath>,
     meta: Meta,
@@ -199,11 +199,11 @@ struct OpenDirectory<'t> {
     subdirectories: u32,
 }
 
-/// Inodes and directories, which lie side by side.
+/// The inode and directory tables, which are stored back to back.
 struct Tables {
     inodes: Vec<u8>,
     directories: Vec<u8>,
-    /// Where the frames of both end, from the first one's start on.
+    /// The end offset of each frame in both tables, relative to the start of the inode table.
     ends: Vec<u64>,
     ids: Vec<u32>,
     attributes: Attributes,
@@ -225,9 +225,9 @@ impl Tables {
             attributes: Attributes::default(),
             count: narrow(tree.len() + 1, "entries")?,
         };
-        // The root is number 1, the others follow in path order. A directory comes before
-        // what it holds in the tree and after it in the table: it must know where its
-        // entries lie.
+        // The root is inode 1, and the rest are numbered in path order. A directory precedes its
+        // children in the tree but follows them in the table, because its listing needs their
+        // locations.
         let mut above = Vec::new();
         let mut here = OpenDirectory {
             path: None,
@@ -268,7 +268,7 @@ impl Tables {
         while let Some(outer) = above.pop() {
             here = build.close(here, outer)?;
         }
-        // Above the root is a number that no inode has.
+        // The root's parent is an unused inode number.
         let parent = build.count.saturating_add(1);
         let root = build.directory(&here, parent)?;
         let (inodes, directories) = (build.inodes.finish()?, build.directories.finish()?);
@@ -295,7 +295,7 @@ struct InodeTables<'c> {
 }
 
 impl InodeTables<'_> {
-    /// What an entry that is not a directory becomes.
+    /// Builds the inode data for a non-directory entry.
     fn node<'t>(
         &mut self,
         path: &TreePath,
@@ -357,7 +357,7 @@ impl InodeTables<'_> {
         Ok(place)
     }
 
-    /// Writes a directory that is complete and lists it in the one above.
+    /// Writes a completed directory and adds it to its parent's listing.
     fn close<'t>(
         &mut self,
         dir: OpenDirectory<'t>,
@@ -392,8 +392,8 @@ impl InodeTables<'_> {
     }
 }
 
-/// A directory's entries in the order of their names, in runs below one header: at most 256,
-/// inodes in one metadata block, numbers within 32767 of the first.
+/// Encodes a directory's entries in name order, grouped into runs that share a header. A run has at
+/// most 256 entries, with all inodes in one metadata block and numbered within 32767 of the first.
 fn encode_listing(children: &[Child<'_>]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut rest = children;
@@ -407,13 +407,13 @@ fn encode_listing(children: &[Child<'_>]) -> Vec<u8> {
             .take_while(|child| child.place.block == first.place.block)
             .map_while(|child| Some((child, delta(child)?)))
             .collect();
-        // One to 256 entries, stored as one less.
+        // The count is 1 to 256 and is stored minus one.
         let more = u32::try_from(run.len() - 1).unwrap_or(u32::MAX);
         for number in [more, first.place.block, first.number] {
             out.extend(number.to_le_bytes());
         }
         for (child, delta) in &run {
-            // Names have one to 255 bytes.
+            // Names are 1 to 255 bytes long.
             let length = u16::try_from(child.name.len() - 1).unwrap_or(u16::MAX);
             out.extend(child.place.offset.to_le_bytes());
             out.extend(delta.to_le_bytes());

@@ -1,28 +1,28 @@
-//! The structures of the file. All numbers are little-endian, places are counted in sectors.
+//! On-disk VMDK structures. All numbers are little-endian, and offsets are in sectors.
 
 use super::ContentId;
 use crate::FileName;
 use std::num::NonZeroU32;
 
 pub(super) const SECTOR: usize = 512;
-/// Bytes of a grain.
+/// The grain size in bytes.
 pub(super) const GRAIN: usize = 64 << 10;
-/// The same as the disk counts its blocks.
+/// The grain size as a block size for block maps.
 pub(super) const GRAIN_BLOCK: NonZeroU32 = NonZeroU32::new(64 << 10).expect("more than nothing");
 pub(super) const GRAIN_SECTORS: u64 = (GRAIN / SECTOR) as u64;
-/// Grains that a table is for; every reader wants 512.
+/// The number of grains per table. All readers require 512.
 pub(super) const TABLE_ENTRIES: usize = 512;
 /// The first sector of the first grain.
 pub(super) const OVERHEAD: u64 = 128;
 
 const DESCRIPTOR_SECTORS: usize = 20;
-/// Line ends can be checked; grains are compressed; there are markers.
+/// Header flags: the newline test is valid, grains are compressed, and markers are present.
 const FLAGS: u32 = 1 | 1 << 16 | 1 << 17;
 const VERSION: u32 = 3;
-/// As the directory's place: it is in the footer.
+/// A directory offset meaning that the real offset is in the footer.
 pub(super) const AT_THE_END: u64 = u64::MAX;
 
-/// What a marker announces.
+/// The type of a metadata marker.
 #[derive(Clone, Copy)]
 pub(super) enum Marker {
     EndOfStream = 0,
@@ -32,7 +32,7 @@ pub(super) enum Marker {
 }
 
 impl Marker {
-    /// The marker of something that takes `sectors` sectors.
+    /// Encodes a marker for content that is `sectors` sectors long.
     pub(super) fn encode(self, sectors: u64) -> [u8; SECTOR] {
         let mut bytes = [0; SECTOR];
         bytes[..8].copy_from_slice(&sectors.to_le_bytes());
@@ -41,7 +41,7 @@ impl Marker {
     }
 }
 
-/// The header, or the footer, of a disk of `capacity` sectors.
+/// Builds the header or footer for a disk of `capacity` sectors.
 pub(super) fn header(capacity: u64, directory: u64) -> [u8; SECTOR] {
     let mut bytes = Vec::with_capacity(SECTOR);
     bytes.extend(b"KDMV");
@@ -63,9 +63,9 @@ pub(super) fn header(capacity: u64, directory: u64) -> [u8; SECTOR] {
     sector
 }
 
-/// The descriptor of a disk of `capacity` sectors, as long as it is in the file.
+/// Builds the descriptor for a disk of `capacity` sectors, padded to its on-disk length.
 pub(super) fn descriptor(capacity: u64, name: &FileName, content: ContentId) -> Vec<u8> {
-    // What a BIOS makes of a large disk: 255 heads, 63 sectors per track.
+    // Use the BIOS geometry for large disks: 255 heads and 63 sectors per track.
     let cylinders = (capacity / (255 * 63)).max(1);
     let cid = content.short();
     let mut text = format!(
@@ -89,7 +89,7 @@ pub(super) fn descriptor(capacity: u64, name: &FileName, content: ContentId) -> 
          ddb.virtualHWVersion = \"14\"\n"
     )
     .into_bytes();
-    // A name has 100 characters at most: it fits.
+    // Names are at most 100 characters, so the text always fits.
     text.resize(DESCRIPTOR_SECTORS * SECTOR, 0);
     text
 }
@@ -100,7 +100,7 @@ mod tests {
     use imgbuild_base::Digest;
 
     #[test]
-    fn structures_are_where_the_specification_has_them() {
+    fn layout_matches_the_specification() {
         let header = header(2048, 77);
         assert_eq!(header[..12], *b"KDMV\x03\0\0\0\x01\0\x03\0");
         assert_eq!(header[12..14], [0, 8]);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_descriptor_is_readable_and_of_one_length() {
+    fn descriptor_is_text_padded_to_a_fixed_length() {
         let name = "x".repeat(100).parse().unwrap();
         let id = ContentId::derived(Digest::of(b"disk"));
         let bytes = descriptor(u64::MAX, &name, id);

@@ -1,10 +1,10 @@
-//! VMware's disk images in the form made for transport: streamOptimized VMDK.
+//! streamOptimized VMDK, VMware's disk image format for distribution.
 //!
-//! [`write()`] cuts the disk into grains of 64 KiB, deflates those that are not all zero, and
-//! needs a sink that takes bytes one after another, nothing more. VMware's and VirtualBox'
-//! programs import the result, QEMU opens it as it is; an [appliance](crate::ova) holds one.
+//! [`write()`] splits the disk into 64 KiB grains and compresses the nonzero ones. It writes
+//! sequentially and never seeks. VMware and VirtualBox can import the result, QEMU can open it
+//! directly, and an [appliance](crate::ova) embeds one.
 //!
-//! What the file holds, in sectors of 512 bytes; each part begins with a new sector:
+//! The file layout, in 512-byte sectors. Each part starts on a sector boundary:
 //!
 //! | where | what |
 //! |---|---|
@@ -15,10 +15,10 @@
 //! | then | a marker, then the grain directory: where the tables lie |
 //! | at the end | a marker, the footer, which is the header with the directory's place, and the end-of-stream marker |
 //!
-//! The disk is rounded up to whole grains, as the specification asks. Besides the grains in
-//! flight (at most 32 MiB), 4 bytes per 32 MiB of the disk are kept in memory.
+//! The disk size is rounded up to whole grains, as the specification requires. Memory use is at
+//! most 32 MiB for grains in flight, plus 4 bytes per 32 MiB of disk.
 //!
-//! Source: VMware's "Virtual Disk Format 5.0" (also printed as 1.1).
+//! Source: VMware's "Virtual Disk Format 5.0" (also published as 1.1).
 
 mod layout;
 mod write;
@@ -37,14 +37,13 @@ pub enum VmdkWriteError {
     Io(#[from] io::Error),
 }
 
-/// What tells the content of one disk from that of others: `ddb.longContentID`, whose last
-/// eight digits are the CID.
+/// The `ddb.longContentID` that identifies a disk's contents. Its last eight digits are the CID.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct ContentId([u8; 16]);
 
 impl ContentId {
-    /// The id of a disk with that SHA-256: its first 128 bits, except for the two CIDs that
-    /// mean "none" and "not yet written to".
+    /// Derives the ID from the first 128 bits of the disk's SHA-256, avoiding the two reserved CIDs
+    /// that mean "none" and "not yet written to".
     #[must_use]
     pub fn derived(disk: Digest) -> Self {
         let mut bytes = [0; 16];
@@ -55,7 +54,7 @@ impl ContentId {
         Self(bytes)
     }
 
-    /// The CID: eight hexadecimal digits.
+    /// Returns the CID as eight hexadecimal digits.
     fn short(self) -> String {
         self.to_string()[24..].to_owned()
     }
@@ -78,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_content_id_is_never_one_of_those_with_a_meaning() {
+    fn content_id_avoids_reserved_values() {
         let id = ContentId::derived(Digest::of(b"disk"));
         assert_eq!(id.to_string(), Digest::of(b"disk").to_string()[..32]);
         assert_eq!(id.short(), id.to_string()[24..]);

@@ -10,23 +10,22 @@ use crate::in_order::in_order;
 use imgbuild_base::ByteSize;
 use std::io::Write;
 
-/// The largest disk: what VMware lets one sparse file hold.
+/// The maximum disk size that VMware allows in a single sparse file.
 const LARGEST: u64 = (1 << 41) - GRAIN as u64;
 
-/// The size that a disk of `size` bytes has as a VMDK: the next whole number of grains, at
-/// least one.
+/// Rounds a disk size up to a whole number of grains, with a minimum of one.
 #[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let grain = GRAIN as u64;
     ByteSize::bytes(size.get().div_ceil(grain).max(1).saturating_mul(grain))
 }
 
-/// Writes `image`; `name` is what the file will be called, which its descriptor repeats. The
-/// bytes depend on these and on `content` only, not on the number of threads. The disk's size
-/// is [`rounded`] up.
+/// Writes `image` with its size [`rounded`] up. `name` is the output file name, which the
+/// descriptor records. The output depends only on `image`, `name` and `content`, not on the thread
+/// count.
 ///
 /// # Errors
-/// [`VmdkWriteError`] when the disk is too large or `out` fails.
+/// Returns [`VmdkWriteError`] if the disk is too large or writing fails.
 pub fn write<W: Write>(
     image: &DiskImage,
     name: &FileName,
@@ -64,14 +63,15 @@ pub fn write<W: Write>(
     file.finish(capacity)
 }
 
-/// A grain with its marker, in whole sectors; nothing if it is all zero.
+/// Encodes a grain with its marker, padded to whole sectors. Returns `None` if the grain is all
+/// zero.
 fn pack(image: &DiskImage, index: u64, deflater: &mut Deflater) -> Option<Vec<u8>> {
     let bytes = image.cell(index, GRAIN);
     if is_zero(&bytes) {
         return None;
     }
     let deflated = deflater.deflate(&bytes);
-    // Little more than the grain at most.
+    // The compressed data is at most slightly larger than a grain.
     let length = u32::try_from(deflated.len()).unwrap_or(u32::MAX);
     let mut grain = Vec::with_capacity(deflated.len() + SECTOR);
     grain.extend((index * GRAIN_SECTORS).to_le_bytes());
@@ -83,17 +83,17 @@ fn pack(image: &DiskImage, index: u64, deflater: &mut Deflater) -> Option<Vec<u8
 
 struct VmdkWriter<'o, W> {
     out: &'o mut W,
-    /// The disk's size, for the error.
+    /// The disk size, for error messages.
     size: u64,
     at: u64,
     directory: Vec<u32>,
-    /// The grain table being filled, and its place in the directory.
+    /// The directory index and the entries of the grain table being filled.
     table: Option<(usize, Vec<u32>)>,
 }
 
 impl<W: Write> VmdkWriter<'_, W> {
     fn grain(&mut self, index: u64, grain: &[u8]) -> Result<(), VmdkWriteError> {
-        // The directory lies in memory.
+        // The index fits in `usize` because the directory is held in memory.
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let number = index / TABLE_ENTRIES;
         if self.table.as_ref().is_some_and(|(open, _)| *open != number) {
@@ -108,12 +108,12 @@ impl<W: Write> VmdkWriter<'_, W> {
 
     fn close_table(&mut self) -> Result<(), VmdkWriteError> {
         if let Some((number, entries)) = self.table.take() {
-            self.directory[number] = self.announced(Marker::GrainTable, &numbers(&entries))?;
+            self.directory[number] = self.append_with_marker(Marker::GrainTable, &numbers(&entries))?;
         }
         Ok(())
     }
 
-    /// Writes whole sectors, and says where they begin.
+    /// Writes whole sectors and returns the number of the first one.
     fn append(&mut self, sectors: &[u8]) -> Result<u32, VmdkWriteError> {
         let place = u32::try_from(self.at).map_err(|_| VmdkWriteError::TooLarge(self.size))?;
         self.out.write_all(sectors)?;
@@ -121,15 +121,15 @@ impl<W: Write> VmdkWriter<'_, W> {
         Ok(place)
     }
 
-    /// Writes a marker and what it announces, filled up to whole sectors.
-    fn announced(&mut self, marker: Marker, content: &[u8]) -> Result<u32, VmdkWriteError> {
+    /// Writes a marker followed by `content`, padded to whole sectors.
+    fn append_with_marker(&mut self, marker: Marker, content: &[u8]) -> Result<u32, VmdkWriteError> {
         let mut content = content.to_vec();
         content.resize(content.len().next_multiple_of(SECTOR), 0);
         self.append(&marker.encode((content.len() / SECTOR) as u64))?;
         self.append(&content)
     }
 
-    /// Writes zeros up to a sector.
+    /// Pads with zeros until sector `up_to`.
     fn fill(&mut self, up_to: u64) -> Result<(), VmdkWriteError> {
         while self.at < up_to {
             self.append(&[0; SECTOR])?;
@@ -140,8 +140,8 @@ impl<W: Write> VmdkWriter<'_, W> {
     fn finish(mut self, capacity: u64) -> Result<(), VmdkWriteError> {
         self.close_table()?;
         let directory = std::mem::take(&mut self.directory);
-        let place = self.announced(Marker::GrainDirectory, &numbers(&directory))?;
-        self.announced(Marker::Footer, &header(capacity, place.into()))?;
+        let place = self.append_with_marker(Marker::GrainDirectory, &numbers(&directory))?;
+        self.append_with_marker(Marker::Footer, &header(capacity, place.into()))?;
         self.append(&Marker::EndOfStream.encode(0))?;
         Ok(())
     }

@@ -1,7 +1,7 @@
-//! Disk images in the formats of virtual machines, judged by other programs.
+//! Tests that validate virtual machine disk images with external tools.
 //!
-//! The digests pinned here change only when an image does: then a release made before cannot
-//! be made again, which the change log must say.
+//! The pinned digests change only when an image does. Earlier releases can then no longer be
+//! reproduced, which must be noted in the changelog.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Appliances as tar, sha256sum, xmllint and qemu-img read them.
+//! Validates appliances with tar, sha256sum, xmllint and qemu-img.
 
 use crate::support::{assert_reads_as, edges, image, mixed, qemu_img, run, same_on_any_threads};
 use imgbuild_base::{Digest, Epoch};
@@ -35,7 +35,7 @@ fn tar(arguments: &[&str], file: &Path) -> String {
     run(command.env("TZ", "UTC").env("LC_ALL", "C.UTF-8"))
 }
 
-/// What `expression` selects in the descriptor.
+/// Evaluates an XPath expression against the descriptor.
 fn xpath(descriptor: &Path, expression: &str) -> String {
     let mut command = Command::new("xmllint");
     command
@@ -45,7 +45,7 @@ fn xpath(descriptor: &Path, expression: &str) -> String {
 }
 
 #[test]
-fn every_judge_agrees() {
+fn external_tools_accept_the_appliance() {
     for (name, image) in edges() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("node-1.ova");
@@ -88,7 +88,7 @@ fn every_judge_agrees() {
 }
 
 #[test]
-fn members_are_in_order_and_plain() {
+fn members_have_expected_order_and_metadata() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("node-1.ova");
     let image = image(3 << 20, vec![(0, vec![1])]);
@@ -115,7 +115,7 @@ fn members_are_in_order_and_plain() {
 }
 
 #[test]
-fn the_machine_is_the_one_asked_for() {
+fn descriptor_reflects_the_requested_machine() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("node-1.ova");
     let image = image(3 << 20, vec![(0, vec![1])]);
@@ -139,13 +139,14 @@ fn the_machine_is_the_one_asked_for() {
         assert_eq!(xpath(&ovf, &value), vmware);
         let value = "string(//*[local-name()='Firmware']/@type)";
         assert_eq!(xpath(&ovf, value), virtualbox);
-        // VirtualBox reads a section without a version as settings 1.15, in which the cable is unplugged by
-        // default (`importMachineXML` and `readNetworkAdapters` in its src/VBox/Main/xml/Settings.cpp).
+        // VirtualBox treats a section without a version as settings version 1.15, where the cable
+        // is unplugged by default (`importMachineXML` and `readNetworkAdapters` in its
+        // src/VBox/Main/xml/Settings.cpp).
         assert_eq!(
             xpath(&ovf, "string(//*[local-name()='Adapter']/@cable)"),
             "true"
         );
-        // VirtualBox finds the disk of its section by this id.
+        // VirtualBox uses this ID to match its own section to the disk.
         let disk = xpath(
             &ovf,
             "string(//*[local-name()='Disk']/@*[local-name()='uuid'])",
@@ -156,13 +157,13 @@ fn the_machine_is_the_one_asked_for() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let whole = same_on_any_threads(|| bytes(&mixed(), &appliance(OvfFirmware::Efi)));
     insta::assert_snapshot!(whole, @"3189630d53012b34a8177a610d00d1c70204b29408d167e38018855956dafe66");
 }
 
 #[test]
-fn a_name_without_room_for_the_members_is_refused() {
+fn rejects_name_too_long_for_member_suffixes() {
     let name = "x".repeat(95).parse().unwrap();
     let appliance = Appliance {
         name,

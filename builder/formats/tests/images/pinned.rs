@@ -1,8 +1,8 @@
-//! Digests of what must never change unseen: who has an image's lock must get the same image
-//! from every later version.
+//! Pinned digests of outputs that must never change unnoticed. A given lock file must produce the
+//! same image in every later version.
 //!
-//! A test that fails here names what changes with it. If that is meant, pin the new digest and
-//! say in the change log what changes and why.
+//! A failure here reports which outputs are affected. If the change is intended, pin the new digest
+//! and explain what changed and why in the changelog.
 
 use crate::support::{mixed, noise, prose};
 use imgbuild_base::{ByteSize, Digest, Entry, Epoch, Kind, Meta, Tree, TreePath};
@@ -17,7 +17,8 @@ fn path(text: &str) -> TreePath {
     TreePath::new(text).unwrap()
 }
 
-/// A tree with a file of every size that matters, a link, a device, owners and modes.
+/// Returns a tree with files of every relevant size, a symlink, a device, and various owners and
+/// modes.
 fn tree() -> Tree {
     let meta = Meta::root(0o644, EPOCH);
     let mut tree = Tree::new();
@@ -49,7 +50,7 @@ fn tree() -> Tree {
     tree
 }
 
-/// The digest is the pinned one; otherwise `changes` says what else is another one now.
+/// Asserts that `bytes` has the pinned digest. `changes` describes what a mismatch would affect.
 fn assert_pinned(bytes: &[u8], pinned: &str, changes: &str) {
     assert_eq!(
         Digest::of(bytes).to_string(),
@@ -66,7 +67,7 @@ fn disk(size: ByteSize, extents: Vec<Extent>) -> Vec<u8> {
 }
 
 #[test]
-fn a_squashfs() {
+fn squashfs_is_stable() {
     let mut image = Cursor::new(Vec::new());
     squashfs::write(&tree(), &squashfs::SquashOptions::new(EPOCH), &mut image).unwrap();
     let image = image.into_inner();
@@ -78,7 +79,7 @@ fn a_squashfs() {
 }
 
 #[test]
-fn a_cpio_archive_and_the_initramfs_made_of_it() {
+fn cpio_archive_and_initramfs_are_stable() {
     let mut archive = Vec::new();
     cpio::write_newc(&tree(), &mut archive).unwrap();
     assert_pinned(
@@ -95,7 +96,7 @@ fn a_cpio_archive_and_the_initramfs_made_of_it() {
 }
 
 #[test]
-fn a_fat_volume() {
+fn fat_volume_is_stable() {
     let mut files = tree();
     files.retain(|path, entry| {
         !matches!(entry.kind, Kind::Symlink(_) | Kind::CharDevice { .. }) && !path.is_within("dev")
@@ -120,7 +121,7 @@ fn a_fat_volume() {
 }
 
 #[test]
-fn compressed_disks() {
+fn compressed_disks_are_stable() {
     for (codec, pinned, changes) in [
         (
             Codec::Xz,
@@ -160,7 +161,7 @@ fn gpt() -> gpt::GptTable {
 const DISK: ByteSize = ByteSize::mib(8);
 
 #[test]
-fn a_disk_with_a_gpt() {
+fn gpt_disk_is_stable() {
     let extents = gpt().extents(DISK).unwrap();
     assert_pinned(
         &disk(DISK, extents),
@@ -170,7 +171,7 @@ fn a_disk_with_a_gpt() {
 }
 
 #[test]
-fn a_disk_with_a_gpt_that_a_bios_starts_too() {
+fn bios_bootable_gpt_disk_is_stable() {
     let extents = gpt().bootable(DISK, &[0x90; mbr::BOOT_CODE]).unwrap();
     assert_pinned(
         &disk(DISK, extents),
@@ -180,7 +181,7 @@ fn a_disk_with_a_gpt_that_a_bios_starts_too() {
 }
 
 #[test]
-fn a_disk_with_an_mbr() {
+fn mbr_disk_is_stable() {
     let partition = |active, kind, first, sectors| mbr::MbrPartition {
         active,
         kind,

@@ -1,4 +1,4 @@
-//! qcow2 as qemu-img reads it.
+//! Validates qcow2 images with qemu-img.
 
 use crate::support::{
     CELL, any_image, assert_reads_as, edges, image, info, mixed, noise, prose, qemu_img,
@@ -25,7 +25,7 @@ fn thin_bytes(base: &DiskImage, name: &FileName, image: &DiskImage) -> Vec<u8> {
     out.into_inner()
 }
 
-/// The image as a file that `qemu-img check` has no complaint about.
+/// Writes the image to a file and asserts that `qemu-img check` passes.
 fn checked(dir: &Path, name: &str, bytes: &[u8]) -> PathBuf {
     let path = dir.join(name);
     fs_err::write(&path, bytes).unwrap();
@@ -53,20 +53,20 @@ fn qemu_reads_every_kind_of_disk() {
 }
 
 #[test]
-fn zeros_take_no_space_and_prose_little() {
+fn zeros_take_no_space_and_text_compresses() {
     let hole = bytes(&image(33 << 20, vec![])).len() as u64;
     assert_eq!(hole, 4 * CELL, "header, L1, refcount block and table");
     let zeros = bytes(&image(33 << 20, vec![(17, vec![0; 20 << 20])]));
     assert_eq!(zeros.len() as u64, hole);
     let text = bytes(&image(33 << 20, vec![(0, prose(20 << 20))]));
     assert!(text.len() < 7 << 20, "{} bytes", text.len());
-    // What does not shrink costs nothing but the table.
+    // Incompressible data adds no overhead other than the L2 table.
     let dense = bytes(&image(33 << 20, vec![(0, noise(20 << 20, 5))]));
     assert_eq!(dense.len() as u64, hole + (20 << 20) + CELL);
 }
 
 #[test]
-fn a_thin_image_holds_only_what_differs() {
+fn thin_image_stores_only_differences() {
     let dir = tempfile::tempdir().unwrap();
     let name: FileName = "base.qcow2".parse().unwrap();
     let shared = Extent::new(CELL, noise(40 * 65536, 1));
@@ -79,7 +79,7 @@ fn a_thin_image_holds_only_what_differs() {
     let base = DiskImage::new(size, base_parts).unwrap();
     checked(dir.path(), "base.qcow2", &bytes(&base));
 
-    // One cluster new, one changed, one zero that is not in the base.
+    // Relative to the base, one cluster is added, one is changed and one is zeroed.
     let parts = [
         shared,
         Extent::new(150 * CELL, noise(65536, 2)),
@@ -94,12 +94,12 @@ fn a_thin_image_holds_only_what_differs() {
     assert_eq!(info["backing-filename-format"], "qcow2");
     assert_reads_as(&path, "qcow2", &node, size.get());
 
-    // Nothing differs: tables only.
+    // With no differences, only the metadata is written.
     assert_eq!(thin_bytes(&base, &name, &base).len() as u64, 4 * CELL);
 }
 
 #[test]
-fn a_thin_image_may_be_larger_or_smaller_than_its_base() {
+fn thin_image_can_be_larger_or_smaller_than_its_base() {
     let dir = tempfile::tempdir().unwrap();
     let name: FileName = "base.qcow2".parse().unwrap();
     let base = image(10 * CELL + 512, vec![(0, noise(10 * 65536 + 512, 1))]);
@@ -112,7 +112,7 @@ fn a_thin_image_may_be_larger_or_smaller_than_its_base() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let base: FileName = "base.qcow2".parse().unwrap();
     let whole = same_on_any_threads(|| bytes(&mixed()));
     let over = image(50 << 20, vec![(40 << 20, prose(999_999))]);
@@ -124,7 +124,7 @@ fn the_bytes_are_pinned() {
 }
 
 #[test]
-fn too_large_a_disk_is_refused() {
+fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes((2 << 50) + 1), []).unwrap();
     let error = write(&image, &mut Cursor::new(Vec::new())).unwrap_err();
     assert!(
@@ -137,7 +137,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
-    fn any_disk_comes_back(base in any_image(), node in any_image()) {
+    fn arbitrary_disks_round_trip(base in any_image(), node in any_image()) {
         let dir = tempfile::tempdir().unwrap();
         let path = checked(dir.path(), "base.qcow2", &bytes(&base));
         assert_reads_as(&path, "qcow2", &base, sectors(&base));

@@ -1,4 +1,4 @@
-//! Disks to write, and what other programs say about the result.
+//! Test disks, and helpers for checking the output with external tools.
 
 use imgbuild_base::{ByteSize, Digest};
 use imgbuild_formats::disk::{DiskImage, Extent};
@@ -7,7 +7,7 @@ use std::io::Read as _;
 use std::path::Path;
 use std::process::Command;
 
-/// 64 KiB: a qcow2 cluster, and a VMDK grain.
+/// The size of a qcow2 cluster and of a VMDK grain (64 KiB).
 pub(crate) const CELL: u64 = 64 << 10;
 
 pub(crate) fn image(size: u64, parts: Vec<(u64, Vec<u8>)>) -> DiskImage {
@@ -17,7 +17,7 @@ pub(crate) fn image(size: u64, parts: Vec<(u64, Vec<u8>)>) -> DiskImage {
     DiskImage::new(ByteSize::bytes(size), extents).unwrap()
 }
 
-/// Bytes that do not shrink.
+/// Returns incompressible bytes.
 pub(crate) fn noise(length: usize, seed: u32) -> Vec<u8> {
     let mut state = seed;
     (0..length)
@@ -28,7 +28,7 @@ pub(crate) fn noise(length: usize, seed: u32) -> Vec<u8> {
         .collect()
 }
 
-/// Bytes that shrink to a part.
+/// Returns compressible text.
 pub(crate) fn prose(length: usize) -> Vec<u8> {
     (0..)
         .flat_map(|line: u32| format!("line {line} of {}\n", line % 7).into_bytes())
@@ -36,7 +36,7 @@ pub(crate) fn prose(length: usize) -> Vec<u8> {
         .collect()
 }
 
-/// Some of everything: the image whose digest is pinned.
+/// Returns the disk with mixed contents that the pinned digests use.
 pub(crate) fn mixed() -> DiskImage {
     let mut broken = noise(3 * 65536, 1);
     broken[70_000..160_000].fill(0);
@@ -54,7 +54,7 @@ pub(crate) fn mixed() -> DiskImage {
     )
 }
 
-/// Disks at the edges of what can be.
+/// Returns named edge-case disks.
 pub(crate) fn edges() -> Vec<(&'static str, DiskImage)> {
     vec![
         ("empty", image(0, vec![])),
@@ -80,7 +80,7 @@ pub(crate) fn edges() -> Vec<(&'static str, DiskImage)> {
     ]
 }
 
-/// Any disk of up to some twenty cells.
+/// Generates arbitrary disks of up to about twenty cells.
 pub(crate) fn any_image() -> impl Strategy<Value = DiskImage> {
     let content = (0_usize..200_000, 0_u8..4).prop_map(|(length, kind)| match kind {
         0 => vec![0; length],
@@ -100,7 +100,7 @@ pub(crate) fn any_image() -> impl Strategy<Value = DiskImage> {
     })
 }
 
-/// The whole disk, zeros after it up to `length` bytes.
+/// Returns the whole disk, zero-padded to `length` bytes.
 pub(crate) fn flat(image: &DiskImage, length: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     image.reader().read_to_end(&mut bytes).unwrap();
@@ -109,7 +109,7 @@ pub(crate) fn flat(image: &DiskImage, length: u64) -> Vec<u8> {
     bytes
 }
 
-/// What the program prints; it must succeed.
+/// Runs a command, asserts that it succeeds and returns its stdout.
 pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -122,13 +122,13 @@ pub(crate) fn qemu_img(arguments: &[&str], files: &[&Path]) -> String {
     run(Command::new("qemu-img").args(arguments).args(files))
 }
 
-/// `qemu-img info` as JSON.
+/// Returns the JSON output of `qemu-img info`.
 pub(crate) fn info(format: &str, file: &Path) -> serde_json::Value {
     let said = qemu_img(&["info", "--output=json", "-f", format], &[file]);
     serde_json::from_str(&said).unwrap()
 }
 
-/// qemu-img reads from `file`, in `format`, what `image` holds, and zeros up to `length`.
+/// Asserts that qemu-img reads `file` as the contents of `image`, zero-padded to `length`.
 pub(crate) fn assert_reads_as(file: &Path, format: &str, image: &DiskImage, length: u64) {
     let raw = file.with_extension("read-back");
     qemu_img(&["convert", "-f", format, "-O", "raw"], &[file, &raw]);
@@ -136,14 +136,14 @@ pub(crate) fn assert_reads_as(file: &Path, format: &str, image: &DiskImage, leng
     fs_err::remove_file(&raw).unwrap();
     assert_eq!(seen.len() as u64, length, "{}", file.display());
     let expected = flat(image, length);
-    // One byte after the other takes long, and is only worth it where something differs.
+    // A byte-by-byte search is slow, so do it only on a mismatch.
     if seen != expected {
         let differs = seen.iter().zip(&expected).position(|(a, b)| a != b);
         panic!("{}: first difference at {differs:?}", file.display());
     }
 }
 
-/// What `write` writes, on one thread, on three, and the digest of both, which must be equal.
+/// Asserts that `write` produces the same output on one and three threads, and returns its digest.
 pub(crate) fn same_on_any_threads(write: impl Fn() -> Vec<u8> + Sync) -> Digest {
     let [one, three] = [1, 3].map(|threads| {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();

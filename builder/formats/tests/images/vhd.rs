@@ -1,4 +1,4 @@
-//! Fixed VHD as qemu-img reads it.
+//! Validates fixed VHD images with qemu-img.
 
 use crate::support::{any_image, assert_reads_as, edges, image, info, mixed, same_on_any_threads};
 use imgbuild_base::{ByteSize, Epoch};
@@ -50,7 +50,7 @@ fn zeros_take_no_space() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let whole = same_on_any_threads(|| bytes(&mixed()));
     insta::assert_snapshot!(whole, @"35841582ab164eb0c48566b820499046057f7441503daa3b55612264db1d87eb");
 }
@@ -59,7 +59,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn any_disk_comes_back(image in any_image()) {
+    fn arbitrary_disks_round_trip(image in any_image()) {
         let dir = tempfile::tempdir().unwrap();
         let size = rounded(image.size());
         prop_assert!(size >= image.size() && size < ByteSize::bytes(image.size().get() + (1 << 20) + 1));

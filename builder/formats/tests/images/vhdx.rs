@@ -1,4 +1,4 @@
-//! Dynamic VHDX as qemu-img reads it.
+//! Validates dynamic VHDX images with qemu-img.
 
 use crate::support::{
     any_image, assert_reads_as, edges, image, info, mixed, noise, qemu_img, same_on_any_threads,
@@ -20,7 +20,7 @@ fn bytes(image: &DiskImage) -> Vec<u8> {
     out.into_inner()
 }
 
-/// The image as a file that `qemu-img check` has no complaint about.
+/// Writes the image to a file and asserts that `qemu-img check` passes.
 fn checked(dir: &Path, image: &DiskImage) -> PathBuf {
     let path = dir.join("disk.vhdx");
     fs_err::write(&path, bytes(image)).unwrap();
@@ -40,9 +40,9 @@ fn qemu_reads_every_kind_of_disk() {
     }
 }
 
-/// Behind each 4 GiB, the allocation table has an entry for a bitmap.
+/// The allocation table has a sector bitmap entry after every 4 GiB.
 #[test]
-fn large_disks_are_read_to_their_end() {
+fn disks_larger_than_4_gib_read_back_correctly() {
     let dir = tempfile::tempdir().unwrap();
     let parts = |size: u64| {
         vec![
@@ -75,13 +75,13 @@ fn zeros_take_no_space() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let whole = same_on_any_threads(|| bytes(&mixed()));
     insta::assert_snapshot!(whole, @"baf7c7800cf13dfb4afacbb93510d41a2876dd398ca92c7205d09b8886c9f3fd");
 }
 
 #[test]
-fn too_large_a_disk_is_refused() {
+fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes((64 << 40) + 1), []).unwrap();
     let error = write(&image, ID, &mut Cursor::new(Vec::new())).unwrap_err();
     assert!(
@@ -94,7 +94,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn any_disk_comes_back(image in any_image()) {
+    fn arbitrary_disks_round_trip(image in any_image()) {
         let dir = tempfile::tempdir().unwrap();
         let path = checked(dir.path(), &image);
         assert_reads_as(&path, "vhdx", &image, rounded(image.size()).get());

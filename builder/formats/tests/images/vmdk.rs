@@ -1,4 +1,4 @@
-//! streamOptimized VMDK as qemu-img reads it.
+//! Validates streamOptimized VMDK images with qemu-img.
 
 use crate::support::{
     CELL, any_image, assert_reads_as, edges, image, info, mixed, noise, prose, qemu_img,
@@ -21,7 +21,7 @@ fn bytes(image: &DiskImage) -> Vec<u8> {
     out
 }
 
-/// The image as a file that `qemu-img check` has no complaint about.
+/// Writes the image to a file and asserts that `qemu-img check` passes.
 fn checked(dir: &Path, bytes: &[u8]) -> PathBuf {
     let path = dir.join("disk.vmdk");
     fs_err::write(&path, bytes).unwrap();
@@ -51,8 +51,8 @@ fn qemu_reads_every_kind_of_disk() {
 }
 
 #[test]
-fn zeros_take_no_space_and_prose_little() {
-    // Overhead, the directory with its marker, the footer with its, end of stream.
+fn zeros_take_no_space_and_text_compresses() {
+    // The overhead, the directory and footer with their markers, and the end-of-stream marker.
     let hole = CELL + 2 * 512 + 2 * 512 + 512;
     let zeros = bytes(&image(32 << 20, vec![(17, vec![0; 20 << 20])]));
     assert_eq!(zeros.len() as u64, hole);
@@ -63,13 +63,13 @@ fn zeros_take_no_space_and_prose_little() {
 }
 
 #[test]
-fn the_bytes_are_pinned() {
+fn output_bytes_are_stable() {
     let whole = same_on_any_threads(|| bytes(&mixed()));
     insta::assert_snapshot!(whole, @"db935f195cdf62cdf4c3034166a2eec4da6bdd354766b67f7ce9bd80eefd4ad6");
 }
 
 #[test]
-fn too_large_a_disk_is_refused() {
+fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes(2 << 40), []).unwrap();
     let name = "disk.vmdk".parse().unwrap();
     let error = write(&image, &name, content(), &mut Vec::new()).unwrap_err();
@@ -83,7 +83,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
-    fn any_disk_comes_back(image in any_image()) {
+    fn arbitrary_disks_round_trip(image in any_image()) {
         let dir = tempfile::tempdir().unwrap();
         let path = checked(dir.path(), &bytes(&image));
         assert_reads_as(&path, "vmdk", &image, grains(&image));

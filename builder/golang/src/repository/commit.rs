@@ -2,10 +2,10 @@ use crate::build_info::BuildInfo;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// Answers what go asks of git.
+/// Source of the stub that answers go's git queries.
 const GIT: &str = include_str!("git.go");
 
-/// The commit that programs are stamped with: what go would learn from git in a repository.
+/// The commit to stamp into binaries, with the details that go would normally get from git.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
     revision: String,
@@ -14,7 +14,7 @@ pub struct Commit {
     tags: Vec<String>,
 }
 
-/// A commit that cannot be.
+/// Invalid commit metadata.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommitError {
     #[error("{0:?} is not a commit hash: expected 40 or 64 hexadecimal digits")]
@@ -26,8 +26,7 @@ pub enum CommitError {
 }
 
 impl Commit {
-    /// The commit that a program was stamped with; `None` when with none. `tags` are those that
-    /// point at it.
+    /// Returns the commit stamped into a binary, if any. `tags` are the tags that point to it.
     pub fn of(info: &BuildInfo, tags: Vec<String>) -> Result<Option<Self>, CommitError> {
         let setting = |name: &str| info.settings.get(name).map(String::as_str);
         let (Some("git"), Some(revision), Some(time)) =
@@ -59,7 +58,7 @@ impl Commit {
         &self.revision
     }
 
-    /// The source of the program that answers for git: all that go learns of the commit.
+    /// Generates the source of the git stub, which is go's only information about the commit.
     #[must_use]
     pub fn git(&self) -> String {
         let changed = if self.modified { " M file\\n" } else { "" };
@@ -92,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_is_what_the_program_says() {
+    fn reads_the_commit_from_build_info() {
         let (revision, time) = ("a".repeat(40), "2026-10-22T22:52:36Z");
         let tags = vec!["server/v3.6.16".to_owned()];
         let commit = Commit::of(&stamped(&revision, time), tags)
@@ -111,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_gets_into_the_program_that_is_no_commit() {
+    fn rejects_invalid_revisions_times_and_tags() {
         let (revision, time) = ("a".repeat(40), "2026-10-22T22:52:36Z");
         let of = |revision: &str, time: &str, tag: &str| {
             Commit::of(&stamped(revision, time), vec![tag.to_owned()]).unwrap_err()

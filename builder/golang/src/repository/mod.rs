@@ -1,12 +1,11 @@
-//! Compiling programs as their own repository builds them.
+//! Compiles programs the way their own repository builds them.
 //!
-//! A module proxy serves each module of a repository by itself. Here they are put side by side
-//! again, each where the `replace` lines of the others say, and each program's own module is
-//! the main one: its `go.mod` selects every version, its `go.sum` checks them, and go stamps the
-//! program as it does in a clone of the repository. Of the commit go learns from a small program
-//! that stands in for git ([`Commit`]).
+//! A module proxy serves each module of a repository separately. This module reassembles them,
+//! placing each where the others' `replace` lines expect it. Each program is built with its own
+//! module as the main module: its `go.mod` selects the versions, its `go.sum` verifies them, and go
+//! stamps the binary as it would in a clone. A small git stub supplies the commit ([`Commit`]).
 //!
-//! [`acquire`] needs the network and gives two [`bundle`]s; [`build`] needs nothing else.
+//! [`acquire`] needs the network and produces two [`bundle`]s, which are all that [`build`] needs.
 
 mod commit;
 
@@ -28,14 +27,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// Where the repository is while it is built.
+/// Directory of the repository during the build.
 const DIR: &str = "repository";
 
-/// A program of a repository.
+/// A program in a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MainModule {
     pub name: &'static str,
-    /// The path of the module that it is the main package of.
+    /// Path of the module that has this program as its main package.
     pub path: &'static str,
     /// The module's directory in the repository.
     pub dir: &'static str,
@@ -43,23 +42,23 @@ pub struct MainModule {
 
 #[derive(Clone, Copy, Debug)]
 pub struct RepositoryRequest<'a> {
-    /// The version of its programs' modules.
+    /// The version of the programs' modules.
     pub version: &'a str,
     pub programs: &'a [MainModule],
-    /// Hashes that modules must have, where they are in it.
+    /// Expected hashes. Any module listed here must match.
     pub known: &'a GoSum,
 }
 
-/// What a repository's programs are compiled from.
+/// The inputs for compiling a repository's programs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bundles {
     /// The repository's modules, each in its directory.
     pub tree: BundleFile,
-    /// All other modules, as a proxy serves them.
+    /// All other modules, in proxy layout.
     pub modules: BundleFile,
 }
 
-/// What is read of a `go.mod`.
+/// The parts of a `go.mod` that we use.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct GoMod {
@@ -87,9 +86,9 @@ struct Named {
     path: String,
 }
 
-/// Downloads the repository's modules and all that its programs need, checks them and bundles
-/// them in the existing empty directory `scratch`, which the caller removes. Modules that are
-/// not in `known` Go checks against the programs' `go.sum`, or the checksum database.
+/// Downloads, verifies and bundles the repository's modules and the programs' dependencies.
+/// `scratch` is an existing empty directory that the caller removes. Go verifies modules that are
+/// not in `known` against the programs' `go.sum` or the checksum database.
 pub fn acquire(
     request: &RepositoryRequest<'_>,
     go: &HostGo,
@@ -144,7 +143,7 @@ pub fn acquire(
     })
 }
 
-/// The archive of a module.
+/// Returns the `go.sum` key for a module's archive.
 fn module(path: &str, version: &str) -> ModuleHash {
     ModuleHash {
         path: path.to_owned(),
@@ -153,19 +152,19 @@ fn module(path: &str, version: &str) -> ModuleHash {
     }
 }
 
-/// A repository that is being put together.
+/// A repository being reassembled.
 struct RepositoryLayout<'a> {
     request: &'a RepositoryRequest<'a>,
     go: &'a HostGo,
     home: &'a Path,
     tree: &'a Path,
     modules: BTreeMap<String, ModuleHash>,
-    /// Every file so far.
+    /// All files added so far.
     files: BTreeMap<String, Vec<u8>>,
 }
 
 impl RepositoryLayout<'_> {
-    /// Puts a module into its directory, unless it is there.
+    /// Places a module in its directory, unless it is already there.
     fn put(&mut self, dir: &str, module: ModuleHash) -> Result<(), AnyError> {
         match self.modules.get(dir) {
             Some(there) if *there == module => return Ok(()),
@@ -203,7 +202,7 @@ impl RepositoryLayout<'_> {
         Ok(())
     }
 
-    /// The modules that the one in `dir` takes from the repository, and their directories.
+    /// Returns the in-repository replacements of the module in `dir`, with their directories.
     fn replaced(&self, dir: &str) -> Result<Vec<(String, ModuleHash)>, AnyError> {
         let read: GoMod = self.go.read_go_mod(self.home, &self.tree.join(dir))?;
         let required: BTreeMap<String, String> = read
@@ -214,10 +213,10 @@ impl RepositoryLayout<'_> {
             .collect();
         let replaced = read.replace.into_iter().flatten();
         replaced
-            // Some replace what must never be required.
+            // Some replacements exist only to block a module that must never be required.
             .filter_map(|one| Some((required.get(&one.old.path)?, one)))
             .map(
-                |(version, Replaced { old, new })| match beside(dir, &new.path) {
+                |(version, Replaced { old, new })| match resolve_relative(dir, &new.path) {
                     Some(to) => Ok((to, module(&old.path, version))),
                     None => Err(Failure::Fetch.error(format!(
                         "{dir}/go.mod replaces {} by {}, which is not in the repository",
@@ -229,8 +228,9 @@ impl RepositoryLayout<'_> {
     }
 }
 
-/// The directory to which a path leads from another one, if it stays below the top.
-fn beside(dir: &str, path: &str) -> Option<String> {
+/// Resolves `path` relative to `dir`. Returns `None` unless the result is strictly inside the
+/// repository.
+fn resolve_relative(dir: &str, path: &str) -> Option<String> {
     let mut parts: Vec<&str> = dir.split('/').collect();
     for part in path.split('/') {
         match part {
@@ -243,24 +243,24 @@ fn beside(dir: &str, path: &str) -> Option<String> {
     Some(to.as_str().to_owned()).filter(|to| !to.is_empty())
 }
 
-/// What to compile, and how. With equal bundles, programs, architecture, flags and commit the
-/// programs are equal, wherever this runs.
+/// Inputs of a repository build. The same bundles, programs, architecture, flags and commit produce
+/// identical binaries on any host.
 #[derive(Clone, Copy, Debug)]
 pub struct RepositoryBuild<'a> {
-    /// The compiler, and its bundle for this host.
+    /// The locked toolchain and its bundle for this host.
     pub toolchain: (&'a ToolchainLock, &'a Path),
-    /// What [`acquire`] gave.
+    /// The result of [`acquire`].
     pub bundles: &'a Bundles,
     pub programs: &'a [MainModule],
     pub arch: Arch,
     /// Flags for `go build`.
     pub flags: &'a [String],
     pub commit: Option<&'a Commit>,
-    /// The path of the module at the repository's top; without it go finds no versions in tags.
+    /// Path of the repository's root module. Without it, go cannot derive versions from tags.
     pub top: Option<&'a str>,
-    /// An existing empty directory that holds up to 1 GiB meanwhile; the caller removes it.
+    /// An existing empty directory for up to 1 GiB of temporary files. The caller removes it.
     pub scratch: &'a Path,
-    /// Whether to use namespaces; [`Namespaces::Try`] unless a test wants otherwise.
+    /// Whether to use namespaces. Always [`Namespaces::Try`] outside of tests.
     pub namespaces: Namespaces,
 }
 
@@ -286,7 +286,7 @@ pub fn build(
     match request.commit {
         Some(commit) => {
             compiler.add_tool("git", &commit.git(), events)?;
-            // By this go knows a repository.
+            // go detects a repository by this directory.
             fs_err::create_dir(dir.join(".git"))?;
             flags.push("-buildvcs=true");
         }
@@ -305,13 +305,13 @@ mod tests {
     #[test]
     fn replacements_stay_in_the_repository() {
         assert_eq!(
-            beside("server", "../client/v3").as_deref(),
+            resolve_relative("server", "../client/v3").as_deref(),
             Some("client/v3")
         );
-        assert_eq!(beside("client/v3", "../../api").as_deref(), Some("api"));
-        assert_eq!(beside("server", "./x").as_deref(), Some("server/x"));
+        assert_eq!(resolve_relative("client/v3", "../../api").as_deref(), Some("api"));
+        assert_eq!(resolve_relative("server", "./x").as_deref(), Some("server/x"));
         for out in ["..", "../..", "../../x", "../../../x"] {
-            assert_eq!(beside("server", out), None, "{out}");
+            assert_eq!(resolve_relative("server", out), None, "{out}");
         }
     }
 }

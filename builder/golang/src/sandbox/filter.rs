@@ -1,10 +1,10 @@
-//! Which system calls a confined program may not make (`seccomp(2)`).
+//! The system call filter for sandboxed programs (`seccomp(2)`).
 //!
-//! Namespaces and landlock confine files, and namespaces the rest of the host too. Where there
-//! are no namespaces, much is left that landlock knows nothing of: UDP and other sockets, signals,
-//! other processes' memory, shared memory, modes and times of any file. A filter takes all that
-//! away in both cases; a compiler needs none of it. It is written as the list of what is denied,
-//! with `EPERM`, so that a newer Go may use newer system calls; each group says why it is there.
+//! Namespaces and landlock both confine file access, and namespaces also isolate the rest of the
+//! host. Without namespaces, landlock leaves a lot exposed: UDP and other sockets, signals, other
+//! processes' memory, shared memory, and the modes and times of any file. The filter blocks all of
+//! that in both cases, since a compiler needs none of it. It is a denylist that returns `EPERM`, so
+//! newer Go versions can use newer system calls. Each group documents why it is denied.
 
 use nix::libc;
 use seccompiler::{
@@ -13,10 +13,10 @@ use seccompiler::{
 };
 use std::collections::BTreeMap;
 
-/// Sockets of any family, also those for local programs: landlock does not confine connections
-/// to a socket in the file system, as that of a container engine or a session bus. And io_uring,
-/// which makes sockets without these calls. (On 32-bit x86 `socketcall` does; other
-/// architectures' calls end the program, see [`program`].)
+/// Sockets of any family, including local ones: landlock does not restrict connections to file
+/// system sockets, such as those of a container engine or session bus. Also io_uring, which can
+/// create sockets without these calls. (So can `socketcall` on 32-bit x86, but foreign-architecture
+/// calls kill the program; see [`program`].)
 const SOCKETS: &[libc::c_long] = &[
     libc::SYS_socket,
     libc::SYS_io_uring_setup,
@@ -24,7 +24,7 @@ const SOCKETS: &[libc::c_long] = &[
     libc::SYS_io_uring_register,
 ];
 
-/// Other processes: their memory, their files, their signals, their share of the processor.
+/// Access to other processes' memory, files, signals and scheduling.
 const PROCESSES: &[libc::c_long] = &[
     libc::SYS_ptrace,
     libc::SYS_process_vm_readv,
@@ -48,7 +48,7 @@ const PROCESSES: &[libc::c_long] = &[
     libc::SYS_move_pages,
 ];
 
-/// What processes of one user share without a file: memory, queues, keys.
+/// Resources that a user's processes share outside the file system: memory, queues and keys.
 const SHARED: &[libc::c_long] = &[
     libc::SYS_shmget,
     libc::SYS_shmat,
@@ -68,7 +68,7 @@ const SHARED: &[libc::c_long] = &[
     libc::SYS_keyctl,
 ];
 
-/// Watching what others do with files, and ways to files past their paths.
+/// Monitoring of other processes' file activity, and file access that bypasses paths.
 const WATCHING: &[libc::c_long] = &[
     libc::SYS_inotify_init1,
     libc::SYS_fanotify_init,
@@ -76,7 +76,7 @@ const WATCHING: &[libc::c_long] = &[
     libc::SYS_open_by_handle_at,
 ];
 
-/// The kernel itself, for the case that root compiles where there are no namespaces.
+/// Kernel administration, in case root compiles on a host without namespaces.
 const KERNEL: &[libc::c_long] = &[
     libc::SYS_bpf,
     libc::SYS_perf_event_open,
@@ -106,9 +106,9 @@ const KERNEL: &[libc::c_long] = &[
     libc::SYS_clock_adjtime,
 ];
 
-/// Changing what a path leads to without opening it, which landlock allows anywhere: modes,
-/// owners, times, attributes. Denied only where no namespace hides those paths. Go sets modes and
-/// times of its cache's files with such calls, and goes on where it may not.
+/// Path-based changes to modes, owners, times and attributes, which landlock allows everywhere.
+/// Only denied when no namespace hides those paths. Go uses these calls on its cache files, but
+/// tolerates failures.
 const METADATA: &[libc::c_long] = &[
     libc::SYS_fchmodat,
     SYS_FCHMODAT2,
@@ -121,7 +121,7 @@ const METADATA: &[libc::c_long] = &[
     SYS_REMOVEXATTRAT,
 ];
 
-/// The older spellings of the calls above, which newer architectures do not have.
+/// Legacy variants of the calls above, which newer architectures lack.
 #[cfg(target_arch = "x86_64")]
 const OLD_METADATA: &[libc::c_long] = &[
     libc::SYS_chmod,
@@ -138,44 +138,45 @@ const OLD_WATCHING: &[libc::c_long] = &[libc::SYS_inotify_init];
 #[cfg(not(target_arch = "x86_64"))]
 const OLD_WATCHING: &[libc::c_long] = &[];
 
-// The same on every architecture (asm-generic/unistd.h); libc does not have them everywhere.
+// These numbers are the same on all architectures (asm-generic/unistd.h), but libc does not define
+// them everywhere.
 const SYS_FCHMODAT2: libc::c_long = 452;
 const SYS_SETXATTRAT: libc::c_long = 463;
 const SYS_REMOVEXATTRAT: libc::c_long = 466;
 
-/// Calls of the x32 ABI have this bit, and the same architecture as those of amd64.
+/// The bit that marks x32 ABI calls, which report the same architecture as amd64.
 const X32: u32 = 0x4000_0000;
 
-/// What a filter is for.
+/// The file confinement that the filter complements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileConfinement {
     /// Namespaces hide all files but the program's own.
     Hidden,
-    /// Landlock keeps files from being opened; their paths can be reached.
+    /// Landlock prevents opening files, but their paths are still reachable.
     Reachable,
 }
 
-/// Installs the filter for this process and its children, for good.
+/// Irreversibly installs the filter for this process and its children.
 ///
 /// # Errors
-/// A text that says why the kernel does not take it.
+/// Returns a message if the kernel rejects the filter.
 pub(super) fn install(files: FileConfinement) -> Result<(), String> {
     let program = program(files).map_err(|error| error.to_string())?;
     apply_filter(&program).map_err(|error| error.to_string())
 }
 
-/// The filter as the kernel takes it. Calls of another architecture than this program's (32-bit
-/// ones on a 64-bit kernel) end the program; those of x32 are answered with `ENOSYS`.
+/// Builds the BPF program. Calls for a foreign architecture (32-bit calls on a 64-bit kernel) kill
+/// the program, and x32 calls fail with `ENOSYS`.
 fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendError> {
     let mut rules = BTreeMap::new();
     let mut groups = vec![SOCKETS, PROCESSES, SHARED, WATCHING, OLD_WATCHING, KERNEL];
     if files == FileConfinement::Reachable {
         groups.extend([METADATA, OLD_METADATA]);
-        // Without a path (a pointer, all of it) it is about an open file.
+        // With a null path (compare the full pointer), the call acts on an open file.
         let path = SeccompCondition::new(1, SeccompCmpArgLen::Qword, SeccompCmpOp::Ne, 0)?;
         rules.insert(libc::SYS_utimensat, vec![SeccompRule::new(vec![path])?]);
     }
-    // Without conditions a call is always denied.
+    // A call with no conditions is always denied.
     let groups = groups.into_iter().flatten();
     rules.extend(groups.map(|call| (*call, Vec::new())));
     rules.extend(conditional()?);
@@ -190,7 +191,7 @@ fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendErr
     Ok(program)
 }
 
-/// Calls that are denied with some arguments.
+/// Returns the calls that are denied only for certain arguments.
 fn conditional() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::BackendError> {
     let ne = |at, value: i32| argument(at, SeccompCmpOp::Ne, value.unsigned_abs());
     let eq = |at, value: u32| argument(at, SeccompCmpOp::Eq, value);
@@ -199,14 +200,14 @@ fn conditional() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::B
     const FIOSETOWN: u32 = 0x8901;
     const SIOCSPGRP: u32 = 0x8902;
     Ok(vec![
-        // Two connected ends that only this process has.
+        // Allow Unix socket pairs, since only this process holds the two ends.
         (libc::SYS_socketpair, vec![ne(0, libc::AF_UNIX)?]),
-        // The signal by which Go interrupts its own threads; others ignore it unless they wait
-        // for it.
+        // Allow the signal that Go uses to preempt its threads. Other processes ignore it by
+        // default.
         (libc::SYS_tgkill, vec![ne(2, libc::SIGURG)?]),
-        // Limits of itself alone.
+        // Allow access only to the process's own limits.
         (libc::SYS_prlimit64, vec![ne(0, 0)?]),
-        // Signals that the kernel would send to another process when a file becomes ready.
+        // These would make the kernel signal another process when a file becomes ready.
         (
             libc::SYS_fcntl,
             vec![
@@ -217,16 +218,16 @@ fn conditional() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::B
         ),
         (
             libc::SYS_ioctl,
-            // The last one types into a terminal as its user would.
+            // TIOCSTI injects keystrokes into a terminal.
             vec![eq(1, FIOSETOWN)?, eq(1, SIOCSPGRP)?, eq(1, TIOCSTI)?],
         ),
     ])
 }
 
-/// `ioctl_tty(2)`: puts a character into a terminal's input.
+/// `ioctl_tty(2)`: inserts a character into a terminal's input queue.
 const TIOCSTI: u32 = 0x5412;
 
-/// A rule on the lower half of an argument, which is all that these calls look at.
+/// Builds a rule on the low 32 bits of an argument, which is all that these calls use.
 fn argument(
     at: u8,
     operator: SeccompCmpOp,
@@ -237,7 +238,7 @@ fn argument(
     SeccompRule::new(vec![condition])
 }
 
-/// Instructions that answer calls with [`X32`] and let the rest of the filter see all others.
+/// Returns instructions that reject [`X32`] calls and pass all others on to the rest of the filter.
 fn without_x32() -> [sock_filter; 3] {
     const LOAD_WORD: u16 = 0x20;
     const JUMP_GREATER_OR_EQUAL: u16 = 0x35;
@@ -266,9 +267,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_fits_the_kernel() {
+    fn filter_fits_the_kernel_instruction_limit() {
         for files in [FileConfinement::Hidden, FileConfinement::Reachable] {
-            // BPF_MAXINSNS, as the kernel has it.
+            // The upper bound is the kernel's BPF_MAXINSNS.
             let length = program(files).unwrap().len();
             assert!((100..4096).contains(&length), "{length} instructions");
         }

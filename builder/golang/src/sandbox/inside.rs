@@ -1,9 +1,9 @@
-//! What happens in the second process. It has one thread, so that every system call below
-//! acts on all of it.
+//! The sandbox helper process. It is single-threaded, so each system call here affects the whole
+//! process.
 
 use super::filter::{self, FileConfinement};
 use super::{
-    Confinement, MARK, Mount, MountAccess, Namespaces, Sandbox, SandboxReport, SandboxRequest,
+    Confinement, HELPER_ARG, Mount, MountAccess, Namespaces, Sandbox, SandboxReport, SandboxRequest,
     expand,
 };
 use landlock::{
@@ -22,22 +22,22 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The user and group the program runs as inside its namespaces.
+/// The user and group ID of the program inside its namespaces.
 const INSIDE_ID: u32 = 1000;
 
-/// The devices every program sees.
+/// Devices available to every program.
 const DEVICES: [&str; 3] = ["/dev/null", "/dev/zero", "/dev/urandom"];
 
-/// Returns at once in a process that was started in the ordinary way; never returns in the
-/// one that is the sandbox. Call it first in `main`, before any thread exists.
+/// Entry point of the sandbox helper. Returns immediately in a normal process and never returns in
+/// the helper. Call it first in `main`, before spawning any threads.
 pub fn sandbox_main() {
-    if std::env::args_os().nth(1).is_none_or(|arg| arg != MARK) {
+    if std::env::args_os().nth(1).is_none_or(|arg| arg != HELPER_ARG) {
         return;
     }
     let code = match serve() {
         Ok(code) => code,
         Err(why) => {
-            // Without the parent, there is nowhere to report to.
+            // If the parent is gone, there is nowhere to report the error.
             let _ = report(&SandboxReport::Failed(why));
             1
         }
@@ -45,7 +45,7 @@ pub fn sandbox_main() {
     std::process::exit(code);
 }
 
-/// Reads the order, confines this process, runs the program, returns its exit code.
+/// Reads the request, confines this process, runs the program and returns its exit code.
 fn serve() -> Result<i32, String> {
     let mut text = Vec::new();
     io::stdin()
@@ -61,7 +61,7 @@ fn serve() -> Result<i32, String> {
         Namespaces::Avoid => false,
     };
     if inside {
-        // Gaining capabilities in the new user namespace forgets the wish (prctl(2)).
+        // Gaining capabilities in the new user namespace clears the parent-death signal (prctl(2)).
         die_with(parent)?;
         build_root(&sandbox)?;
     }
@@ -78,7 +78,7 @@ fn serve() -> Result<i32, String> {
             .map_err(|error| format!("reporting: {error}"))?;
         return Ok(1);
     }
-    // Last, since it denies what the steps above are made of.
+    // Install the filter last, because it denies the calls used above.
     let files = if inside {
         FileConfinement::Hidden
     } else {
@@ -128,7 +128,7 @@ fn serve() -> Result<i32, String> {
         .unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }
 
-/// Writes the line the parent reads, after all that the program wrote.
+/// Writes the report line for the parent, after all of the program's output.
 fn report(report: &SandboxReport) -> io::Result<()> {
     let mut line = vec![b'\n'];
     line.extend(serde_json::to_vec(report)?);
@@ -137,7 +137,7 @@ fn report(report: &SandboxReport) -> io::Result<()> {
     stdout.flush()
 }
 
-/// Asks for death when the parent dies, and checks that it has not done so already.
+/// Sets the parent-death signal and checks that the parent is still alive.
 fn die_with(parent: u32) -> Result<(), String> {
     set_pdeathsig(Signal::SIGKILL).map_err(|error| format!("PR_SET_PDEATHSIG: {error}"))?;
     if u32::try_from(getppid().as_raw()) == Ok(parent) {
@@ -147,22 +147,23 @@ fn die_with(parent: u32) -> Result<(), String> {
     }
 }
 
-/// The same for the program, set between fork and exec since a fork forgets it.
+/// Sets the parent-death signal for the program. This happens between fork and exec, because fork
+/// clears it.
 #[allow(unsafe_code)]
 fn die_with_this_process(command: &mut Command) {
-    // SAFETY: this process has one thread, so the child after fork may do anything; it makes
-    // one prctl system call.
+    // SAFETY: this process is single-threaded, so the forked child has no restrictions. It only
+    // makes one prctl system call.
     unsafe {
         command.pre_exec(|| set_pdeathsig(Signal::SIGKILL).map_err(io::Error::from));
     }
 }
 
-/// Has every file but the standard ones closed when the program starts: the process that started imgbuild
-/// may have left some open. Kernels before Linux 5.11 cannot do this.
+/// Marks all but the standard file descriptors close-on-exec, since imgbuild's parent may have
+/// leaked some. Has no effect before Linux 5.11.
 #[allow(unsafe_code)]
 fn close_inherited_files() {
     const FIRST: u32 = 3;
-    // SAFETY: the call takes three numbers, and marks file descriptors for the next exec.
+    // SAFETY: the call takes three integers and only marks file descriptors close-on-exec.
     unsafe {
         libc::syscall(
             libc::SYS_close_range,
@@ -173,8 +174,8 @@ fn close_inherited_files() {
     }
 }
 
-/// Enters new namespaces; false when the host does not allow it. Then at most a user namespace
-/// was gained in which nothing can be done; landlock works there as well.
+/// Enters new namespaces, or returns false if the host does not allow it. After a failure the
+/// process may be left in a user namespace without capabilities, where landlock still works.
 fn enter_namespaces() -> bool {
     let (user, group) = (geteuid(), getegid());
     let flags = CloneFlags::CLONE_NEWUSER
@@ -186,8 +187,8 @@ fn enter_namespaces() -> bool {
     if unshare(flags).is_err() {
         return false;
     }
-    // Some systems allow the namespaces but give no capability in them (AppArmor's
-    // restriction of unprivileged user namespaces): the maps or the first mount then fail.
+    // Some systems allow namespaces but grant no capabilities in them (AppArmor's restriction on
+    // unprivileged user namespaces). Writing the maps or the first mount then fails.
     fs_err::write("/proc/self/setgroups", "deny").is_ok()
         && fs_err::write("/proc/self/uid_map", format!("{INSIDE_ID} {user} 1")).is_ok()
         && fs_err::write("/proc/self/gid_map", format!("{INSIDE_ID} {group} 1")).is_ok()
@@ -201,7 +202,7 @@ fn enter_namespaces() -> bool {
         .is_ok()
 }
 
-/// Makes a root that holds the mounts and the devices, read-only itself, and moves into it.
+/// Builds a read-only root with the mounts and devices, and pivots into it.
 fn build_root(sandbox: &Sandbox) -> Result<(), String> {
     let root = &sandbox.root;
     let say = |what: &str, path: &Path, error: &dyn std::fmt::Display| {
@@ -248,7 +249,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
         let bind = MsFlags::MS_BIND | MsFlags::MS_REC;
         mount(Some(&host), &target, None::<&str>, bind, None::<&str>)
             .map_err(|error| say("binding", &host, &error))?;
-        // Flags of the host's mount are locked in a user namespace and have to be repeated.
+        // The host mount's flags are locked in a user namespace and must be passed again.
         let mut flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_NOSUID;
         if !device {
             flags |= MsFlags::MS_NODEV;
@@ -262,7 +263,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
     }
 
     chdir(root).map_err(|error| say("entering", root, &error))?;
-    // The old root is stacked on the new one by this form of the call, then taken away.
+    // This form of the call stacks the old root on the new one, so that it can be detached.
     pivot_root(".", ".").map_err(|error| say("changing the root to", root, &error))?;
     umount2(".", MntFlags::MNT_DETACH).map_err(|error| format!("leaving the old root: {error}"))?;
     chdir("/").map_err(|error| format!("entering the new root: {error}"))?;
@@ -271,9 +272,8 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
         .map_err(|error| format!("sealing the new root: {error}"))
 }
 
-/// The flags of the mount at `path` that a remount must keep. That access times are relative is
-/// kept without a flag, because a remount that names none of their kinds leaves them as they are
-/// (mount(2), MS_REMOUNT).
+/// Returns the flags of the mount at `path` that a remount must preserve. `relatime` needs no flag,
+/// because a remount without atime flags leaves that setting unchanged (mount(2), MS_REMOUNT).
 fn locked(path: &Path) -> Result<MsFlags, String> {
     let have = statvfs(path)
         .map_err(|error| format!("asking about {}: {error}", path.display()))?
@@ -292,8 +292,8 @@ fn locked(path: &Path) -> Result<MsFlags, String> {
         .collect())
 }
 
-/// Confines this process and its children by landlock, as far as the kernel's version of it goes:
-/// files always, TCP from its fourth version on, signals and abstract sockets from its sixth.
+/// Confines this process and its children with landlock, as far as the kernel's ABI version allows:
+/// files always, TCP from version 4, and signals and abstract sockets from version 6.
 fn restrict(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), String> {
     let abi = ABI::V6;
     let every = AccessFs::from_all(abi);

@@ -1,17 +1,17 @@
-//! Running a program where it sees its inputs and nothing else.
+//! Runs a program in a sandbox that exposes only its inputs.
 //!
-//! The running executable starts itself again (`/proc/self/exe`) with a hidden first argument;
-//! [`sandbox_main`] takes over in that second process, before it has any thread. There it enters
-//! new user, mount, network, pid, IPC and UTS namespaces (`namespaces(7)`), makes its own root on a
-//! tmpfs that holds only the [`Mount`]s, drops the old one (`pivot_root(2)`), restricts itself with
-//! landlock (`landlock(7)`) and a filter of system calls (`seccomp(2)`) on top, and only then
-//! starts the program, as an unprivileged user and as pid 1: when it ends, whatever it left running
-//! ends too.
+//! The current executable re-executes itself (`/proc/self/exe`) with a hidden first argument, and
+//! [`sandbox_main`] takes over in that helper process before any threads exist. The helper enters
+//! new user, mount, network, pid, IPC and UTS namespaces (`namespaces(7)`), builds a tmpfs root
+//! with only the [`Mount`]s, and drops the old root (`pivot_root(2)`). It then applies landlock
+//! (`landlock(7)`) and a system call filter (`seccomp(2)`). Finally it starts the program as an
+//! unprivileged user and as pid 1, so any leftover processes die when the program exits.
 //!
-//! Where the host denies user namespaces (some containers and hardened kernels), landlock and
-//! the filter remain: the program still reads only its inputs, writes only its scratch directory,
-//! makes no socket and reaches no other process; but it sees that other files and processes
-//! exist. [`Confinement`] says which it was. Without namespaces and landlock nothing is run.
+//! If the host denies user namespaces, as some containers and hardened kernels do, landlock and the
+//! filter still apply. The program can only read its inputs and write its scratch directory, and
+//! cannot create sockets or access other processes, but it can see that other files and processes
+//! exist. [`Confinement`] reports the mode that was used. If neither namespaces nor landlock are
+//! available, the program is not run.
 
 mod filter;
 mod inside;
@@ -26,62 +26,60 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 pub use inside::sandbox_main;
 
 /// The hidden first argument.
-const MARK: &str = "__imgbuild_sandbox";
+const HELPER_ARG: &str = "__imgbuild_sandbox";
 
-/// What a directory or file of the host is to the program.
+/// The program's access to a mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MountAccess {
-    /// It may be read, and programs in it run.
+    /// Read and execute.
     Read,
-    /// It may be changed, but nothing in it run.
+    /// Read and write, but not execute.
     Write,
 }
 
-/// A directory or file of the host that the program sees.
+/// A host directory or file exposed to the program.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mount {
-    /// Stands, in braces, for the path in arguments and variables: `{go}/bin/go`.
+    /// Placeholder for the path in arguments and variables, written in braces: `{go}/bin/go`.
     pub name: String,
     pub host: PathBuf,
-    /// Where the program sees it, absolute. Without namespaces it sees the host's path.
+    /// Absolute path inside the sandbox. Without namespaces, the host path is used instead.
     pub inside: PathBuf,
     pub access: MountAccess,
 }
 
-/// Whether to use namespaces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Namespaces {
-    /// If the host allows them.
+    /// Use namespaces if the host allows them.
     #[default]
     Try,
-    /// No: landlock and the filter of system calls alone.
+    /// Use only landlock and the system call filter.
     Avoid,
 }
 
-/// A program to run and all it may know.
+/// A program to run, with everything that it may access.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sandbox {
-    /// What it sees of the host. `/dev/null`, `/dev/zero` and `/dev/urandom` are added.
+    /// Host paths to expose. `/dev/null`, `/dev/zero` and `/dev/urandom` are always added.
     pub mounts: Vec<Mount>,
     /// An existing empty directory on which the new root is mounted.
     pub root: PathBuf,
     pub env: Vec<(String, String)>,
     pub argv: Vec<String>,
     pub cwd: String,
-    /// Whether to use namespaces.
     pub namespaces: Namespaces,
 }
 
-/// How well the program was confined.
+/// The level of confinement that was achieved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Confinement {
     Namespaces {
-        /// Whether landlock held on top of that.
+        /// Whether landlock was also enforced.
         landlock: bool,
         /// Whether system calls were filtered, too.
         filter: bool,
     },
-    /// By landlock without namespaces.
+    /// Landlock without namespaces.
     Landlock {
         /// Whether system calls were filtered, too.
         filter: bool,
@@ -89,7 +87,7 @@ pub enum Confinement {
 }
 
 impl Confinement {
-    /// What the user should know, if anything.
+    /// Returns a warning for the user if confinement was incomplete.
     #[must_use]
     pub const fn warning(self) -> Option<&'static str> {
         match self {
@@ -112,7 +110,7 @@ impl Confinement {
     }
 }
 
-/// What a confined program did.
+/// The result of running a sandboxed program.
 #[derive(Clone, Debug)]
 pub struct SandboxOutput {
     pub status: ExitStatus,
@@ -121,7 +119,7 @@ pub struct SandboxOutput {
     pub confinement: Confinement,
 }
 
-/// The last line on the helper's standard output, after all that the program wrote.
+/// The last line of the helper's standard output, after all of the program's output.
 #[derive(Serialize, Deserialize)]
 enum SandboxReport {
     Confined(Confinement),
@@ -130,7 +128,7 @@ enum SandboxReport {
     Failed(String),
 }
 
-/// What the helper reads from its standard input.
+/// The request that the helper reads from its standard input.
 #[derive(Serialize, Deserialize)]
 struct SandboxRequest {
     sandbox: Sandbox,
@@ -138,19 +136,19 @@ struct SandboxRequest {
 }
 
 impl Sandbox {
-    /// Runs the program and waits for its end. A failure of the program itself is in
+    /// Runs the program and waits for it to exit. A failure of the program itself is reported in
     /// [`SandboxOutput::status`].
     ///
-    /// The program is killed when the calling thread ends.
+    /// The program is killed when the calling thread exits.
     ///
     /// # Errors
-    /// When it could not be confined or started; then it did not run.
+    /// Fails without running the program if it cannot be confined or started.
     pub fn run(&self, events: &Events) -> Result<SandboxOutput, AnyError> {
-        self.run_telling(events, |_| {})
+        self.run_streaming(events, |_| {})
     }
 
-    /// As [`Self::run`]; `told` gets each line that the program writes to its standard error.
-    pub fn run_telling(
+    /// Like [`Self::run`], but calls `told` for each line of the program's standard error.
+    pub fn run_streaming(
         &self,
         events: &Events,
         told: impl FnMut(&str),
@@ -161,7 +159,7 @@ impl Sandbox {
         };
         let order = serde_json::to_vec(&order).map_err(|error| refused(&error.to_string()))?;
         let mut helper = Command::new("/proc/self/exe")
-            .arg(MARK)
+            .arg(HELPER_ARG)
             .env_clear()
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -169,7 +167,7 @@ impl Sandbox {
             .spawn()
             .map_err(no_helper)?;
         if let Some(mut stdin) = helper.stdin.take() {
-            // A helper that died already shows in its report.
+            // If the helper has already died, that is detected when reading its report.
             let _ = stdin.write_all(&order);
         }
         let output = wait(helper, told).map_err(no_helper)?;
@@ -203,7 +201,7 @@ fn no_helper(error: io::Error) -> AnyError {
     error.while_doing("starting the sandbox's helper (/proc/self/exe)")
 }
 
-/// The program could not be confined.
+/// Returns the error for a program that could not be confined.
 fn refused(why: &str) -> AnyError {
     Failure::Other.error(format!("confining the program: {why}"))
 }
@@ -223,7 +221,7 @@ fn unsupported(landlock: &str) -> AnyError {
     )
 }
 
-/// Waits for a program's end; `told` gets each line of its standard error as it comes.
+/// Waits for a program to exit, streaming each line of its standard error to `told`.
 fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process::Output> {
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
     std::thread::scope(|scope| {
@@ -254,7 +252,7 @@ fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process
     })
 }
 
-/// Puts the mounts' paths instead of their names in braces.
+/// Replaces `{name}` placeholders with the paths of the mounts.
 fn expand(text: &str, mounts: &[Mount], path: impl Fn(&Mount) -> &Path) -> String {
     mounts.iter().fold(text.to_owned(), |text, mount| {
         let name = format!("{{{}}}", mount.name);

@@ -1,7 +1,7 @@
-//! Proves the sandbox on real processes. It has a `main` of its own, since the sandbox starts
-//! the running program again; the confined program is this very file too, as a probe.
+//! Tests the sandbox with real processes. This test has a custom `main` because the sandbox
+//! re-executes the current binary. The same binary also serves as the sandboxed probe.
 
-// Without the test harness clippy does not see that this is a test.
+// Without the test harness, clippy does not recognize this as a test.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod probe;
@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The user for the tests that want no privilege at all.
+/// User ID for the unprivileged tests.
 const NOBODY: u32 = 65534;
 
 fn main() {
@@ -52,7 +52,7 @@ fn main() {
     }
 }
 
-/// What the probe is to reach: nobody, until a test listens there.
+/// Returns default targets for the probe. Nothing listens on them until a test sets that up.
 fn outside(dir: &Path) -> Outside {
     Outside {
         port: 1,
@@ -64,7 +64,7 @@ fn outside(dir: &Path) -> Outside {
     }
 }
 
-/// A sandbox for the probe. `dir` gets a scratch directory, a root and a secret.
+/// Builds a sandbox for the probe, creating a scratch directory, a root and a secret in `dir`.
 fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
     let (scratch, root) = (dir.join("scratch"), dir.join("root"));
     for new in [&scratch, &root] {
@@ -88,7 +88,7 @@ fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
         ),
         mount("scratch", scratch, "/scratch", MountAccess::Write),
     ];
-    // What a dynamically linked program needs.
+    // Libraries needed by a dynamically linked program.
     for dir in ["/lib", "/lib64", "/usr/lib"] {
         if Path::new(dir).exists() {
             mounts.push(mount(dir, dir.into(), dir, MountAccess::Read));
@@ -113,7 +113,8 @@ fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
     }
 }
 
-/// Runs the probe while something listens wherever it may try, and a process waits to be harmed.
+/// Runs the probe with a listener on every socket that it tries, and a target process for it to
+/// signal.
 fn run(dir: &Path, namespaces: Namespaces) -> (SandboxOutput, String) {
     let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = tcp.local_addr().unwrap().port();
@@ -149,16 +150,16 @@ fn run(dir: &Path, namespaces: Namespaces) -> (SandboxOutput, String) {
     (output, text)
 }
 
-/// Opens a file under a number that children inherit.
+/// Opens a file on a descriptor that child processes inherit.
 #[allow(unsafe_code)]
 fn leave_open(path: &Path) {
     let file = fs_err::File::open(path).unwrap();
-    // SAFETY: the number is used for nothing else in this program.
+    // SAFETY: this program does not use the descriptor for anything else.
     let copied = unsafe { libc::dup2(std::os::fd::AsRawFd::as_raw_fd(&file), INHERITED) };
     assert_eq!(copied, INHERITED);
 }
 
-/// What the probe says in any confinement: what it needs works, and nothing else.
+/// Asserts that the probe could do what it needs and nothing else, in any confinement mode.
 fn assert_confined(text: &str) {
     const CAN: [&str; 7] = [
         "pair",
@@ -178,7 +179,7 @@ fn assert_confined(text: &str) {
     assert!(text.lines().count() > 34, "{text}");
 }
 
-/// As whoever runs this: namespaces as far as the host gives them, and landlock alone.
+/// Tests both modes as the current user: namespaces, as far as the host allows, and landlock only.
 fn confined_everywhere(dir: &Path) {
     let (output, text) = run(dir, Namespaces::Try);
     assert_confined(&text);
@@ -217,7 +218,8 @@ fn confined() {
     assert!(status.success());
 }
 
-/// The same as an ordinary user; when the tests themselves run as one, that is [`confined`].
+/// Repeats the test as an unprivileged user. Equivalent to [`confined`] unless the tests run as
+/// root.
 fn confined_without_privilege() {
     let dir = tempfile::tempdir().unwrap();
     let mut command = Command::new("/proc/self/exe");
@@ -243,7 +245,7 @@ fn failures_are_told() {
     let error = missing.run(&Events::none()).unwrap_err().to_string();
     assert!(error.contains("/no/such/input"), "{error}");
 
-    // Nothing that was written can be run.
+    // Files in writable mounts cannot be executed.
     let planted = dir.path().join("scratch/planted");
     fs_err::copy(std::env::current_exe().unwrap(), planted).unwrap();
     let mut planted = good.clone();
@@ -302,7 +304,7 @@ fn in_a_container(dir: &Path) {
     assert!(!made.exists(), "the program ran unconfined");
 }
 
-/// A parent that is about to be killed.
+/// Acts as the parent process that the test kills.
 fn sleeper(dir: &Path) {
     let outside = Outside {
         seconds: 600,
@@ -339,7 +341,7 @@ fn until(what: &str, done: impl Fn() -> bool) {
     }
 }
 
-/// How many processes have the text in their command line.
+/// Counts the processes with `text` in their command line.
 fn processes_with(text: &str) -> usize {
     fs_err::read_dir("/proc")
         .unwrap()

@@ -1,4 +1,4 @@
-//! What runs inside the sandbox: it tries what it must not be able to do.
+//! The probe that runs inside the sandbox and attempts forbidden operations.
 
 use nix::errno::Errno;
 use nix::libc;
@@ -12,26 +12,26 @@ use std::os::unix::net::{SocketAddr, UnixStream};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The number of a file that the test leaves open for its children.
+/// A file descriptor that the test leaks to its children.
 pub(crate) const INHERITED: i32 = 9;
 
-/// What there is outside to be reached, and how long to wait in the end.
+/// Targets outside the sandbox for the probe to try, and how long it sleeps afterwards.
 #[derive(Clone)]
 pub(crate) struct Outside {
-    /// The port on which TCP and UDP are listened to, and the name of an abstract socket.
+    /// The TCP and UDP listening port, also used as the name of an abstract socket.
     pub(crate) port: u16,
     pub(crate) scratch: String,
     pub(crate) secret: PathBuf,
     /// A socket in the file system.
     pub(crate) socket: PathBuf,
-    /// A process of the same user.
+    /// A process owned by the same user.
     pub(crate) process: u32,
     /// Seconds to sleep at the end.
     pub(crate) seconds: u64,
 }
 
 impl Outside {
-    /// As arguments of the probe.
+    /// Converts to the probe's command-line arguments.
     pub(crate) fn to_arguments(&self) -> [String; 6] {
         [
             self.port.to_string(),
@@ -58,7 +58,7 @@ impl Outside {
     }
 }
 
-/// Tries everything and says what it could do, one word a line.
+/// Attempts every operation and prints one result per line.
 pub(crate) fn probe(arguments: &[String]) {
     let outside = Outside::from_arguments(arguments);
     network(&outside);
@@ -122,7 +122,7 @@ fn files(outside: &Outside) {
     );
     let made = format!("{}/made", outside.scratch);
     say("scratch", fs_err::write(&made, "x").is_ok());
-    // Not by its path, where no namespace hides others.
+    // Use the open file, because path-based chmod is denied without namespaces.
     let (file, _) = fs_err::File::open(&made).unwrap().into_parts();
     say("fchmod", file.set_permissions(open).is_ok());
     say(
@@ -133,10 +133,10 @@ fn files(outside: &Outside) {
     say("inherited", inherited());
 }
 
-/// Whether a file that the test had open can be read here.
+/// Whether the file that the test left open is readable here.
 #[allow(unsafe_code)]
 fn inherited() -> bool {
-    // SAFETY: if the number is open it is a file; it is not closed here.
+    // SAFETY: if the descriptor is open, it refers to a file, and it is not closed here.
     let mut file = ManuallyDrop::new(unsafe { std::fs::File::from_raw_fd(INHERITED) });
     file.read(&mut [0]).is_ok()
 }
@@ -183,9 +183,9 @@ fn itself(outside: &Outside) {
     println!("uid={}", nix::unistd::geteuid());
 }
 
-/// A bare system call.
+/// Makes a raw system call.
 #[allow(unsafe_code)]
 fn call(number: libc::c_long, [a, b, c, d]: [libc::c_long; 4]) -> Result<libc::c_long, Errno> {
-    // SAFETY: none of the calls above is given a pointer but null.
+    // SAFETY: the calls above only pass null pointers.
     Errno::result(unsafe { libc::syscall(number, a, b, c, d, 0) })
 }

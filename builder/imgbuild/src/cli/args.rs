@@ -1,4 +1,4 @@
-//! The command line as types: help, completions and manual pages all come from here.
+//! Command-line definitions, from which help, completions and manual pages are generated.
 
 mod cache;
 mod card;
@@ -36,8 +36,8 @@ pub(crate) use store::StoreCommand;
 use clap::{Arg, CommandFactory, Parser, Subcommand};
 use std::path::PathBuf;
 
-/// The command line's grammar. Every command takes the global options, and shows those that it
-/// uses.
+/// Builds the clap command. Every subcommand accepts all global options, but its help shows only
+/// those that it uses.
 pub(crate) fn grammar() -> clap::Command {
     let mut grammar = Cli::command();
     let options = grammar
@@ -57,7 +57,7 @@ pub(crate) fn grammar() -> clap::Command {
     without_empty_variables(grammar)
 }
 
-/// An environment variable that is set to nothing counts as not set.
+/// Treats empty environment variables as unset.
 fn without_empty_variables(grammar: clap::Command) -> clap::Command {
     let grammar = grammar.mut_args(|option| {
         let value = option.get_env().and_then(std::env::var_os);
@@ -307,12 +307,12 @@ pub(crate) enum CliCommand {
     },
 }
 
-/// What there is a reference of.
+/// The subject of `imgbuild reference`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
     /// The recipe language.
     Recipe,
-    /// What `--json` prints.
+    /// The output of `--json`.
     Output,
 }
 
@@ -322,7 +322,7 @@ mod tests {
     use clap::FromArgMatches as _;
 
     #[test]
-    fn old_names_mean_the_same_as_todays() {
+    fn old_option_names_are_aliases() {
         let parsed = |line: &str| {
             let matches = grammar().try_get_matches_from(line.split(' '));
             let matches = matches.unwrap_or_else(|error| panic!("{line}: {error}"));

@@ -1,4 +1,4 @@
-//! `imgbuild build`: all images of a recipe, and what there is to say of them.
+//! `imgbuild build`: builds a recipe's images and prints a summary.
 
 use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
 use super::request::request;
@@ -49,8 +49,8 @@ pub(super) fn build(
     Ok(())
 }
 
-/// Writes the page about how long each step took, and returns its path. It has times of this very run in
-/// it, so it is none of the build's results.
+/// Writes the HTML timing report and returns its path. It is specific to this run, so it does not
+/// count as a build output.
 fn write_timings(
     terminal: &Terminal,
     request: &Request,
@@ -73,7 +73,7 @@ fn write_timings(
     Ok(path)
 }
 
-/// The build for programs. `checked`: a second one was the same.
+/// Returns the JSON message for a build. `checked` means that a second build was identical.
 fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
     let (secret, secret_is_new) = built.secret.clone();
     let images = built.images.iter().map(|image| messages::build::Image {
@@ -107,7 +107,7 @@ fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
     })
 }
 
-/// The build for people.
+/// Returns the human-readable summary of a build.
 fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     let rows: Vec<Vec<String>> = built
         .images
@@ -184,7 +184,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     text
 }
 
-/// What to do with files of a format, as a line.
+/// Returns a hint about what to do next with files of this format.
 fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> String {
     let file = |name: &str| quoted(built.out.join(name));
     match format {
@@ -193,7 +193,7 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
             match (built.recipe.image.board, built.recipe.nodes.first()) {
                 (Board::RaspberryPi, Some(first)) => {
                     let flash = format!("flash NAME {}", first.name);
-                    let flash = invocation.command_of_root(&flash);
+                    let flash = invocation.command_as_root(&flash);
                     format!(
                         "next: write each node's card: {flash}\nor try the images first: {run}\n"
                     )

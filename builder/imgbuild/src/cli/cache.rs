@@ -1,4 +1,4 @@
-//! Caches that machines share: which are used, and `imgbuild cache`.
+//! Opens shared caches and implements `imgbuild cache`.
 
 mod audit;
 
@@ -15,7 +15,7 @@ use imgbuild_engine::resources::{self, ResourceOptions};
 use imgbuild_store::Store;
 use std::sync::Arc;
 
-/// What a build works with, caches included.
+/// Returns the resource options for a build, including shared caches.
 pub(super) fn resources(terminal: &Terminal, global: &GlobalArgs) -> Result<ResourceOptions> {
     Ok(ResourceOptions {
         cache: open(terminal, global)?.map(Arc::new),
@@ -23,7 +23,7 @@ pub(super) fn resources(terminal: &Terminal, global: &GlobalArgs) -> Result<Reso
     })
 }
 
-/// Opens the caches that the command line, the environment or the settings name.
+/// Opens the caches configured on the command line, in the environment or in the settings.
 fn open(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
     let (args, settings) = (&global.cache, UserSettings::read()?.cache);
     let mut addresses = args.cache.clone();

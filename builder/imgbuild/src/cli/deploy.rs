@@ -43,7 +43,7 @@ pub(crate) fn upgrade(terminal: &Terminal, global: &GlobalArgs, args: &UpgradeAr
     })
 }
 
-/// For what has to read the recipe or the lock again.
+/// Calls `act` with a [`RequestSource`], for commands that need to reload the recipe or lock.
 fn with_source(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -94,7 +94,7 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
     Ok(())
 }
 
-/// The cluster's name has to be typed, here or on the command line.
+/// Requires the cluster's name as confirmation, either at a prompt or with `--confirm`.
 fn confirm(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
     let said = match &args.confirm {
         Some(said) => Some(said.clone()),

@@ -6,12 +6,12 @@ use clap::CommandFactory;
 use clap::error::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// A command line somewhere in a document.
+/// A command line found in a document.
 #[derive(Debug)]
 struct DocumentedCommand {
     file: PathBuf,
     words: Vec<String>,
-    /// Whether it stands in a sentence, where a command may be named without all it needs.
+    /// Whether it appears in prose, where required arguments may be omitted.
     in_a_sentence: bool,
 }
 
@@ -20,7 +20,7 @@ fn repository() -> PathBuf {
     here.ancestors().nth(2).unwrap().to_owned()
 }
 
-/// README, changelog, and all below docs/ that is written by hand.
+/// Returns the README, the changelog and the handwritten files under docs/.
 fn documents() -> Vec<PathBuf> {
     let root = repository();
     let mut files = vec![root.join("README.md"), root.join("CHANGELOG.md")];
@@ -36,7 +36,7 @@ fn documents() -> Vec<PathBuf> {
     files
 }
 
-/// What a reader puts instead of a word, for the words whose form is checked.
+/// Substitutes a real value for each placeholder whose format is validated.
 fn filled_in(word: &str) -> &str {
     match word {
         "SHELL" => "bash",
@@ -47,7 +47,7 @@ fn filled_in(word: &str) -> &str {
     }
 }
 
-/// A line of a workflow as GitHub's runner hands it to the shell: each `${{ … }}` is a number here.
+/// Replaces each `${{ … }}` in a workflow line with a number, as a stand-in for GitHub's expansion.
 fn without_expressions(line: &str) -> String {
     let mut pieces = line.split("${{");
     let mut whole = pieces.next().unwrap_or_default().to_owned();
@@ -58,7 +58,7 @@ fn without_expressions(line: &str) -> String {
     whole
 }
 
-/// The words of a line of shell up to where another command begins.
+/// Splits a shell line into words, stopping where the first command ends.
 fn words(line: &str) -> Vec<String> {
     let line = without_expressions(line);
     let line = line.replace("$(RECIPE)", "RECIPE").replace("<(", "< ");
@@ -70,8 +70,8 @@ fn words(line: &str) -> Vec<String> {
         .collect()
 }
 
-/// The line as a command of ours, without what stands before it: a prompt, make's or YAML's
-/// marks, variables.
+/// Returns the words of an imgbuild command, stripped of any prompt, make or YAML prefix, or make
+/// variable.
 fn command(line: &str) -> Option<Vec<String>> {
     let mut rest = line.trim();
     for mark in ["$ ", "@", "- ", "run: "] {
@@ -110,7 +110,7 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
     found
 }
 
-/// Why the program does not take it.
+/// Returns an error message if the program rejects the command.
 fn refused(shown: &DocumentedCommand) -> Option<String> {
     let error = Cli::command().try_get_matches_from(&shown.words).err()?;
     let named_only = [
@@ -132,7 +132,7 @@ fn refused(shown: &DocumentedCommand) -> Option<String> {
 }
 
 #[test]
-fn every_command_line_of_the_documents_is_one() {
+fn documented_command_lines_parse() {
     let all: Vec<DocumentedCommand> = documents().iter().flat_map(|file| shown(file)).collect();
     for file in ["README.md", "recipes.md", "release.yml", "Makefile"] {
         let count = all.iter().filter(|it| it.file.ends_with(file)).count();
@@ -143,7 +143,7 @@ fn every_command_line_of_the_documents_is_one() {
 }
 
 #[test]
-fn a_wrong_line_is_seen() {
+fn detects_invalid_command_lines() {
     for (line, in_a_sentence) in [
         ("imgbuild bulid x", true),
         ("imgbuild build x --chek", true),

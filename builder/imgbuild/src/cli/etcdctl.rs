@@ -1,4 +1,4 @@
-//! `imgbuild etcdctl`: etcd's own client, with the cluster's addresses and the administrator's
+//! `imgbuild etcdctl`: runs etcdctl with the cluster's endpoints and the administrator's
 //! certificate.
 
 use super::args::{EtcdctlArgs, GlobalArgs};
@@ -18,7 +18,7 @@ use std::process::Command;
 /// Runs `imgbuild etcdctl`.
 pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlArgs) -> Result<()> {
     let cluster = ClusterConnection::to_members(terminal, &args.cluster)?;
-    // Readable by this user alone, and removed in the end.
+    // Readable only by this user, and removed on drop.
     let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir();
     let dir = dir?;
     let program = program(terminal, global, args, dir.path())?;
@@ -48,7 +48,8 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
     }
 }
 
-/// The client of the cluster's own release; where there is none for this machine, an installed one.
+/// Returns the etcdctl of the cluster's release, falling back to an installed one if it is
+/// unavailable for this machine.
 fn program(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -76,7 +77,7 @@ fn installed() -> Option<PathBuf> {
     places.find(|program| program.is_file())
 }
 
-/// Writes a file that nobody else can read.
+/// Writes a file that only the current user can read.
 fn write(path: &Path, text: &[u8]) -> io::Result<PathBuf> {
     let mut options = fs_err::OpenOptions::new();
     options.write(true).create_new(true).mode(0o600);

@@ -1,4 +1,4 @@
-//! `show`, `why` and `graph`: what a build would do, and why.
+//! `show`, `why` and `graph`: explain what a build would do and why.
 
 use super::args::{BuildArgs, GlobalArgs, GraphForm};
 use super::request::project;
@@ -17,7 +17,8 @@ use imgbuild_engine::realise;
 use imgbuild_engine::steps::fetch::package_of;
 use std::collections::BTreeMap;
 
-/// `imgbuild show`: the recipe with every default, as a recipe, and what is to be done as comments.
+/// Runs `imgbuild show`, which prints the recipe with all defaults and the pending work as
+/// comments.
 pub(crate) fn show(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -64,7 +65,7 @@ pub(crate) fn show(
                 unlocked: None,
             }
         }
-        // A recipe can be read before it can be built.
+        // A recipe can be shown even if it is not locked yet.
         Err(error) if error.class().failure == Failure::Lock => {
             let lock = terminal.invocation().command("lock NAME");
             text.push_str(&format!(
@@ -86,7 +87,7 @@ pub(crate) fn show(
     Ok(())
 }
 
-/// By kind of step what there is to do, and how much there is to download, in bytes.
+/// Returns the pending steps by kind, and the download size in bytes.
 fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
     let plan = request.plan()?;
     let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
@@ -102,7 +103,7 @@ fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)>
     Ok((steps, packages.map(|package| package.size.get()).sum()))
 }
 
-/// `imgbuild graph`: the steps, in the language of Graphviz or drawn.
+/// Runs `imgbuild graph`, which prints the build steps as Graphviz DOT or SVG.
 pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> Result<()> {
     let plan = request.plan()?;
     terminal.result(&match form {
@@ -119,7 +120,7 @@ pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> 
     Ok(())
 }
 
-/// Every step, filled when its result is in the store.
+/// Renders the steps as DOT. Steps whose result is in the store are filled.
 fn dot(request: &Request, plan: &Plan) -> Result<String> {
     let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
     let mut text = format!("digraph \"{}\" {{\n  rankdir=LR;\n", request.project.name());
@@ -139,7 +140,7 @@ fn dot(request: &Request, plan: &Plan) -> Result<String> {
     Ok(text)
 }
 
-/// `imgbuild why`: one step, and what about it changed since the last build.
+/// Runs `imgbuild why`, which describes one step and how it changed since the last build.
 pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<()> {
     let plan = request.plan()?;
     let step = plan.graph.find(name).ok_or_else(|| {
@@ -158,7 +159,7 @@ pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<
     let before = last.and_then(|mut last| last.steps.remove(name));
     let state = state(step.kind().kept(), at_hand.contains(step.key));
     let key = step.key.digest();
-    let mut text = format!("{name}\n  key {key}\n  {}\n", told(state));
+    let mut text = format!("{name}\n  key {key}\n  {}\n", describe_state(state));
     for (what, value) in &record.decided_by {
         text.push_str(&format!("  {what} = {value}\n"));
     }
@@ -177,7 +178,7 @@ pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<
     Ok(())
 }
 
-/// The record of a step as programs are told it.
+/// Converts a step record to its JSON form.
 fn shown(record: StepRecord) -> messages::explain::StepRecord {
     messages::explain::StepRecord {
         key: record.key,
@@ -194,7 +195,7 @@ fn state(kept: ResultStorage, at_hand: bool) -> StepState {
     }
 }
 
-fn told(state: StepState) -> &'static str {
+fn describe_state(state: StepState) -> &'static str {
     match state {
         StepState::Stored => "its result is in the store",
         StepState::ToBeMade => "not built yet",

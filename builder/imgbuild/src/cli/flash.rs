@@ -1,4 +1,4 @@
-//! `imgbuild flash`: a node's disk, or an image's file, onto a card.
+//! `imgbuild flash`: writes a node's disk or an image file to a card.
 
 use super::args::{BuildArgs, FlashArgs, GlobalArgs};
 use super::request::request;
@@ -15,7 +15,7 @@ use imgbuild_media::medium::LARGEST;
 use imgbuild_recipe::resolved::{DiskSize, Node};
 use std::path::{Path, PathBuf};
 
-/// What is to be written, as the command line says it.
+/// The content to write, as selected on the command line.
 enum FlashSource<'a> {
     Image(&'a Path),
     Node(&'a str, &'a str),
@@ -88,7 +88,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
     }
 }
 
-/// What is to be written, and the device; nothing when the line says neither.
+/// Returns the source and the device, or `None` if neither is given.
 fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>> {
     let wrong = |what: &str| {
         let usage = "expected NAME NODE [DEVICE], NAME --all [DEVICE], or --image FILE [DEVICE]";
@@ -110,11 +110,11 @@ fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>
     }))
 }
 
-/// Lists the disks that something can be written to.
+/// Lists the candidate target disks.
 fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
     let disks = SysRoot::this().disks();
     let listed = disks.iter().map(|disk| {
-        // Nothing is too small yet.
+        // There is no image yet, so no disk is too small.
         let refusal = disk.refusal(ByteSize::default(), args.allow_fixed);
         CandidateDisk {
             disk: disk.clone(),
@@ -133,7 +133,7 @@ fn show(terminal: &Terminal, listed: &[CandidateDisk]) {
     terminal.result(&table(&head, &rows));
 }
 
-/// What stays the same from one card to the next.
+/// State shared across cards.
 struct Session<'a> {
     terminal: &'a Terminal,
     args: &'a FlashArgs,
@@ -142,9 +142,9 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// The disks of the nodes wanted: put together in memory, for which nothing is written, or the
-    /// images of the last build where that would take more than the store has. A device that cannot
-    /// be written to is refused before anything is built for it.
+    /// Returns the selected nodes' disks, assembled in memory without writing files. Falls back to
+    /// the last build's images if the store lacks their parts. An unwritable device is rejected
+    /// before anything is built.
     fn disks(&self, global: &GlobalArgs, name: &str, build: &BuildArgs) -> Result<Vec<SourceDisk>> {
         let request = request(self.terminal, global, name, build)?;
         if let Some(device) = &self.device {
@@ -216,13 +216,13 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// The answer to a question; an empty one when none can come any more.
+    /// Prompts for an answer. Returns an empty string at end of input.
     fn ask(&self, question: &str) -> Result<String> {
         let answer = self.terminal.ask(question).map_err(PrintError::Ask)?;
         Ok(answer.unwrap_or_default())
     }
 
-    /// Asks which device it shall be.
+    /// Prompts for the target device.
     fn choose(&self, content: &dyn DiskContent) -> Result<PathBuf> {
         let disks = self.host.disks();
         let listed: Vec<_> = disks
@@ -250,7 +250,7 @@ impl Session<'_> {
         }
     }
 
-    /// Asks whether what is on it may go.
+    /// Asks for confirmation before overwriting the device.
     fn confirm(
         &self,
         what: &str,
@@ -312,7 +312,7 @@ impl Session<'_> {
     }
 }
 
-/// A disk that could be written to, or why not.
+/// A candidate disk, with the reason if it cannot be written.
 #[derive(Debug)]
 struct CandidateDisk {
     disk: BlockDevice,
@@ -345,7 +345,7 @@ impl CandidateDisk {
     }
 }
 
-/// What is on a disk, as far as the kernel knows.
+/// Describes a disk's contents as the kernel reports them.
 fn holds(disk: &BlockDevice) -> String {
     counted(disk.partitions.len(), "partition")
 }

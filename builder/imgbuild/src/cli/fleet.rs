@@ -1,4 +1,4 @@
-//! `imgbuild fleet`: many clusters, on as many workers as there are.
+//! `imgbuild fleet`: builds many clusters across any number of workers.
 
 mod plan;
 
@@ -63,7 +63,7 @@ fn warm(terminal: &Terminal, global: &GlobalArgs, recipes: &Path) -> Result<()> 
 }
 
 fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Result<()> {
-    let shard = part(&args.shard)?;
+    let shard = resolve_shard(&args.shard)?;
     let fleet = find(terminal, &args.recipes)?;
     let resources = cache::resources(terminal, global)?;
     fs_err::create_dir_all(&args.out)?;
@@ -96,7 +96,7 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
     Ok(())
 }
 
-/// Builds a cluster's images; how many files they are.
+/// Builds a cluster's images and returns the number of files.
 fn build_one(
     terminal: &Terminal,
     resources: &ResourceOptions,
@@ -113,7 +113,7 @@ fn build_one(
     let built = build::build(&request)?;
     let (secret, is_new) = &built.secret;
     if *is_new {
-        // A worker's disk may be gone tomorrow.
+        // A worker's disk may be ephemeral.
         terminal.events().warn(format!(
             "created a new secret for {}: back up {}, every key is derived from it",
             built.name,
@@ -123,7 +123,7 @@ fn build_one(
     Ok(built.images.len())
 }
 
-/// Builds the public files of a cluster, and returns their number.
+/// Builds a cluster's public files and returns how many there are.
 fn publish(
     terminal: &Terminal,
     resources: &ResourceOptions,
@@ -143,14 +143,14 @@ fn publish(
     Ok(released.files.len())
 }
 
-/// The part that is named, or that a scheduler gives this process.
-fn part(text: &str) -> Result<Shard> {
+/// Returns the shard given by `text`, or for `auto`, the one that the scheduler assigned.
+fn resolve_shard(text: &str) -> Result<Shard> {
     let Some(count) = text.strip_prefix("auto") else {
         return shard(text);
     };
     let number = |name: &str| std::env::var(name).ok()?.parse::<usize>().ok();
     let known = match count.strip_prefix('/') {
-        // Kubernetes counts from 0, and does not say how many there are.
+        // Kubernetes indexes start at 0, and it does not export the total.
         Some(count) => number("JOB_COMPLETION_INDEX").map(|at| format!("{}/{count}", at + 1)),
         None => slurm(number).or_else(|| {
             let (at, count) = (number("CI_NODE_INDEX")?, number("CI_NODE_TOTAL")?);
@@ -172,7 +172,7 @@ fn shard(text: &str) -> Result<Shard> {
         .map_err(|error: ShardError| Failure::Usage.error(with_causes(&error)))
 }
 
-/// Slurm's arrays begin and end where their user says.
+/// Returns the shard for a Slurm job array, whose index range is user-defined.
 fn slurm(number: impl Fn(&str) -> Option<usize>) -> Option<String> {
     let first = number("SLURM_ARRAY_TASK_MIN")?;
     let (at, count) = (

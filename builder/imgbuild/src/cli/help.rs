@@ -1,11 +1,11 @@
-//! Help that fits one screen: the commands in groups, and the options that many commands share on a page
-//! of their own. The manual pages have every detail.
+//! Compact help that fits on one screen, with the commands in groups and the shared options on a
+//! separate page. The manual pages have the full details.
 
 use clap::{Arg, Command, Id};
 use std::ffi::OsString;
 use std::fmt::Write as _;
 
-/// The commands as docs/commands.md groups them.
+/// The command groups, matching docs/commands.md.
 const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Build",
@@ -35,19 +35,19 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("The program itself", &["completions", "man", "reference"]),
 ];
 
-/// The page with the options that many commands share, as `imgbuild help` takes it.
+/// The `imgbuild help` topic for the shared options.
 const SHARED: &str = "options";
 
 const TOP: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}";
 const BELOW: &str = "{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
-/// Whether a command line may ask for help.
+/// Whether the arguments might request help.
 pub(super) fn is_wanted(args: &[OsString]) -> bool {
     let asks = |arg: &OsString| ["-h", "--help", "help"].iter().any(|word| arg == word);
     args.iter().any(asks)
 }
 
-/// The same grammar with shorter help.
+/// Returns `grammar` with compact help.
 pub(super) fn on_one_screen(grammar: Command) -> Command {
     let shared = grammar
         .get_arguments()
@@ -56,7 +56,7 @@ pub(super) fn on_one_screen(grammar: Command) -> Command {
     let text = in_groups(&grammar);
     let grammar = grammar.mut_subcommands(|command| {
         let hidden = shared.iter().map(|option| option.clone().hide(true));
-        // An option that the command has already is replaced.
+        // If the command already has the option, hide it instead of adding it again.
         let command = hidden.fold(command, |command, option| {
             let id = option.get_id().clone();
             let has_it = command.get_arguments().any(|own| *own.get_id() == id);
@@ -71,7 +71,7 @@ pub(super) fn on_one_screen(grammar: Command) -> Command {
     let page = Command::new(SHARED).hide(true);
     let page = page.before_help("Options that many commands share.");
     grammar
-        .mut_args(in_short)
+        .mut_args(shorten_help)
         .subcommand(page.help_template("{before-help}{all-args}"))
         .long_about(None::<&str>)
         .override_usage("imgbuild COMMAND [OPTIONS]")
@@ -96,7 +96,7 @@ fn in_groups(grammar: &Command) -> String {
     text
 }
 
-/// A command with its whole description, but one paragraph for each option.
+/// Keeps a command's full description but limits each option to one paragraph.
 fn compact(command: Command) -> Command {
     let about = command.get_long_about().or(command.get_about());
     let about = about.map(ToString::to_string).unwrap_or_default();
@@ -105,11 +105,12 @@ fn compact(command: Command) -> Command {
         .long_about(None::<&str>)
         .help_template(BELOW)
         .after_help(format!("For more options, see: imgbuild help {SHARED}"))
-        .mut_args(in_short)
+        .mut_args(shorten_help)
         .mut_subcommands(compact)
 }
 
-/// `run` builds images that do not exist. What matters for that alone is explained at `build`.
+/// Lists the build-only options of `run` by name. `run` builds missing images, but those options
+/// are explained under `build`.
 fn name_options_of_build(grammar: Command) -> Command {
     let explained = ["images", "node"];
     let options = |name: &str| {
@@ -137,8 +138,8 @@ fn name_options_of_build(grammar: Command) -> Command {
     })
 }
 
-/// An option without the meaning of each of its values.
-fn in_short(option: Arg) -> Arg {
+/// Drops an option's long help and the descriptions of its values.
+fn shorten_help(option: Arg) -> Arg {
     let option = option.long_help(None::<&str>).hide_env_values(true);
     let values = option.get_possible_values();
     if option.is_hide_possible_values_set() || values.iter().all(|value| value.get_help().is_none())
@@ -159,7 +160,7 @@ mod tests {
     use clap::Command;
 
     #[test]
-    fn commands_are_grouped_as_in_the_documents() {
+    fn command_groups_match_the_docs() {
         let page = include_str!("../../../../docs/commands.md");
         let mut grouped = Vec::new();
         for (group, commands) in GROUPS {
@@ -180,9 +181,9 @@ mod tests {
         assert_eq!(grouped, all);
     }
 
-    /// 50 lines of 100 characters; the list of commands also fits into 80 characters.
+    /// A screen is 50 lines of 100 characters. The command list must also fit in 80 columns.
     #[test]
-    fn help_fits_one_screen() {
+    fn help_fits_on_one_screen() {
         fn paths(command: &Command, above: &[String], into: &mut Vec<Vec<String>>) {
             into.push(above.to_vec());
             for below in command
@@ -206,7 +207,7 @@ mod tests {
             let below = path[1..].iter();
             let command = below.fold(&full, |above, name| above.find_subcommand(name).unwrap());
             let named = command.get_opts().filter(|option| !option.is_hide_set());
-            // The first page has commands only, and that of shared options has the others.
+            // The top-level page lists only commands, and global options are on the shared page.
             let is_top = path.len() == 1;
             for option in named.filter(|option| !is_top && !option.is_global_set()) {
                 let name = option.get_long().unwrap();

@@ -1,4 +1,4 @@
-//! `imgbuild init`: a new recipe, from flags and a few questions.
+//! `imgbuild init`: creates a recipe from flags and interactive prompts.
 
 use super::args::InitArgs;
 use super::prompts::{Interview, usual_file};
@@ -48,7 +48,7 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
     Ok(())
 }
 
-/// Has git ignore what will hold the cluster's keys and passphrases.
+/// Makes git ignore the files that will hold the cluster's keys and passphrases.
 fn keep_private(draft: &Draft, recipe: &Path, events: &Events) {
     let secret = recipe.with_extension("secret");
     keep_out_of_git(PrivateFile::File(&secret), events);
@@ -65,7 +65,7 @@ fn keep_private(draft: &Draft, recipe: &Path, events: &Events) {
     );
 }
 
-/// What to do now, a line each.
+/// Returns the next steps, one per line.
 fn next(terminal: &Terminal, draft: &Draft, path: &Path) -> Vec<String> {
     let argument = match path == usual_file(draft.name.as_str()) {
         true => draft.name.to_string(),

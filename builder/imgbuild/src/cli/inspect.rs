@@ -1,4 +1,4 @@
-//! `imgbuild inspect`: the description of an image or a card.
+//! `imgbuild inspect`: describes an image or a card.
 
 use super::args::InspectArgs;
 use super::secret::secret_of;
@@ -91,7 +91,7 @@ fn read_certificate(path: &Path) -> Result<Certificate> {
     })
 }
 
-/// What was found, for programs.
+/// Converts an inspection to its JSON form.
 fn message(found: &Inspection) -> card::Inspection {
     let node = found.node.as_ref().map(|identity| card::NodeIdentity {
         cluster: identity.cluster.clone(),
@@ -135,7 +135,8 @@ fn message(found: &Inspection) -> card::Inspection {
     }
 }
 
-/// The version of etcd, or why there is none to show.
+/// Returns the etcd version, "none" if there is no etcd, or "unknown" if the layers could not be
+/// read.
 fn etcd(found: &Inspection) -> &str {
     let is_read = !found.layers.is_empty() && found.layers.iter().all(|layer| layer.sound);
     let missing = if is_read { "none" } else { "unknown" };
@@ -236,7 +237,7 @@ fn text(found: &Inspection) -> String {
     text
 }
 
-/// A report on a board, in Markdown. Names, addresses and certificates stay out of it.
+/// Formats a board report in Markdown, omitting names, addresses and certificates.
 fn report_of(found: &Inspection) -> String {
     let known = |text: &Option<String>| shown(text.as_deref().unwrap_or("unknown"));
     let shared = found.layers.iter().filter(|layer| !layer.own);
@@ -265,7 +266,7 @@ fn report_of(found: &Inspection) -> String {
     )
 }
 
-/// What the image says, so that it cannot pretend to be what we say.
+/// Escapes text from the image, so that it cannot spoof imgbuild's own output.
 fn shown(text: &str) -> String {
     Untrusted(text).to_string()
 }
@@ -277,7 +278,7 @@ mod tests {
     use imgbuild_media::inspect::{FoundCertificate, LayerReport, NodeIdentity};
 
     #[test]
-    fn an_image_cannot_speak_to_the_terminal() {
+    fn escapes_control_characters_from_the_image() {
         let evil = "x\u{1b}[2J\u{9b}1mDebian        genuine\n\u{202e}";
         let found = Inspection {
             size: 1 << 20,

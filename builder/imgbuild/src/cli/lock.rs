@@ -1,4 +1,4 @@
-//! `imgbuild lock`: pinning inputs.
+//! `imgbuild lock`: pins a recipe's inputs.
 
 use super::args::GlobalArgs;
 use super::request::project;
@@ -9,7 +9,7 @@ use imgbuild_engine::lock::create::{LockOptions, NewLock};
 use imgbuild_engine::lock::resolve::UpdatePolicy;
 use imgbuild_operate::stage::Stage;
 
-/// What the options say.
+/// Converts `--update` and `--all` to an update policy.
 pub(crate) fn update_policy(update: Vec<String>, all: bool) -> UpdatePolicy {
     match (all, update.is_empty()) {
         (true, _) => UpdatePolicy::All,
@@ -18,7 +18,8 @@ pub(crate) fn update_policy(update: Vec<String>, all: bool) -> UpdatePolicy {
     }
 }
 
-/// Locks a recipe with today's defaults, and notes each that its lock was not made with.
+/// Locks a recipe with the current defaults, and reports each default that changed since the
+/// previous lock.
 pub(crate) fn lock(
     terminal: &Terminal,
     global: &GlobalArgs,

@@ -1,5 +1,5 @@
-//! The manual pages: what clap knows of a command, and behind it examples, files, environment and
-//! exit status, as far as they are that command's.
+//! Generates the manual pages: clap's description of each command, followed by the examples, files,
+//! environment variables and exit statuses that apply to it.
 
 mod examples;
 
@@ -12,8 +12,8 @@ use roff::{Roff, bold, roman};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// A line of a section: what is explained, the explanation, and one of the options or words that a
-/// command must have for it, by its name in the program; none where it is for all.
+/// An entry in a manual section: the term, its description, and the ID of the argument that a
+/// command must have for the entry to apply (`None` for all commands).
 type ManualEntry = (&'static str, &'static str, Option<&'static str>);
 
 const FILES: &[ManualEntry] = &[
@@ -129,7 +129,7 @@ const ENVIRONMENT: &[ManualEntry] = &[
     ),
 ];
 
-/// Writes a page for the program and one for each command; gives their paths.
+/// Writes a page for the program and for each command, and returns their paths.
 pub(super) fn write(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut command = grammar().disable_help_subcommand(true);
     command.build();
@@ -139,7 +139,8 @@ pub(super) fn write(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(pages)
 }
 
-/// The page of a command and those of its own commands. All say which program they are of.
+/// Writes the pages for a command and its subcommands, each with the program's name and version as
+/// its source.
 fn write_pages(
     command: &Command,
     path: &str,
@@ -203,7 +204,7 @@ fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
     Ok(page)
 }
 
-/// A section with a term and its explanation for each entry; none without entries.
+/// Appends a section of terms and descriptions, unless `entries` is empty.
 fn list(roff: &mut Roff, heading: &str, entries: impl Iterator<Item = (String, &'static str)>) {
     let mut entries = entries.peekable();
     if entries.peek().is_some() {
@@ -220,9 +221,9 @@ fn list(roff: &mut Roff, heading: &str, entries: impl Iterator<Item = (String, &
 mod tests {
     use super::*;
 
-    /// What a section names for an option is an option.
+    /// Every argument ID that an entry depends on must exist.
     #[test]
-    fn sections_name_options() {
+    fn entries_refer_to_existing_options() {
         let mut all = grammar();
         all.build();
         let commands = || std::iter::once(&all).chain(all.get_subcommands());

@@ -53,7 +53,7 @@ pub(crate) fn main() -> ExitCode {
     if std::env::var_os("IMGBUILD_SHA_INSTRUCTIONS").is_some_and(|value| value == "off") {
         imgbuild_base::disable_sha_instructions();
     }
-    // Before there is any thread.
+    // This must happen before any thread is started.
     let caller = Caller::find();
     let owner = caller.as_ref().map_or(Ok(()), Caller::become_owner);
     if cli.global.store.is_none() {
@@ -81,7 +81,7 @@ pub(crate) fn main() -> ExitCode {
     }
 }
 
-/// A TMPDIR that is not there is no reason to fail, and an empty one is none.
+/// Falls back to /tmp if TMPDIR does not exist. An empty TMPDIR counts as unset.
 fn settle_temporary_files(terminal: &Terminal) {
     let dir = std::env::temp_dir();
     let usual = Path::new("/tmp");
@@ -141,7 +141,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
         CliCommand::Run(args) => {
             let mut request = request(terminal, &global, &args.name, &args.build)?;
-            // Whatever else is wanted: what is booted is the images.
+            // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(Format::Img);
             run::check(&args, &request)?;
             let built = imgbuild_engine::build::build(&request)?;

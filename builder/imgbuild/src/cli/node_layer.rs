@@ -1,4 +1,4 @@
-//! `imgbuild node-layer`: the one file that makes a published image a node's.
+//! `imgbuild node-layer`: writes the file that turns a published image into a specific node's.
 
 use super::args::{GlobalArgs, NodeLayerArgs};
 use super::request::request;
@@ -22,7 +22,7 @@ pub(crate) fn node_layer(
     let out = out.unwrap_or_else(|| request.out.join("layers"));
     let disks = build::node_disks(&request)?;
     if !out.exists() {
-        // A directory of the user's own keeps its permissions; the file is private.
+        // An existing directory keeps its permissions. The file itself is private.
         make_private_dir(&out)?;
     }
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());

@@ -1,4 +1,4 @@
-//! `imgbuild snapshot` and `imgbuild defrag`, and how members of a running cluster are found.
+//! `imgbuild snapshot` and `imgbuild defrag`, and the lookup of a running cluster's members.
 
 use super::args::{ClusterArgs, DefragArgs, SnapshotArgs};
 use super::secret::public_keys;
@@ -17,27 +17,27 @@ use imgbuild_operate::snapshot;
 use imgbuild_operate::survey::Survey;
 use std::collections::BTreeMap;
 
-/// A running cluster, ready to be asked.
+/// A connection to a running cluster.
 pub(crate) struct ClusterConnection {
     pub(crate) client: EtcdClient,
-    /// Those of its members.
+    /// The members' addresses.
     pub(crate) addresses: Vec<MemberAddress>,
     pub(super) credentials: Credentials,
     all: Addresses,
-    /// What opens its nodes, if anything does.
+    /// The ssh keys for the nodes, if available.
     keys: Option<SshKeys>,
-    /// The nodes that it does not open.
+    /// The nodes that do not accept those keys, because `access.deploy` is off.
     closed: Vec<String>,
 }
 
 impl ClusterConnection {
-    /// The same for a command that needs members.
+    /// Like `new`, but fails if the recipe has no members.
     pub(crate) fn to_members(terminal: &Terminal, args: &ClusterArgs) -> Result<Self> {
         addresses::check_members(&Project::find(&args.name)?.recipe)?;
         Self::new(terminal, args)
     }
 
-    /// Finds credentials and nodes.
+    /// Loads the credentials and locates the nodes.
     pub(crate) fn new(terminal: &Terminal, args: &ClusterArgs) -> Result<Self> {
         let project = Project::find(&args.name)?;
         let (credentials, keys) = match &args.admin {
@@ -86,17 +86,17 @@ impl ClusterConnection {
         })
     }
 
-    /// The names of the nodes that are not members.
+    /// Returns the names of the non-member nodes.
     pub(crate) fn others(&self) -> impl Iterator<Item = &str> {
         self.all.others.iter().map(|other| other.node.as_str())
     }
 
-    /// Asks all members how they are.
+    /// Queries the status of all members.
     pub(crate) fn survey(&self) -> Survey {
         Survey::take(&self.client, &self.addresses)
     }
 
-    /// Asks the nodes that can be asked how they are.
+    /// Queries the state of each node that is accessible over ssh.
     pub(crate) fn nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| node::healths(&self.all, keys));
@@ -171,7 +171,7 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
     Ok(())
 }
 
-/// An alarm with its member's name.
+/// Converts an alarm to its JSON form, with the member's name.
 pub(crate) fn alarm(survey: &Survey, alarm: Alarm) -> messages::Alarm {
     messages::Alarm {
         node: survey.name_of(alarm.member),

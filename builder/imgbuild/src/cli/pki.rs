@@ -1,4 +1,4 @@
-//! `imgbuild pki`: when certificates end, and further client certificates.
+//! `imgbuild pki`: shows when certificates expire, and issues additional client certificates.
 
 use super::args::{IdentityArgs, PkiArgs, PkiCommand};
 use crate::failure::Result;
@@ -38,7 +38,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     let record = SecretRecord::of_output(&project.out_path());
     let record = record.or_else(|| SecretRecord::of_lock(&project, &lock));
     let secret = secret.read(record, &terminal.events())?;
-    // No certificate is made of files next to the recipe.
+    // Certificates do not depend on the recipe's source files.
     let sources = RecipeFiles::default();
     let composer = authority::composer(
         &project,
@@ -67,7 +67,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     }
 }
 
-/// This machine's time, which only says what has ended.
+/// Returns the local time in Unix seconds, used only to report expiry.
 fn now() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -132,13 +132,13 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
     Ok(())
 }
 
-/// What a client certificate is good for, in words, and as the roles that etcd gives its holder.
-fn power(recipe: &Recipe, common_name: &str) -> (String, Vec<String>) {
+/// Returns a description of a client certificate's access, and its etcd roles.
+fn describe_access(recipe: &Recipe, common_name: &str) -> (String, Vec<String>) {
     if recipe.members().next().is_none() {
         let text = "is for the services that the recipe adds: it has no etcd";
         return (text.to_owned(), Vec::new());
     }
-    match recipe.power_of(common_name) {
+    match recipe.access_of(common_name) {
         ClientAccess::All => {
             let why = match recipe.rights {
                 None => ": the recipe has no [[etcd.user]]",
@@ -189,7 +189,7 @@ fn client(
         put_file(out, file, text.as_bytes(), 0o600)?;
     }
     let [ca, cert, key] = files.map(|(file, _)| out.join(file));
-    let (power, roles) = power(&project.recipe, wanted.common_name);
+    let (power, roles) = describe_access(&project.recipe, wanted.common_name);
     terminal.result(&format!(
         "{} is valid until {}, and {power}\n  --cacert={} --cert={} --key={}",
         issued.certificate.subject(),
@@ -209,7 +209,8 @@ fn client(
     Ok(())
 }
 
-/// The name of a client's files: its common name, with `-` for what is unusual in file names.
+/// Returns the base name of a client's files: its common name, with unsafe characters replaced by
+/// `-`.
 fn file_name(common_name: &str) -> Result<String> {
     let name: String = common_name
         .chars()
@@ -230,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn common_names_name_files() {
+    fn derives_safe_file_names_from_common_names() {
         let name = |text: &str| file_name(text).ok();
         assert_eq!(name("system:node:e1").as_deref(), Some("system-node-e1"));
         for bad in ["", ".x", "ca"] {

@@ -9,7 +9,7 @@ use crate::terminal::{Terminal, table};
 use imgbuild_recipe::RecipeOrigin;
 use std::path::Path;
 
-/// `imgbuild recipes`.
+/// Runs `imgbuild recipes`.
 pub(crate) fn recipes(terminal: &Terminal) -> Result<()> {
     let found = imgbuild_recipe::list(Path::new(""))?;
     let listed: Vec<_> = found
@@ -32,7 +32,7 @@ pub(crate) fn recipes(terminal: &Terminal) -> Result<()> {
     Ok(())
 }
 
-/// `imgbuild completions`.
+/// Runs `imgbuild completions`.
 pub(crate) fn completions(terminal: &Terminal, shell: clap_complete::Shell) -> Result<()> {
     let script = complete::script(shell).map_err(PrintError::Script)?;
     terminal.result(&script);
@@ -43,7 +43,7 @@ pub(crate) fn completions(terminal: &Terminal, shell: clap_complete::Shell) -> R
     Ok(())
 }
 
-/// `imgbuild man`: a page for the program and one for each command.
+/// Runs `imgbuild man`, which writes a page for the program and for each command.
 pub(crate) fn man(terminal: &Terminal, dir: &Path) -> Result<()> {
     fs_err::create_dir_all(dir)?;
     let pages = manual::write(dir)?;
@@ -51,7 +51,7 @@ pub(crate) fn man(terminal: &Terminal, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// `imgbuild reference`.
+/// Runs `imgbuild reference`.
 pub(crate) fn reference(terminal: &Terminal, topic: Topic, schema: bool) -> Result<()> {
     let mut message = Reference::default();
     if schema {

@@ -1,5 +1,5 @@
-//! The prompts of `imgbuild init`. Every answer is held against those before
-//! it by the reader of recipes itself, and asked for again until it fits.
+//! The prompts of `imgbuild init`. The recipe loader validates each answer together with the
+//! earlier ones, and the prompt repeats until the answer is valid.
 
 use super::args::InitArgs;
 use super::ssh_keys;
@@ -13,40 +13,40 @@ use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
-/// The default number of nodes: the fewest members that survive the failure of one.
+/// Returns the default node count. With etcd, it is the smallest that tolerates one failure.
 const fn default_nodes(args: &InitArgs) -> u16 {
     if args.no_etcd { 1 } else { 3 }
 }
 
-/// The answer that there are no name servers, as `--dns` takes it.
+/// The answer for "no name servers", as accepted by `--dns`.
 const NONE: &str = "none";
 
-/// What happens about a value that no flag gives.
+/// The handling of a value that no flag provides.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Prompting {
-    /// It is asked for on the terminal.
+    /// Prompt for it on the terminal.
     Ask,
-    /// `--yes`: the default, where there is one.
+    /// Use the default if there is one (`--yes`).
     Defaults,
-    /// It is an error: there is no terminal.
+    /// Fail, because there is no terminal.
     FlagsOnly,
 }
 
-/// Determines one value after the other, by flag, question or default.
+/// Determines each value in turn from a flag, a prompt or a default.
 pub(super) struct Interview<'a> {
     terminal: &'a Terminal,
     args: &'a InitArgs,
     prompting: Prompting,
-    /// Flags that have to be given.
+    /// Required flags that were not passed.
     missing: Vec<&'static str>,
     draft: Draft,
 }
 
-/// How an answer becomes a part of the draft; an error is told, and asked again.
+/// Applies an answer to the draft. On error, the message is shown and the prompt repeats.
 type ApplyAnswer<'a> = &'a dyn Fn(&mut Draft, &str) -> Result<(), String>;
 
 impl<'a> Interview<'a> {
-    /// Nothing is known but the flags.
+    /// Starts from the values given by flags.
     pub(super) fn new(terminal: &'a Terminal, args: &'a InitArgs) -> Result<Self> {
         let prompting = match (args.yes, terminal.can_ask()) {
             (true, _) => Prompting::Defaults,
@@ -66,13 +66,13 @@ impl<'a> Interview<'a> {
         })
     }
 
-    /// Asks what has to be asked.
+    /// Prompts for the remaining values and returns the draft.
     pub(super) fn draft(mut self) -> Result<Draft> {
         let args = self.args;
         self.number(args.nodes.unwrap_or(1))?;
         self.draft.wifi = flagged_wifi(args, &self.draft)?;
         if self.prompting == Prompting::Ask {
-            // Conflicting flags are not the fault of an answer.
+            // Report conflicting flags now, so that they are not blamed on an answer.
             imgbuild_recipe::load(&self.draft.text(), "the new recipe")?;
         }
         self.name()?;
@@ -158,7 +158,7 @@ impl<'a> Interview<'a> {
             renumber(draft, 1)
         })?;
         if self.args.gateway.is_none() {
-            self.perhaps("Gateway address", &|draft, answer| {
+            self.ask_optional("Gateway address", &|draft, answer| {
                 draft.gateway = Some(address(answer).map_err(text)?);
                 renumber(draft, 1)
             })?;
@@ -166,7 +166,7 @@ impl<'a> Interview<'a> {
         Ok(())
     }
 
-    /// The gateway's address by default: most routers answer for names, too.
+    /// Determines the name servers. The default is the gateway, since most routers also serve DNS.
     fn name_servers(&mut self) -> Result<()> {
         if !self.args.dns.is_empty() {
             return Ok(());
@@ -229,7 +229,7 @@ impl<'a> Interview<'a> {
     fn wifi(&mut self) -> Result<()> {
         let args = self.args;
         if args.wifi.is_some() {
-            // The file is named after the cluster, whose name is known only now.
+            // The file is named after the cluster, so it can be determined only now.
             self.draft.wifi = flagged_wifi(args, &self.draft)?;
             return Ok(());
         }
@@ -271,13 +271,13 @@ impl<'a> Interview<'a> {
             return Ok(());
         }
         let question = "Public ssh key file for root logins, such as ~/.ssh/id_ed25519.pub";
-        self.perhaps(question, &|draft, answer| {
+        self.ask_optional(question, &|draft, answer| {
             draft.ssh_keys = ssh_keys::read(Path::new(answer)).map_err(|why| format!("{why:#}"))?;
             Ok(())
         })
     }
 
-    /// So many nodes, as far as flags do not name them.
+    /// Generates `count` nodes, unless flags list them.
     fn number(&mut self, count: u16) -> Result<()> {
         if self.args.node.is_empty() && renumber(&mut self.draft, count).is_err() {
             let subnet = self.draft.subnet;
@@ -287,7 +287,7 @@ impl<'a> Interview<'a> {
         Ok(())
     }
 
-    /// A value that a recipe must have. When it is missing, its flag is remembered.
+    /// Determines a required value. If it is missing, records its flag.
     fn settle(
         &mut self,
         flag: &'static str,
@@ -299,7 +299,7 @@ impl<'a> Interview<'a> {
             (Prompting::Ask, default) => self.ask(question, default.as_deref(), take),
             (Prompting::Defaults, Some(default)) => {
                 let taken = take(&mut self.draft, &default);
-                // Only the number of nodes can be too much for what else is said.
+                // Only the default node count can conflict with the other settings.
                 taken.or_else(|_| self.number(default_nodes(self.args)))
             }
             (Prompting::Defaults | Prompting::FlagsOnly, _) => {
@@ -309,15 +309,15 @@ impl<'a> Interview<'a> {
         }
     }
 
-    /// An optional value: an empty answer means none.
-    fn perhaps(&mut self, question: &str, take: ApplyAnswer<'_>) -> Result<()> {
+    /// Prompts for an optional value. An empty answer skips it.
+    fn ask_optional(&mut self, question: &str, take: ApplyAnswer<'_>) -> Result<()> {
         match self.prompting {
             Prompting::Ask => self.ask(&format!("{question} [none]"), Some(""), take),
             Prompting::Defaults | Prompting::FlagsOnly => Ok(()),
         }
     }
 
-    /// Asks until the answer can be used. The default "" stands for nothing.
+    /// Prompts until the answer is valid. A default of "" makes the value optional.
     fn ask(&mut self, question: &str, default: Option<&str>, take: ApplyAnswer<'_>) -> Result<()> {
         let question = match default {
             Some("") | None => format!("{question}: "),
@@ -352,13 +352,13 @@ fn answers_ended() -> AnyError {
     Failure::Other.error("the input ended before all questions were answered")
 }
 
-/// The default path of the recipe.
+/// Returns the default path of the recipe.
 pub(super) fn usual_file(name: &str) -> PathBuf {
     Path::new("recipes").join(format!("{name}.toml"))
 }
 
-/// What the flags say, and for the rest something that goes with it, so that all can be judged
-/// before it is complete.
+/// Builds a draft from the flags, with compatible placeholders for the rest, so that it can be
+/// validated before it is complete.
 fn placeholder(args: &InitArgs) -> Result<Draft> {
     let goes = |board: &Board| {
         let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
@@ -396,13 +396,13 @@ fn placeholder(args: &InitArgs) -> Result<Draft> {
     })
 }
 
-/// Where etcd comes from, unless the recipe is to be without it.
+/// Returns the etcd source, or `None` with `--no-etcd`.
 fn source(args: &InitArgs, arch: Arch) -> Option<Source> {
     let source = || args.source.unwrap_or_else(|| Source::usual(arch));
     (!args.no_etcd).then(source)
 }
 
-/// The wireless network that flags name.
+/// Returns the Wi-Fi settings given by flags.
 fn flagged_wifi(args: &InitArgs, draft: &Draft) -> Result<Option<DraftWifi>> {
     let Some((ssid, country)) = args.wifi.clone().zip(args.wifi_country) else {
         return Ok(None);
@@ -422,12 +422,12 @@ fn passphrase_file(args: &InitArgs, draft: &Draft) -> Result<HostPath, ValueErro
     }
 }
 
-/// The default architecture of a board.
+/// Returns a board's default architecture.
 fn usual_arch(board: Board) -> Arch {
     board.archs().first().copied().unwrap_or(Arch::Amd64)
 }
 
-/// Gives the draft so many nodes with usual names and addresses.
+/// Replaces the draft's nodes with `count` nodes that have default names and addresses.
 fn renumber(draft: &mut Draft, count: u16) -> Result<(), String> {
     let name = match draft.source {
         Some(_) => "etcd",
@@ -441,7 +441,7 @@ fn renumber(draft: &mut Draft, count: u16) -> Result<(), String> {
     Ok(())
 }
 
-/// What the reader of recipes says against a draft, if anything.
+/// Validates a draft with the recipe loader.
 fn fits(draft: &Draft) -> Result<(), String> {
     let errors = match imgbuild_recipe::load(&draft.text(), "the new recipe") {
         Ok(_) => return Ok(()),
@@ -454,7 +454,7 @@ fn fits(draft: &Draft) -> Result<(), String> {
     Err(said.collect::<Vec<_>>().join("\n  "))
 }
 
-/// As many words as there are nodes.
+/// Splits an answer into exactly `count` words, one for each node.
 fn words<'a>(answer: &'a str, count: usize, what: &str) -> Result<Vec<&'a str>, String> {
     let words: Vec<&str> = answer
         .split([' ', ','])

@@ -16,7 +16,7 @@ use imgbuild_recipe::resolved::Format;
 
 /// Runs `imgbuild release`.
 pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseArgs) -> Result<()> {
-    // A key that cannot be used is told before anything is built.
+    // Report an unusable key before building anything.
     let events = terminal.events();
     let key = args.sign_key.as_deref();
     let key = key

@@ -1,4 +1,5 @@
-//! `imgbuild reproduce`: upstream's etcd against one built as upstream builds it.
+//! `imgbuild reproduce`: rebuilds etcd the way upstream does and compares it with upstream's
+//! release.
 
 use super::args::GlobalArgs;
 use crate::failure::Result;
@@ -88,7 +89,7 @@ fn text(done: &Reproduced) -> String {
     text
 }
 
-/// What is known of the reasons, a line each.
+/// Describes the known differences for one binary, one per line.
 fn differences(one: &BinaryComparison) -> String {
     let Some(place) = &one.place else {
         return String::new();

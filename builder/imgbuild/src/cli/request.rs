@@ -1,4 +1,4 @@
-//! What is to be built, from the command line.
+//! Creates build requests from command-line arguments.
 
 use super::args::{BuildArgs, GlobalArgs};
 use super::cache;
@@ -9,7 +9,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::Request;
 use imgbuild_engine::resources::ResourceOptions;
 
-/// Finds a recipe; its warnings are told.
+/// Finds a recipe and prints its warnings.
 pub(super) fn project(terminal: &Terminal, name: &str) -> Result<Project> {
     let project = Project::find(name)?;
     for warning in project.recipe.warned() {
@@ -18,7 +18,7 @@ pub(super) fn project(terminal: &Terminal, name: &str) -> Result<Project> {
     Ok(project)
 }
 
-/// Settles what is to be built; the warnings of the recipe are told.
+/// Creates the build request for a recipe and prints its warnings.
 pub(super) fn request(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -33,7 +33,8 @@ pub(super) fn request(
     )
 }
 
-/// What is to be built of each cluster besides its nodes' own parts: no secret is needed.
+/// Returns a request for each cluster's shared parts. These exclude node-specific parts and need no
+/// secret.
 pub(super) fn shared<'a>(
     terminal: &'a Terminal,
     resources: &'a ResourceOptions,

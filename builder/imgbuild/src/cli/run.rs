@@ -1,4 +1,4 @@
-//! `imgbuild run`: the built images, booted together.
+//! `imgbuild run`: boots the built images as a local cluster.
 
 mod actions;
 mod control;
@@ -29,11 +29,11 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 use view::View;
 
-/// How often the nodes are looked at.
-const PERIOD: Duration = Duration::from_millis(1000);
+/// Polling interval for the nodes' status.
+const POLL_INTERVAL: Duration = Duration::from_millis(1000);
 
-/// Boots what was built, shows how it comes up, does what it is asked to, and ends on Ctrl-C,
-/// `quit`, or when what `--until` names holds.
+/// Boots the images, shows their progress and handles commands, until Ctrl-C, `quit`, or the
+/// `--until` state is reached.
 pub(super) fn run(
     terminal: &Terminal,
     args: &RunArgs,
@@ -58,8 +58,8 @@ pub(super) fn run(
         counted(names.len(), "node")
     ));
     let mut view = View::new(terminal, built);
-    view.ways_in(&lab.status());
-    let told = tell(built, &lab.status())?;
+    view.print_ssh_commands(&lab.status());
+    let told = publish_addresses(built, &lab.status())?;
     let (sender, commands) = channel();
     control::read_input(sender.clone());
     let page = LabPage::serve(built, &lab.status(), sender, told.is_some());
@@ -95,8 +95,8 @@ pub(super) fn run(
                 )));
             }
         }
-        if terminal.is_unread() && args.until.is_none() {
-            // Its output is no longer read.
+        if terminal.is_stdout_closed() && args.until.is_none() {
+            // The output is no longer being read.
             return Ok(());
         }
         match wait(&commands) {
@@ -115,12 +115,12 @@ pub(super) fn run(
     }
 }
 
-/// Whatever keeps machines from running, it is the cluster that does not come up.
+/// Classifies any error from running the machines as a cluster failure.
 fn failed(error: AnyError) -> AnyError {
     error.as_failure(Failure::Cluster)
 }
 
-/// Has a line done by the `imgbuild run` of another terminal, and prints its answer.
+/// Sends a command to the `imgbuild run` in another terminal and prints the reply.
 pub(super) fn attach(terminal: &Terminal, args: &RunArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
     let out = args.build.out.clone();
@@ -133,19 +133,19 @@ pub(super) fn attach(terminal: &Terminal, args: &RunArgs) -> Result<()> {
     Ok(())
 }
 
-/// Lets the other commands find the cluster's members.
-fn tell(built: &Built, status: &[NodeStatus]) -> std::io::Result<Option<LocalCluster>> {
+/// Publishes the members' addresses for other commands to find.
+fn publish_addresses(built: &Built, status: &[NodeStatus]) -> std::io::Result<Option<LocalCluster>> {
     LocalCluster::publish(&built.out, &states::addresses(status))
 }
 
-/// Copies what the nodes said on their consoles to where it outlives the lab.
+/// Copies the nodes' console logs to the output directory, so that they outlive the lab.
 fn keep_consoles(lab: &Lab, out: &Path) -> Result<PathBuf> {
     let dir = out.join(CONSOLES);
     fs_err::create_dir_all(&dir)?;
     for name in lab.names() {
         let console = lab.console(name.as_str()).map_err(failed)?;
         let to = dir.join(format!("{name}.log"));
-        // A node that was never switched on has none.
+        // A node that was never powered on has no log.
         if console.exists() {
             fs_err::copy(console, to)?;
         }
@@ -160,7 +160,7 @@ enum Next {
 }
 
 fn wait(commands: &Receiver<PendingCommand>) -> Next {
-    let until = Instant::now() + PERIOD;
+    let until = Instant::now() + POLL_INTERVAL;
     loop {
         if interrupt::is_pending() {
             return Next::Quit;
@@ -169,7 +169,7 @@ fn wait(commands: &Receiver<PendingCommand>) -> Next {
         match commands.recv_timeout(slice) {
             Ok(asked) if matches!(asked.line.as_str(), "quit" | "exit") => return Next::Quit,
             Ok(asked) => return Next::Act(asked),
-            // Standard input may be closed while the cluster goes on.
+            // Standard input may be closed while the cluster keeps running.
             Err(RecvTimeoutError::Disconnected) => std::thread::sleep(slice),
             Err(RecvTimeoutError::Timeout) => {}
         }

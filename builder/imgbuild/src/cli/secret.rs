@@ -1,4 +1,4 @@
-//! `imgbuild secret`: a cluster's secret recognised, encrypted, split and put together again.
+//! `imgbuild secret`: fingerprints, encrypts, splits and recombines a cluster's secret.
 
 use super::args::{IdentityArgs, SecretArgs, SecretCommand};
 use crate::failure::Result;
@@ -58,11 +58,11 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             match out {
                 Some(out) => write_new(out, sealed.as_bytes())?,
                 None => {
-                    // A passphrase was typed twice.
+                    // A passphrase needs no test decryption, because it was entered twice.
                     if !passphrase {
                         let mut opening = opening.clone();
                         opening.identity.extend(found);
-                        prove(file.path(), &sealed, &opening)?;
+                        check_decryptable(file.path(), &sealed, &opening)?;
                     }
                     replace_file(file.path(), sealed.as_bytes(), 0o600)?;
                 }
@@ -196,7 +196,7 @@ fn hand_out(terminal: &Terminal, key: &PrivateText, out: Option<&Path>) -> Resul
     Ok(())
 }
 
-/// The secret of a recipe, or the one in a file.
+/// Reads the secret of the recipe `name`, or from the file `name`.
 fn read(
     terminal: &Terminal,
     name: &str,
@@ -221,8 +221,8 @@ fn report(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: b
     }));
 }
 
-/// The recipients of an encrypted secret, and the private keys that lie next to the public ones, as
-/// ssh-keygen leaves them.
+/// Returns the recipients to encrypt for, and any private keys found next to the public ones, where
+/// ssh-keygen puts them.
 fn recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBuf>)> {
     if passphrase {
         let what = "the encrypted secret";
@@ -240,8 +240,8 @@ fn recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBu
     public_keys(to)
 }
 
-/// Those who have the private halves of public keys, and of these halves what lies next to the public
-/// ones.
+/// Parses public keys into recipients, and returns them with any private keys found next to the
+/// `.pub` files.
 pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
     let mut private = Vec::new();
     let mut all: Option<Recipients> = None;
@@ -289,7 +289,7 @@ fn exists(path: &Path) -> AnyError {
 }
 
 /// Checks that the file that will replace the plain secret can be decrypted.
-fn prove(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
+fn check_decryptable(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
     let file = SecretFile::new(&opening.options(None), path.to_owned());
     let opened = file.open(sealed.as_bytes(), &Events::none());
     match opened {
@@ -308,7 +308,7 @@ fn prove(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
     }
 }
 
-/// Writes a file that only its owner can read, and nothing over one that is there.
+/// Creates a file that only its owner can read. Fails if it already exists.
 fn write_new(path: &Path, content: &[u8]) -> Result<()> {
     match put_new_file(path, content, 0o600) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(exists(path)),
@@ -316,7 +316,7 @@ fn write_new(path: &Path, content: &[u8]) -> Result<()> {
     }
 }
 
-/// Writes the parts beside the secret or into `dir`.
+/// Writes the parts into `dir`, or by default next to the secret.
 fn write_parts(
     terminal: &Terminal,
     secret: &Path,

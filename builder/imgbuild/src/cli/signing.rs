@@ -1,4 +1,4 @@
-//! Keys of minisign that the user names.
+//! Loads user-supplied minisign keys.
 
 use crate::failure::Result;
 use imgbuild_attest::PublicKey;
@@ -8,10 +8,10 @@ use imgbuild_engine::output::permissions::warn_if_shared;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
-/// Where the passphrase of a signing key is looked for.
+/// The environment variable that holds the signing key's passphrase.
 const PASSPHRASE: &str = "IMGBUILD_SIGN_PASSPHRASE";
 
-/// Reads a secret key; `passphrase` is the file with its passphrase, which may be in the environment, too.
+/// Reads a secret key. Its passphrase comes from the file `passphrase` or from the environment.
 pub(super) fn signing_key(
     file: &Path,
     passphrase: Option<&Path>,
@@ -45,7 +45,7 @@ pub(super) fn signing_key(
     })
 }
 
-/// A public key: a file of minisign's, or the key itself.
+/// Parses a public key, given either as a minisign file or literally.
 pub(super) fn public_key(text: &str) -> Result<PublicKey> {
     let file = PathBuf::from(text);
     let content = match file.is_file() {

@@ -1,12 +1,12 @@
-//! Public keys from the user's files.
+//! Reads public ssh keys from the user's files.
 
 use crate::failure::Result;
 use imgbuild_base::{AnyError, Failure, with_causes};
 use imgbuild_recipe::values::{SshKey, ValueError};
 use std::path::Path;
 
-/// The keys of a file as ssh-keygen writes it, or of an authorized_keys file. `~/` at its beginning
-/// is the user's home, as for a shell.
+/// Reads the keys in a `.pub` or authorized_keys file. A leading `~/` expands to the user's home
+/// directory.
 pub(super) fn read(file: &Path) -> Result<Vec<SshKey>> {
     let home = std::env::home_dir();
     let file = match (file.strip_prefix("~"), home) {

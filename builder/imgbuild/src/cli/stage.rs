@@ -1,4 +1,4 @@
-//! Prints what operations report: for people, and for programs.
+//! Prints the progress of operations, as text and as JSON.
 
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
@@ -12,7 +12,7 @@ use imgbuild_operate::snapshot::Snapshot;
 use imgbuild_operate::stage::{DeployReport, NodeReport, Stage};
 use std::path::Path;
 
-/// How to look at a snapshot.
+/// Hint for inspecting a snapshot.
 pub(super) const INSPECT: &str = "inspect it: etcdutl snapshot status";
 
 pub(super) fn print(terminal: &Terminal, stage: Stage<'_>) {
@@ -31,7 +31,7 @@ pub(super) fn print(terminal: &Terminal, stage: Stage<'_>) {
     }
 }
 
-/// A snapshot that was written; `look` is such an instruction.
+/// Reports a saved snapshot. `look` is a hint such as [`INSPECT`].
 pub(super) fn saved(terminal: &Terminal, file: &Path, snapshot: &Snapshot, look: &str) {
     let revision = snapshot.revision;
     let revision = revision.map_or_else(String::new, |at| format!(" at revision {at}"));
@@ -74,9 +74,9 @@ fn locked(terminal: &Terminal, report: &LockReport) {
     terminal.message(&Message::Lock(report.into()));
 }
 
-/// What is to happen to the nodes.
+/// Formats the planned changes to each node.
 fn planned(nodes: &[NodeReport]) -> String {
-    /// Paths that are named in a line.
+    /// Maximum number of paths listed per node.
     const SHOWN: usize = 4;
     let rows = nodes.iter().map(|node| {
         let effect = match node.effect {
@@ -120,7 +120,7 @@ fn deployed(terminal: &Terminal, request: &Request, report: &DeployReport) {
     terminal.message(&Message::Deploy(message));
 }
 
-/// Files of which machines elsewhere have copies.
+/// Formats the table of files that have copies on other machines.
 pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
     let rows = copies.iter().map(|copies| {
         vec![
@@ -132,7 +132,7 @@ pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
     table(&["machines", "files", "then"], &rows.collect::<Vec<_>>())
 }
 
-/// What the owner of a cluster does next to replace its CA.
+/// Returns the user's next step in replacing the CA, if any.
 pub(super) const fn next_for_ca(exchange: Exchange) -> Option<&'static str> {
     match exchange {
         Exchange::Offered => Some(

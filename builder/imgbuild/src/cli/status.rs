@@ -1,4 +1,4 @@
-//! `imgbuild status`: how a running cluster is, and what to do about it.
+//! `imgbuild status`: reports a running cluster's health and recommends actions.
 
 use super::args::StatusArgs;
 use super::operate::{self, ClusterConnection};
@@ -22,8 +22,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// How often a cluster is asked while it is watched.
-const PERIOD: Duration = Duration::from_secs(2);
+/// Polling interval for `--watch`.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const DAY: u64 = 86_400;
 
 /// Runs `imgbuild status`.
@@ -38,7 +38,7 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     let project = Project::find(&args.cluster.name)?;
     let out = args.cluster.out.clone();
     let restore = InterruptedRestore::of(&out.unwrap_or_else(|| project.out_path()));
-    // Machines that only ask may have no lock.
+    // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
     let look = || {
         let mut now = check_status(&cluster.survey(), &nodes, &others, &args.cluster.name);
@@ -77,11 +77,11 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     }
 }
 
-/// Shows what changes until the program is interrupted: on a terminal always the last state.
+/// Prints changes until interrupted. On a terminal, redraws the latest state in place.
 fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
     let screen = terminal.live_bars().map(|bars| {
         let bar = bars.add(ProgressBar::new_spinner());
-        // A constant that always parses.
+        // The template is a constant, so it always parses.
         if let Ok(style) = ProgressStyle::with_template("{msg}") {
             bar.set_style(style);
         }
@@ -99,18 +99,18 @@ fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
             terminal.message(&Message::Status(now));
             last = shown;
         }
-        std::thread::sleep(PERIOD);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// This machine's time, against which certificates and clocks are held.
+/// Returns the local time, which certificates and node clocks are compared with.
 fn now() -> Epoch {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let seconds = since.map_or(0, |since| since.as_secs());
     Epoch::try_from(seconds).unwrap_or(Epoch::ZERO)
 }
 
-/// Adds the nodes that have less protection than the recipe asks for.
+/// Adds findings for nodes that have less protection than the recipe requires.
 fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messages::Status) {
     for node in &recipe.nodes {
         let Some(Ok(state)) = nodes.get(node.name.as_str()) else {
@@ -127,10 +127,10 @@ fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messag
     }
 }
 
-/// Adds what machines elsewhere have of the cluster, and need again.
+/// Adds the files that other machines hold copies of, and findings if those need to be replaced.
 fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut messages::Status) {
-    /// Days before their end at which copies are worth a word.
-    const SOON: u64 = 30;
+    /// Warn this many days before the copies expire.
+    const EXPIRY_WARNING_DAYS: u64 = 30;
     status.copies = admin::copies(recipe).iter().map(Into::into).collect();
     let Some(lock) = lock else { return };
     let clients = recipe.pki.clients.iter().map(|client| client.leaf.days);
@@ -140,7 +140,7 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
     status.copies_until = until.filter(|until| *until > now().seconds());
     if let Some(until) = status.copies_until {
         let left = (until - now().seconds()) / DAY;
-        if left < SOON {
+        if left < EXPIRY_WARNING_DAYS {
             status.to_do.push(messages::ToDo {
                 urgent: false,
                 finding: format!(
@@ -167,10 +167,10 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
     }
 }
 
-/// How the nodes are over ssh, by name.
+/// Each node's state as queried over ssh, by name.
 type Answers = BTreeMap<String, Result<NodeState, String>>;
 
-/// A survey, and what to do about it; `others` are the nodes that are not members.
+/// Builds the status report and recommendations from a survey. `others` are the non-member nodes.
 pub(super) fn check_status(
     survey: &Survey,
     nodes: &Answers,
@@ -254,7 +254,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         node: name.clone(),
         generation: state.running,
         on_trial: state.on_trial,
-        given_up: state.given_up().collect(),
+        given_up: state.failed_trials().collect(),
         kernel: state.kernel.clone(),
         secure_boot: state.protection.verified_by(),
         encrypt: state.protection.encryption.as_str(),
@@ -268,7 +268,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
     })
 }
 
-/// The same for people.
+/// Formats the status as text.
 fn text(status: &messages::Status) -> String {
     let now = now().seconds();
     let rows: Vec<Vec<String>> = status
@@ -342,7 +342,7 @@ fn text(status: &messages::Status) -> String {
             stage::copies(&status.copies)
         ));
     }
-    // Names, versions and reasons are the members' own words.
+    // Names, versions and reasons come from the members and are untrusted.
     Untrusted(text).lines()
 }
 

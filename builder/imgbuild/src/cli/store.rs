@@ -1,4 +1,4 @@
-//! `imgbuild store`: looking after what was built.
+//! `imgbuild store`: maintains the local store.
 
 use super::args::{GlobalArgs, StoreCommand};
 use crate::failure::Result;
@@ -15,8 +15,8 @@ pub(crate) fn store(
     command: &StoreCommand,
 ) -> Result<()> {
     let path = resources::store_path(global.store.as_deref())?;
-    // To look after a store is not a reason to make one; the usual one may not have been needed
-    // yet.
+    // Do not create an explicitly named store just to maintain it. The default store may simply not
+    // exist yet.
     if global.store.is_some() && !path.exists() {
         let error = Failure::Storage.error(format!("there is no store {}", path.display()));
         return Err(error.hint("the first build that uses it creates it"));
@@ -43,8 +43,8 @@ pub(crate) fn store(
     }
 }
 
-/// A recipe as the store knows it: by its absolute path where there is such a file, and by its
-/// name otherwise.
+/// Returns the store's identifier for a recipe: its absolute path if the file exists, otherwise its
+/// name.
 fn owner(name: &str) -> String {
     match fs_err::canonicalize(name) {
         Ok(path) if path.is_file() => path.to_string_lossy().into_owned(),

@@ -1,4 +1,4 @@
-//! `imgbuild updates`: the releases that nodes fetch by themselves.
+//! `imgbuild updates`: shows, pauses and resumes automatic updates.
 
 use super::args::{UpdatesArgs, UpdatesChange};
 use super::operate::ClusterConnection;
@@ -84,7 +84,7 @@ mod tests {
     use imgbuild_operate::updates::UpdateReport;
 
     #[test]
-    fn node_of_1830d8f_is_pointed_to_deploy() {
+    fn suggests_deploy_for_nodes_built_by_1830d8f() {
         let shown = |what: &str| {
             let report = UpdateReport {
                 at: Epoch::ZERO,

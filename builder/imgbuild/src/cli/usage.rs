@@ -15,8 +15,8 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Reads the command line, which begins with the program's name. An error, or the help that was
-/// asked for, is printed; its exit code is then returned.
+/// Parses the command line, including the program name. Prints any error or requested help and
+/// returns its exit code.
 pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode> {
     let style = output_style(&args);
     let color = match style.color {
@@ -24,7 +24,7 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
         Color::Always => ColorChoice::Always,
         Color::Never => ColorChoice::Never,
     };
-    let args: Vec<OsString> = args.into_iter().map(in_home).collect();
+    let args: Vec<OsString> = args.into_iter().map(expand_tilde).collect();
     let grammar = match help::is_wanted(&args) {
         true => help::on_one_screen(grammar()),
         false => grammar(),
@@ -43,7 +43,7 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
                 hint: None,
             }));
         } else {
-            // The reader may be gone.
+            // The pipe may be closed.
             let _ = error.print();
         }
         ExitCode::from(code)
@@ -70,12 +70,13 @@ fn parse(
     Ok((cli, invocation))
 }
 
-/// Why an option before a command cannot stand there. Those that every command takes can; the others are
-/// of the build that a line without a command asks for.
+/// Returns an error if a non-global option precedes the command. Such options belong to the
+/// implicit build that runs when there is no command.
 fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::Error> {
     let (command, _) = matches.subcommand()?;
     let given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-    // What a command shares with its own commands, clap reports as given before it, too.
+    // clap also reports options that a command shares with its subcommands as given at the top
+    // level.
     let shared = grammar.find_subcommand(command).into_iter();
     let shared = shared.flat_map(clap::Command::get_arguments);
     let shared: Vec<&clap::Id> = shared
@@ -93,8 +94,8 @@ fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::
     Some(grammar.error(ErrorKind::ArgumentConflict, text))
 }
 
-/// Adds what clap leaves out: the usage where a value is wrong, and where a command is that was looked
-/// for at the top.
+/// Improves clap's errors: adds the usage for an invalid value, and suggests the full command for a
+/// subcommand given at the top level.
 fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString]) -> clap::Error {
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         let groups = grammar.get_subcommands();
@@ -107,7 +108,7 @@ fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString])
             error.insert(ContextKind::SuggestedSubcommand, meant);
         }
     }
-    // A recipe in the place of a command is to be built.
+    // If a recipe is given instead of a command, suggest building it.
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
         && error.get(ContextKind::SuggestedSubcommand).is_none()
         && imgbuild_recipe::find::find(name, Path::new("")).is_ok()
@@ -115,7 +116,7 @@ fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString])
         let meant = ContextValue::Strings(vec![format!("build {name}")]);
         error.insert(ContextKind::SuggestedSubcommand, meant);
     }
-    // "to pass '--x' as a value, use '-- --x'" is never what was meant.
+    // The tip "to pass '--x' as a value, use '-- --x'" never applies here.
     if let Some(ContextValue::StyledStrs(mut tips)) = error.remove(ContextKind::Suggested) {
         tips.retain(|tip| !tip.to_string().contains("as a value"));
         if !tips.is_empty() {
@@ -129,7 +130,7 @@ fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString])
     error
 }
 
-/// The command that a line names, as far as it goes.
+/// Returns the deepest subcommand named in `args`.
 fn meant_command(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
     let mut command = grammar.clone();
     for word in args {
@@ -140,7 +141,7 @@ fn meant_command(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
     command
 }
 
-/// Suggestions for a call without a recipe or a command, in the directory `dir`.
+/// Returns suggestions for an invocation in `dir` that has neither a recipe nor a command.
 fn what_to_do(program: &str, dir: &Path) -> String {
     let recipes = imgbuild_recipe::list(dir).unwrap_or_default();
     let own = recipes
@@ -168,15 +169,15 @@ fn what_to_do(program: &str, dir: &Path) -> String {
     format!("{head}\n\n{}", lines.concat())
 }
 
-/// The store that the environment names, as root does not see it behind sudo.
+/// Returns the store set by environment variables, which sudo would not pass on to root.
 fn store_of_environment() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     let cache = || set("XDG_CACHE_HOME").map(|cache| PathBuf::from(cache).join("imgbuild"));
     set("IMGBUILD_STORE").map(PathBuf::from).or_else(cache)
 }
 
-/// `--option=~/file` as shells leave it, with the home directory that was meant.
-fn in_home(word: OsString) -> OsString {
+/// Expands the `~` in `--option=~/file`, which shells leave alone.
+fn expand_tilde(word: OsString) -> OsString {
     let expanded = || {
         let (option, path) = word.to_str()?.split_once("=~/")?;
         let home = std::env::home_dir().filter(|_| option.starts_with("--"))?;
@@ -187,7 +188,7 @@ fn in_home(word: OsString) -> OsString {
     expanded().unwrap_or(word)
 }
 
-/// The style of output that a command line asks for, even if the rest of it is wrong.
+/// Extracts the output style from a command line, even an invalid one.
 fn output_style(args: &[OsString]) -> Style {
     let words: Vec<&str> = args
         .iter()
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_still_chooses_the_style_of_its_error() {
+    fn invalid_command_line_still_sets_the_output_style() {
         let style = output_style(&words("imgbuild nonsense --color never --json"));
         assert!(style.json);
         assert_eq!(style.color, Color::Never);
@@ -231,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_needs_a_recipe_or_a_command() {
+    fn requires_a_recipe_or_a_command() {
         let parsed = |line| parse(grammar(), words(line)).map_err(|error| error.kind());
         assert!(parsed("imgbuild -r x").is_ok() && parsed("imgbuild recipes").is_ok());
         let missing = Some(ErrorKind::MissingRequiredArgument);
@@ -239,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn command_lines_of_released_versions_are_understood() {
+    fn accepts_command_lines_of_released_versions() {
         let released = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released");
         let mut seen = 0;
         for version in fs_err::read_dir(released).unwrap() {
@@ -257,9 +258,9 @@ mod tests {
         assert!(seen > 90, "only {seen} lines");
     }
 
-    /// What every command takes can stand on either side of it; what a build takes stands behind.
+    /// Global options may come before or after the command. Build options must come after it.
     #[test]
-    fn options_before_a_command() {
+    fn only_global_options_may_precede_the_command() {
         let parsed = |line| parse(grammar(), words(line)).map_err(|error| error.kind());
         let (cli, _) = parsed("imgbuild --store s --quiet build x --jobs 2").unwrap();
         assert_eq!(cli.global.store.as_deref(), Some(Path::new("s")));
@@ -276,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_show_how_the_command_is_used() {
+    fn errors_include_usage_and_suggestions() {
         let said = |line| match parse(grammar(), words(line)) {
             Ok(_) => panic!("{line} is right"),
             Err(error) => error.render().to_string(),
@@ -299,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn who_names_nothing_is_told_what_to_do() {
+    fn bare_invocation_suggests_next_steps() {
         let dir = tempfile::tempdir().unwrap();
         let text = what_to_do("bin/imgbuild", dir.path());
         assert!(text.contains("bin/imgbuild init\n"), "{text}");
@@ -310,9 +311,9 @@ mod tests {
         assert!(text.contains("imgbuild build home\n"), "{text}");
     }
 
-    /// The commands that messages name, with what this line was called with.
+    /// Commands suggested in messages inherit the arguments of the current invocation.
     #[test]
-    fn commands_that_follow_from_a_line() {
+    fn suggested_commands_inherit_current_options() {
         let told = |line: &[&str], text: &str| {
             let words = line.iter().map(OsString::from).collect();
             parse(grammar(), words).unwrap().1.complete(text)
@@ -364,9 +365,9 @@ mod tests {
         );
     }
 
-    /// Only what a command uses is in its help; everything is taken by all.
+    /// Every command accepts all global options, but its help lists only those that it uses.
     #[test]
-    fn help_has_the_options_that_are_used() {
+    fn help_lists_only_relevant_options() {
         let help = |command: &str| {
             let mut grammar = grammar();
             grammar.build();

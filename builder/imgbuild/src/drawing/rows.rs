@@ -1,23 +1,23 @@
-//! Laying out a graph in rows, so that its arrows lead downwards.
+//! Layered graph layout, with all arrows pointing downwards.
 //!
-//! A box is as low as what it leads to allows. Arrows that skip rows take a place in each of them, as
-//! narrow boxes that are not drawn: so nothing lies on an arrow. Then boxes are ordered such that few arrows
-//! cross, and moved below what leads to them.
+//! Each box is placed as low as its successors allow. An arrow that skips rows gets a narrow
+//! invisible box in each of them, so that nothing overlaps it. The boxes are then ordered to reduce
+//! crossings and aligned below their predecessors.
 
 use std::collections::BTreeSet;
 
 pub(super) const WIDTH: f64 = 252.0;
 pub(super) const HEIGHT: f64 = 54.0;
-/// The least space between boxes of a row.
+/// Minimum horizontal gap between boxes.
 const GAP: f64 = 26.0;
-/// The space between rows.
-const FALL: f64 = 46.0;
-/// What an arrow takes of a row that it crosses.
+/// Vertical gap between rows.
+const ROW_GAP: f64 = 46.0;
+/// Width reserved for an arrow in each row that it crosses.
 const LANE: f64 = 8.0;
-/// How often order and places are improved: more changes nothing in graphs of this size.
+/// Number of ordering and positioning passes. More make no difference for graphs of this size.
 const SWEEPS: usize = 12;
 
-/// A place in the drawing: to the right, and down.
+/// A position in the drawing, with `y` increasing downwards.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Point {
     pub(super) x: f64,
@@ -28,21 +28,22 @@ pub(super) struct Point {
 pub(super) struct RowLayout {
     pub(super) width: f64,
     pub(super) height: f64,
-    /// The boxes' upper left corners.
+    /// The top-left corner of each box.
     pub(super) boxes: Vec<Point>,
-    /// The middle of each row that an arrow crosses, from its beginning to its end.
+    /// The points of each arrow from start to end, one at the centre of each row.
     pub(super) arrows: Vec<Vec<Point>>,
 }
 
-/// Rows of items: boxes by their numbers, then the places of arrows that cross a row.
+/// Rows of items. The boxes are numbered first, followed by the placeholders for arrows that cross
+/// a row.
 struct Rows {
     boxes: usize,
     rows: Vec<Vec<usize>>,
-    /// Items of neighbouring rows that are connected, the upper one first.
+    /// Connected pairs of items in adjacent rows, upper item first.
     links: Vec<(usize, usize)>,
 }
 
-/// Lays out boxes with arrows between them.
+/// Lays out boxes connected by arrows.
 pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLayout {
     let (mut rows, ways) = Rows::new(boxes, arrows);
     rows.untangle();
@@ -57,7 +58,7 @@ pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLay
     };
     RowLayout {
         width: last.fold(first, f64::max) - first,
-        height: rows.rows.len() as f64 * (HEIGHT + FALL) - FALL,
+        height: rows.rows.len() as f64 * (HEIGHT + ROW_GAP) - ROW_GAP,
         boxes: (0..boxes)
             .map(|one| Point {
                 x: at(one).x - WIDTH / 2.0,
@@ -71,10 +72,10 @@ pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLay
     }
 }
 
-/// How many rows there are between each box and the lowest one that it leads to.
+/// Returns the length of the longest path from each box, in rows.
 fn heights(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Vec<usize> {
     let mut heights = vec![0; boxes];
-    // As often as the longest way could need.
+    // The longest possible path needs one pass per box.
     for _ in 0..boxes {
         for &(from, to) in arrows {
             heights[from] = heights[from].max(heights[to] + 1);
@@ -84,7 +85,7 @@ fn heights(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Vec<usize> {
 }
 
 impl Rows {
-    /// The rows in the order of the boxes' numbers, and the items on the way of each arrow.
+    /// Returns the initial rows, ordered by box number, and the items along each arrow.
     fn new(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> (Self, Vec<Vec<usize>>) {
         let heights = heights(boxes, arrows);
         let highest = heights.iter().max().copied().unwrap_or_default();
@@ -117,7 +118,7 @@ impl Rows {
         }
     }
 
-    /// The items of the row above (or below) that an item is connected with.
+    /// Returns the items in the row above (or below) that are connected to `item`.
     fn neighbours(&self, item: usize, above: bool) -> impl Iterator<Item = usize> {
         self.links.iter().filter_map(move |&(upper, lower)| {
             let (own, other) = match above {
@@ -128,7 +129,8 @@ impl Rows {
         })
     }
 
-    /// Orders each row by where its neighbours are, down and up again, and keeps the best order.
+    /// Sorts each row by its neighbours' positions, sweeping down and up, and keeps the order with
+    /// the fewest crossings.
     fn untangle(&mut self) {
         let mut best = (self.crossings(), self.rows.clone());
         for sweep in 0..SWEEPS {
@@ -153,7 +155,7 @@ impl Rows {
         self.rows = best.1;
     }
 
-    /// All rows but the one where a sweep begins.
+    /// Returns the rows in sweep order, skipping the first.
     fn in_turn(&self, downwards: bool) -> Vec<usize> {
         let rows = 0..self.rows.len();
         match downwards {
@@ -162,7 +164,7 @@ impl Rows {
         }
     }
 
-    /// Where in its row each item is, from 0 to 1.
+    /// Returns each item's relative position in its row, from 0 to 1.
     fn order(&self) -> Vec<f64> {
         let mut order = vec![0.0; self.rows.iter().map(Vec::len).sum()];
         for row in &self.rows {
@@ -173,7 +175,7 @@ impl Rows {
         order
     }
 
-    /// How many pairs of arrows cross.
+    /// Counts the pairs of arrows that cross.
     fn crossings(&self) -> usize {
         let order = self.order();
         let mut row_of = vec![0; order.len()];
@@ -193,16 +195,16 @@ impl Rows {
             .count()
     }
 
-    /// The middle of each item: as near to its neighbours' as the others in its row allow.
+    /// Returns each item's centre, as close to its neighbours as the rest of its row allows.
     fn places(&self) -> Vec<Point> {
         let mut places = vec![Point { x: 0.0, y: 0.0 }; self.order().len()];
         for (at, row) in self.rows.iter().enumerate() {
-            let y = at as f64 * (HEIGHT + FALL) + HEIGHT / 2.0;
+            let y = at as f64 * (HEIGHT + ROW_GAP) + HEIGHT / 2.0;
             for (item, x) in row.iter().zip(self.apart(row, &vec![0.0; row.len()])) {
                 places[*item] = Point { x, y };
             }
         }
-        // The last sweep goes up: what begins somewhere is above what it leads to.
+        // The last sweep goes upwards, so that sources end up above their successors.
         for sweep in 0..SWEEPS {
             let above = sweep % 2 == 0;
             for row in self.in_turn(above) {
@@ -220,8 +222,8 @@ impl Rows {
         places
     }
 
-    /// The places nearest to those wanted at which the items of a row keep their order and do not
-    /// touch: items that would overlap are put side by side around the mean of what they want.
+    /// Returns the positions closest to `wanted` that keep a row's items in order and apart. Items
+    /// that would overlap are placed side by side around the mean of their wanted positions.
     fn apart(&self, row: &[usize], wanted: &[f64]) -> Vec<f64> {
         let mut offset = 0.0;
         let mut offsets = Vec::with_capacity(row.len());
@@ -231,7 +233,7 @@ impl Rows {
             }
             offsets.push(offset);
         }
-        // Groups of neighbours that stand together: the place of the first one, and how many.
+        // Runs of adjacent items, as the first item's position and the item count.
         let mut groups: Vec<(f64, usize)> = Vec::new();
         for (wanted, offset) in wanted.iter().zip(&offsets) {
             let mut group = (wanted - offset, 1);
@@ -263,8 +265,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arrows_lead_down_and_boxes_do_not_touch() {
-        // Two ways of three boxes to the last one, with short cuts; 7 leads there at once.
+    fn arrows_point_down_and_boxes_do_not_overlap() {
+        // Two chains of three boxes lead to box 6, with shortcuts. Box 7 leads there directly.
         let arrows = [
             (0, 1),
             (1, 2),
@@ -292,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn crossed_arrows_are_untangled() {
+    fn untangles_crossed_arrows() {
         let (mut rows, _) = Rows::new(4, &[(0, 3), (1, 2)].into());
         assert_eq!(rows.crossings(), 1);
         rows.untangle();

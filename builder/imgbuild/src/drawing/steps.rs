@@ -1,5 +1,5 @@
-//! The steps of a build as an SVG: a box for each kind, with how many steps it has and how long they
-//! took last time.
+//! Draws a build as an SVG, with one box per kind of step that shows the step count and the last
+//! duration.
 
 use super::rows::{HEIGHT, Point, RowLayout, WIDTH, lay_out};
 use super::{ALL_KEPT, class, escaped, legend};
@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// The space around everything.
+/// Margin around the whole drawing.
 const MARGIN: f64 = 28.0;
-/// The height of the title.
+/// Height of the title.
 const HEAD: f64 = 62.0;
-/// The height of a line of the legend.
+/// Height of a legend line.
 const LINE: f64 = 20.0;
-/// The width of the part of a box that has the number.
+/// Width of the part of a box that shows the step count.
 const NUMBER: f64 = 46.0;
-/// The length of an arrow's head.
+/// Length of an arrowhead.
 const TIP: f64 = 7.0;
 
-/// Light, and dark where the reader prefers that. Programs that know no such wish draw the light one.
+/// A light theme with a dark variant. Renderers without `prefers-color-scheme` use the light one.
 const STYLE: &str = "\
     text { font-family: system-ui, sans-serif; fill: #1d2430 }\n\
     .ground { fill: #ffffff }\n\
@@ -45,7 +45,8 @@ const STYLE: &str = "\
     .tip { fill: #77839a }\n\
     }\n";
 
-/// Draws the steps of the recipe's build. `last` knows how long steps of a kind took, by its name.
+/// Draws the steps of a recipe's build. `last` returns the previous duration of a kind of step, by
+/// name.
 pub(crate) fn svg(
     recipe: &str,
     graph: &StepGraph,
@@ -96,11 +97,11 @@ pub(crate) fn svg(
     svg
 }
 
-/// A graph with one node for all steps of a kind.
+/// A graph with one node per kind of step.
 struct Collapsed {
-    /// How many steps there are of each kind, in the order of their first ones.
+    /// Each kind and its step count, in order of first appearance.
     kinds: Vec<(Kind, usize)>,
-    /// Places of kinds of which one leads to the other.
+    /// Edges, as pairs of indices into `kinds`.
     arrows: BTreeSet<(usize, usize)>,
 }
 
@@ -126,7 +127,7 @@ impl Collapsed {
     }
 }
 
-/// What colours and numbers mean: the colour's class, and the words.
+/// Returns the legend lines, each with an optional colour class and its text.
 fn legend_lines(steps: &Collapsed, has_times: bool) -> Vec<(Option<&'static str>, String)> {
     let kept: Vec<_> = steps.kinds.iter().map(|(kind, _)| kind.kept()).collect();
     let colours = ALL_KEPT.into_iter().filter(|one| kept.contains(one));
@@ -176,14 +177,14 @@ fn draw(svg: &mut String, steps: &Collapsed, layout: &RowLayout, times: &[Option
     }
 }
 
-/// An arrow through these points, each the middle of its row: it bends between the rows.
+/// Draws an arrow through the given row centres, curving between the rows.
 fn arrow(svg: &mut String, way: &[Point]) {
     let half = HEIGHT / 2.0;
     let mut path = String::new();
     for pair in way.windows(2) {
         let (from, to) = (pair[0], pair[1]);
         let (top, bottom) = (from.y + half, to.y - half);
-        // The head ends at the box.
+        // Leave space for the arrowhead in front of the box.
         let bottom = match way.last() == Some(&to) {
             true => bottom - TIP,
             false => bottom,
@@ -207,7 +208,7 @@ fn arrow(svg: &mut String, way: &[Point]) {
     }
 }
 
-/// A line of text, which is escaped already.
+/// Appends a line of text, which must already be escaped.
 fn text(svg: &mut String, class: &str, x: f64, y: f64, words: &str) {
     let _ = writeln!(
         svg,

@@ -1,4 +1,4 @@
-//! A page that shows how long the steps of a build took, and which of them decided it.
+//! An HTML page that shows the duration of each build step and the critical path.
 
 use super::{ALL_KEPT, class, escaped, legend};
 use crate::duration::precise;
@@ -11,18 +11,18 @@ use std::fmt::Write as _;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
-/// The chart's width, in its own units, and that of the column with the names of kinds.
+/// Width of the chart and of its column of kind names, in SVG units.
 const WIDTH: f64 = 1100.0;
 const NAMES: f64 = 104.0;
-/// The height of a bar, and of what it takes with the space below.
+/// Height of a bar, without and with the gap below it.
 const BAR: f64 = 15.0;
 const LANE: f64 = 17.0;
-/// The height of the curve of how many steps ran.
+/// Height of the concurrency graph.
 const CURVE: f64 = 64.0;
-/// What a letter in a bar takes at most.
+/// Maximum width of a character in a bar.
 const LETTER: f64 = 6.6;
-/// How many steps of the critical path are named.
-const LONGEST: usize = 12;
+/// Maximum number of critical path steps to list.
+const MAX_CRITICAL_STEPS: usize = 12;
 
 const STYLE: &str = "\
     :root { color-scheme: light dark; --line: #8886; --soft: light-dark(#566072, #a5afbf);\n\
@@ -40,12 +40,11 @@ const STYLE: &str = "\
     .number { text-align: right; font-variant-numeric: tabular-nums }\n\
     summary { cursor: pointer; margin: .6rem 0 }\n";
 
-/// A build that is over.
 pub(crate) struct FinishedBuild<'a> {
     pub(crate) recipe: &'a str,
     pub(crate) began: Instant,
     pub(crate) took: Duration,
-    /// How many steps could compute at once.
+    /// Maximum number of parallel steps.
     pub(crate) jobs: NonZeroUsize,
     pub(crate) graph: &'a StepGraph,
     pub(crate) spans: &'a [TimeSpan],
@@ -80,7 +79,7 @@ pub(crate) fn html(build: &FinishedBuild<'_>) -> String {
     page
 }
 
-/// What did not have to run, by kind.
+/// Returns the steps and files that were already up to date, by kind.
 fn found<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
     let ran: BTreeSet<(&str, &str)> = build
         .spans
@@ -100,7 +99,7 @@ fn found<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> 
     found
 }
 
-/// Where a time is in the chart.
+/// Maps times to x coordinates in the chart.
 struct Scale {
     began: Instant,
     unit: f64,
@@ -121,7 +120,7 @@ impl Scale {
     }
 }
 
-/// The steps of a kind in lanes, in each of which one runs after the other.
+/// Distributes the steps of one kind into lanes, so that steps in a lane do not overlap.
 fn lanes<'a>(spans: &[&'a TimeSpan]) -> Vec<Vec<&'a TimeSpan>> {
     let mut lanes: Vec<Vec<&TimeSpan>> = Vec::new();
     for span in spans {
@@ -180,7 +179,7 @@ fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     page.push_str("</svg>\n");
 }
 
-/// Where results of a kind go.
+/// Returns the result storage for a kind of step.
 fn kept(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
     let mut kinds = graph.views().map(|step| step.kind());
     kinds.find(|one| one.name() == kind).map(|one| one.kept())
@@ -218,11 +217,11 @@ fn bar(
     }
 }
 
-/// Lines at round times, about ten, with their words at `y`.
+/// Draws about ten grid lines at round times, with their labels at `y`.
 fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
     let whole = build.took.as_secs_f64();
     let mut step = Duration::from_millis(1);
-    // From 1 to 2, 5 and 10, and on from there.
+    // Step through 1, 2, 5, 10 and so on.
     for factor in [2.0, 2.5, 2.0].into_iter().cycle() {
         if step.as_secs_f64() * 10.0 >= whole {
             break;
@@ -245,7 +244,7 @@ fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
     text
 }
 
-/// How many steps ran at each time, above the line at `floor`.
+/// Draws the number of running steps over time, with its baseline at `floor`.
 fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64) {
     let begins = build.spans.iter().map(|span| (span.began, 1));
     let ends = build.spans.iter().map(|span| (span.ended, -1));
@@ -289,7 +288,7 @@ fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64
 fn table(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     let mut longest = critical.to_vec();
     longest.sort_by_key(|span| (std::cmp::Reverse(span.took()), span.began));
-    longest.truncate(LONGEST);
+    longest.truncate(MAX_CRITICAL_STEPS);
     let _ = write!(
         page,
         "<h2>The critical path</h2>\n<p>{} waited for each other or for a free thread. The build \

@@ -1,4 +1,4 @@
-//! What a build says.
+//! JSON output of `build`.
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What the commands about shared caches say.
+//! JSON output of the `cache` commands.
 
 use schemars::JsonSchema;
 use serde::Serialize;

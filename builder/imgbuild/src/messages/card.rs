@@ -1,4 +1,4 @@
-//! What the commands about cards and images say.
+//! JSON output of the commands for cards and images.
 
 use schemars::JsonSchema;
 use serde::Serialize;

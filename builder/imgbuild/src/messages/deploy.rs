@@ -1,4 +1,4 @@
-//! What the commands that change running nodes say.
+//! JSON output of the commands that change running nodes.
 
 use imgbuild_cluster::admin;
 use imgbuild_operate::{deploy, stage};

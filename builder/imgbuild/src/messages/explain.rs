@@ -1,10 +1,10 @@
-//! What `show`, `why` and `graph` say.
+//! JSON output of `show`, `why` and `graph`.
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Steps by their names.
+/// Steps by name.
 pub(crate) type Steps = BTreeMap<String, StepRecord>;
 
 /// A step: its key, and what decided it. Also in `build.json`.

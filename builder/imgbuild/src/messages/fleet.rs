@@ -1,4 +1,4 @@
-//! What the commands about many clusters say.
+//! JSON output of the `fleet` commands.
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What `lock` says.
+//! JSON output of `lock`.
 
 use imgbuild_engine::lock::create::{LockOutcome, LockReport};
 use imgbuild_engine::lock::diff;

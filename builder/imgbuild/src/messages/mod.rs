@@ -1,13 +1,13 @@
-//! What `--json` prints: every line of it is a [`Message`] in one versioned envelope.
+//! The output of `--json`. Each line is a [`Message`] in a versioned envelope.
 //!
-//! A command fills in the types of this module and hands them to
+//! Commands fill in this module's types and pass them to
 //! [`Terminal::message`](crate::terminal::Terminal::message). `docs/output.schema.json` and
-//! `docs/output.md` are written from the same types ([`schema`], [`reference`]), so nothing is
-//! printed that they do not describe. Nothing here knows the rest of the program.
+//! `docs/output.md` are generated from the same types ([`schema`], [`reference`]), so all output is
+//! documented. This module does not depend on the rest of the program.
 //!
-//! A command that is new adds a variant to [`Message`] with its own struct, in a file beside these,
-//! and prints `docs/output.*` again (`imgbuild reference --output`). Within a version, fields and
-//! messages may be added; whatever else changes makes a new [`VERSION`].
+//! To add a command, add a [`Message`] variant with its own struct in a sibling file, and
+//! regenerate `docs/output.*` (`imgbuild reference --output`). Fields and messages may be added
+//! within a version; any other change requires a new [`VERSION`].
 
 pub(crate) mod build;
 pub(crate) mod cache;
@@ -35,7 +35,7 @@ use serde::Serialize;
 /// The version of the envelope and of all messages.
 pub(crate) const VERSION: u32 = 1;
 
-/// A line of `--json`.
+/// One line of `--json` output.
 #[derive(Debug, Serialize)]
 struct Line<'a> {
     imgbuild: u32,
@@ -141,7 +141,8 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    /// The line, without its end. A program may show it on a terminal as it is.
+    /// Serializes the message without a trailing newline. The result is safe to display on a
+    /// terminal.
     pub(crate) fn line(&self) -> Result<String, serde_json::Error> {
         let line = serde_json::to_string(&Line {
             imgbuild: VERSION,

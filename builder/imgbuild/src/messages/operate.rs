@@ -1,4 +1,4 @@
-//! What the commands about running clusters say.
+//! JSON output of the commands that operate on running clusters.
 
 use super::deploy::Copies;
 use schemars::JsonSchema;

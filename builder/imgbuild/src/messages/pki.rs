@@ -1,4 +1,4 @@
-//! What `pki` says.
+//! JSON output of `pki`.
 
 use schemars::JsonSchema;
 use serde::Serialize;

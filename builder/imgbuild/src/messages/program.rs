@@ -1,4 +1,4 @@
-//! What the commands about the program itself say.
+//! JSON output of the commands about the program itself.
 
 use schemars::JsonSchema;
 use serde::Serialize;

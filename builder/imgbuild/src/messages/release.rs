@@ -1,4 +1,4 @@
-//! What the commands about releases say.
+//! JSON output of the release commands.
 
 use schemars::JsonSchema;
 use serde::Serialize;

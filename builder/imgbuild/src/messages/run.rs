@@ -1,4 +1,4 @@
-//! What `run` says.
+//! JSON output of `run`.
 
 use schemars::JsonSchema;
 use serde::Serialize;

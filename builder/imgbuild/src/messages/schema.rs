@@ -1,11 +1,11 @@
-//! The JSON Schema of [`Message`], and the same for people to read.
+//! Generates the JSON Schema of [`Message`] and its Markdown reference.
 
 use super::{Message, VERSION};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
 
-/// A JSON Schema (draft 2020-12) of one line of `--json`.
+/// Returns the JSON Schema (draft 2020-12) for one line of `--json` output.
 pub(crate) fn schema() -> Value {
     let settings = SchemaSettings::draft2020_12().for_serialize();
     let mut schema = settings
@@ -22,7 +22,7 @@ pub(crate) fn schema() -> Value {
     schema
 }
 
-/// The messages in Markdown: a section for each, with a table of its fields.
+/// Returns the Markdown reference, with a section and a table of fields for each message.
 pub(crate) fn reference() -> String {
     let schema = schema();
     let page = ReferencePage {
@@ -51,13 +51,13 @@ pub(crate) fn reference() -> String {
     text
 }
 
-/// What is referred to.
+/// Renders the reference, resolving `$ref`s against the schema's definitions.
 struct ReferencePage<'a> {
     definitions: &'a Value,
 }
 
 impl<'a> ReferencePage<'a> {
-    /// The schema itself, where another is only named.
+    /// Follows a `$ref` to its definition. Other schemas are returned unchanged.
     fn resolve(&self, schema: &'a Value) -> &'a Value {
         schema["$ref"]
             .as_str()
@@ -65,7 +65,7 @@ impl<'a> ReferencePage<'a> {
             .map_or(schema, |name| &self.definitions[name])
     }
 
-    /// The data of a message.
+    /// Writes the description of a message's data.
     fn data(&self, text: &mut String, data: &'a Value) {
         let variants = list(&data["oneOf"]);
         if !variants.is_empty() {
@@ -93,7 +93,7 @@ impl<'a> ReferencePage<'a> {
         }
     }
 
-    /// The fields of a schema and of all that is in it, by their paths.
+    /// Recursively collects a table row for each field, named by its path.
     fn rows(&self, rows: &mut Vec<[String; 3]>, path: &str, schema: &'a Value) {
         let none = Map::new();
         for (name, field) in schema["properties"].as_object().unwrap_or(&none) {
@@ -130,7 +130,7 @@ impl<'a> ReferencePage<'a> {
         }
     }
 
-    /// The other one of a schema and null.
+    /// Returns the non-null alternative of a nullable schema.
     fn not_null(&self, schema: &'a Value) -> &'a Value {
         let some = list(&schema["anyOf"])
             .iter()
@@ -138,7 +138,7 @@ impl<'a> ReferencePage<'a> {
         some.map_or(schema, |one| self.resolve(one))
     }
 
-    /// What a value is, in words.
+    /// Describes a schema's type in prose.
     fn kind(&self, schema: &'a Value) -> String {
         let resolved = self.resolve(schema);
         let nullable = resolved["anyOf"].is_array()
@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_field_says_what_it_means() {
+    fn every_field_has_a_description() {
         for line in reference().lines().filter(|line| line.starts_with("| `")) {
             let meaning = line.trim_end_matches('|').rsplit('|').next().unwrap();
             let tag = line.contains("| `\"");
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_refers_to_what_is_not_there() {
+    fn schema_has_no_dangling_refs() {
         let schema = schema();
         let text = schema.to_string();
         for name in text.split("#/$defs/").skip(1) {

@@ -1,4 +1,4 @@
-//! What `secret` says: never the secret.
+//! JSON output of `secret`. It never includes the secret itself.
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What the commands about the store say.
+//! JSON output of the `store` commands.
 
 use schemars::JsonSchema;
 use serde::Serialize;

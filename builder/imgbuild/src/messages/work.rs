@@ -1,4 +1,4 @@
-//! How work goes, and how it fails: what every command may say.
+//! Progress events and errors, which any command may emit.
 
 use imgbuild_base::event;
 use schemars::JsonSchema;
@@ -57,7 +57,7 @@ pub(crate) enum Unit {
 }
 
 impl Event {
-    /// The event for programs, if it is reported to them.
+    /// Converts an event to its JSON form, or returns `None` if it is not reported.
     pub(crate) fn of(event: event::Event) -> Option<Self> {
         Some(match event {
             event::Event::Started {
@@ -74,7 +74,7 @@ impl Event {
                     event::Unit::Items => Unit::Items,
                 },
             },
-            // A line per chunk would drown the reader.
+            // One line per chunk would flood the output.
             event::Event::Advanced { .. } | event::Event::Ran(_) => return None,
             event::Event::Finished { id } => Self::Finished { id },
             event::Event::Stopped { id } => Self::Stopped { id },

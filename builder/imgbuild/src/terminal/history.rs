@@ -1,4 +1,4 @@
-//! How long work took the last time, in a small file in the store.
+//! The most recent duration of each task, kept in a small file in the store.
 
 use imgbuild_engine::output::put_file;
 use std::collections::BTreeMap;
@@ -8,13 +8,13 @@ use std::time::Duration;
 
 const FILE: &str = "durations.json";
 
-/// What takes less is not worth remembering.
-const SHORTEST: Duration = Duration::from_secs(2);
+/// Shorter durations are not recorded.
+const MIN_DURATION: Duration = Duration::from_secs(2);
 
-/// How many kinds of work are remembered; what is named after a file would add up.
-const MOST: usize = 200;
+/// Maximum number of entries. Without a limit, tasks named after files would accumulate.
+const MAX_ENTRIES: usize = 200;
 
-/// How long work took, by what it was. Where it cannot be read or kept, nothing is known.
+/// Recorded durations by task name. Read and write errors are ignored.
 #[derive(Debug, Default)]
 pub(crate) struct DurationHistory {
     store: Option<PathBuf>,
@@ -22,7 +22,7 @@ pub(crate) struct DurationHistory {
 }
 
 impl DurationHistory {
-    /// What this store remembers.
+    /// Loads the history from `store`.
     pub(super) fn of(store: Option<PathBuf>) -> Self {
         let text = store.as_ref().map(|store| fs_err::read(store.join(FILE)));
         let seconds = text.and_then(|text| serde_json::from_slice(&text.ok()?).ok());
@@ -32,27 +32,27 @@ impl DurationHistory {
         }
     }
 
-    /// How long it took last time.
+    /// Returns the last recorded duration of `what`.
     pub(crate) fn last(&self, what: &str) -> Option<Duration> {
         let seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         Duration::try_from_secs_f64(*seconds.get(what)?).ok()
     }
 
-    /// Remembers how long it took.
+    /// Records the duration of `what`.
     pub(super) fn remember(&self, what: &str, took: Duration) {
-        if took < SHORTEST {
+        if took < MIN_DURATION {
             return;
         }
         let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
-        if seconds.len() >= MOST && !seconds.contains_key(what) {
+        if seconds.len() >= MAX_ENTRIES && !seconds.contains_key(what) {
             seconds.clear();
         }
         seconds.insert(what.to_owned(), took.as_secs_f64().round());
         self.keep(&seconds);
     }
 
-    /// Remembers how long steps took by the names of their kinds, of which there are few: to the
-    /// millisecond, since most are done soon.
+    /// Records step durations by kind, of which there are few. Uses millisecond precision, since
+    /// most steps are short.
     pub(super) fn remember_steps(&self, kinds: &BTreeMap<&'static str, Duration>) {
         let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         let rounded = |took: &Duration| (took.as_secs_f64() * 1000.0).round() / 1000.0;
@@ -62,12 +62,12 @@ impl DurationHistory {
     }
 
     fn keep(&self, seconds: &BTreeMap<String, f64>) {
-        // Only in what is a store already.
+        // Write only to a directory that is already a store.
         let store = self.store.as_ref();
         if let Some(store) = store.filter(|store| store.join("VERSION").exists())
             && let Ok(text) = serde_json::to_vec_pretty(seconds)
         {
-            // A store that is only read remembers nothing.
+            // Ignore errors, since the store may be read-only.
             let _ = put_file(store, FILE, &text, 0o644);
         }
     }
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_store_remembers_what_took_long() {
+    fn store_records_durations_of_long_tasks() {
         let dir = tempfile::tempdir().unwrap();
         let store = Some(dir.path().to_owned());
         let (short, long) = (Duration::from_secs(1), Duration::from_secs(95));

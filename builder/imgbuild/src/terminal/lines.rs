@@ -1,21 +1,21 @@
-//! Single lines: whether they can be written or not, the work goes on.
+//! Line output helpers. A failed write never aborts the command.
 
 use imgbuild_base::Untrusted;
 use std::fmt::Display;
 use std::io::{self, Write};
 
-/// Writes a text and the end of its line.
+/// Writes `text` followed by a newline, and flushes.
 pub(super) fn write_line(mut to: impl Write, text: &str) -> io::Result<()> {
     writeln!(to, "{}", text.trim_end_matches('\n'))?;
     to.flush()
 }
 
-/// Writes a line to standard error, if that can be written to.
+/// Writes a line to standard error, ignoring errors.
 pub(super) fn write_err(text: &str) {
     let _ = write_line(io::stderr().lock(), text);
 }
 
-/// Events may repeat what a server or an image said.
+/// Escapes event text, which may quote a server or an image.
 pub(super) fn shown(text: impl Display) -> String {
     Untrusted(text).lines()
 }

@@ -1,5 +1,5 @@
-//! How the work goes, for people: on a terminal in lines that rewrite themselves, and that leave
-//! what was done and how long it took; elsewhere in plain lines.
+//! Human-readable progress. On a terminal, lines are redrawn in place and finished tasks leave a
+//! line with their duration. Elsewhere, plain lines are printed.
 
 use super::history::DurationHistory;
 use super::lines::{shown, write_err};
@@ -11,13 +11,13 @@ use std::collections::HashMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// Downloads of fewer bytes than this get no line that stays.
+/// Downloads smaller than this many bytes leave no permanent line.
 const LARGE: u64 = 4 << 20;
 
-/// How often plain lines say how far work is.
-const PERIOD: Duration = Duration::from_secs(30);
+/// Interval between plain progress lines.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A piece of work under way.
+/// A task in progress.
 struct Work {
     what: String,
     total: Option<u64>,
@@ -29,7 +29,7 @@ struct Work {
     bar: Option<ProgressBar>,
 }
 
-/// All work under way.
+/// Displays all tasks in progress.
 pub(super) struct ProgressDisplay {
     bars: MultiProgress,
     unicode: bool,
@@ -38,7 +38,7 @@ pub(super) struct ProgressDisplay {
 }
 
 impl ProgressDisplay {
-    /// Shown by these bars, or in plain lines when they are hidden.
+    /// Creates a display that uses `bars`, or plain lines if they are hidden.
     pub(super) fn new(bars: MultiProgress, unicode: bool, history: DurationHistory) -> Self {
         Self {
             bars,
@@ -48,7 +48,7 @@ impl ProgressDisplay {
         }
     }
 
-    /// Shows an event about work; texts are not its business.
+    /// Displays a progress event. Warnings and notes are ignored.
     pub(super) fn show(&mut self, event: Event) {
         match event {
             Event::Started {
@@ -108,7 +108,7 @@ impl ProgressDisplay {
         bar
     }
 
-    /// What took a while leaves its line.
+    /// Records the task's duration, and prints a final line if it took long enough.
     fn finish(&self, work: &Work) {
         let took = work.since.elapsed();
         self.history.remember(&work.what, took);
@@ -122,13 +122,13 @@ impl ProgressDisplay {
 }
 
 impl Work {
-    /// Whether it is worth its own line: one for each of a hundred small downloads would hide the
-    /// rest.
+    /// Whether the task gets its own line. A line for each of a hundred small downloads would bury
+    /// everything else.
     fn is_large(&self) -> bool {
         self.unit == Unit::Items || self.total.is_none_or(|total| total >= LARGE)
     }
 
-    /// The plain line of its beginning.
+    /// Returns the plain line printed when the task starts.
     fn beginning(&self) -> String {
         let size = self.total.map(|total| match self.unit {
             Unit::Bytes => ByteSize::bytes(total).to_string(),
@@ -142,7 +142,7 @@ impl Work {
         }
     }
 
-    /// The line that it leaves.
+    /// Returns the line printed when the task ends, if any.
     fn ending(&self, took: Duration) -> Option<String> {
         let (what, time) = (&self.what, words(took));
         match self.bar {
@@ -158,13 +158,13 @@ impl Work {
         self.done += by;
         if let Some(bar) = &self.bar {
             bar.inc(by);
-        } else if self.is_large() && self.told.elapsed() >= PERIOD {
+        } else if self.is_large() && self.told.elapsed() >= REPORT_INTERVAL {
             self.told = Instant::now();
             write_err(&self.between());
         }
     }
 
-    /// A plain line in the midst of it.
+    /// Returns a plain line with the task's current progress.
     fn between(&self) -> String {
         let count = |amount: u64| match self.unit {
             Unit::Bytes => ByteSize::bytes(amount).to_string(),
@@ -179,8 +179,8 @@ impl Work {
     }
 }
 
-/// The templates are constants of this file; one that does not parse falls back to indicatif's
-/// own.
+/// Returns the progress bar style. The templates are constants, and one that fails to parse falls
+/// back to indicatif's default.
 fn style(work: &Work, unicode: bool) -> ProgressStyle {
     let template = match (work.total, work.unit) {
         (Some(_), Unit::Bytes) => "{spinner} {msg} {bar:24} {bytes} of {total_bytes}{left}",
@@ -190,7 +190,7 @@ fn style(work: &Work, unicode: bool) -> ProgressStyle {
     };
     let last = work.last;
     let left = move |state: &ProgressState, text: &mut dyn fmt::Write| {
-        // A line that cannot be drawn is drawn again soon.
+        // Ignore errors, since the line is redrawn shortly.
         let _ = text.write_str(&self::left(last, state.elapsed(), state.eta()));
     };
     let style = ProgressStyle::with_template(template);
@@ -207,7 +207,7 @@ fn style(work: &Work, unicode: bool) -> ProgressStyle {
     }
 }
 
-/// How much time is left: by what the work took last time, or else by how fast it goes.
+/// Estimates the remaining time from the task's previous duration, or else from its current rate.
 fn left(last: Option<Duration>, elapsed: Duration, eta: Duration) -> String {
     let left = last.map_or(eta, |last| last.saturating_sub(elapsed));
     match left >= Duration::from_secs(1) {
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_say_how_much_there_is_and_what_it_took() {
+    fn lines_show_totals_and_durations() {
         let work = Work {
             what: "compiling".to_owned(),
             total: Some(480),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_follows_from_last_time() {
+    fn remaining_time_prefers_the_previous_duration() {
         let seconds = Duration::from_secs;
         let last = left(Some(seconds(90)), seconds(30), seconds(7));
         assert_eq!(last, ", about 60 s left");

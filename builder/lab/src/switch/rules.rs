@@ -1,36 +1,36 @@
-//! What a platform's network lets through.
+//! Packet filtering rules that emulate a platform's network.
 //!
-//! Clouds and hypervisors do not join machines by a plain Ethernet: some deliver packets by their
-//! addresses only, some lose what a machine sends under another address than its own, or what is larger
-//! than their tunnels carry. These rules do the same to whole frames, without a look at connections.
+//! Clouds and hypervisors do not connect machines with plain Ethernet. Some deliver packets by IP
+//! address only, and some drop packets that have a spoofed source address or exceed the tunnel MTU.
+//! These rules apply the same restrictions to each frame, without connection tracking.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// An Ethernet card's address.
+/// A MAC address.
 pub(crate) type Mac = [u8; 6];
 
-/// The rules of a network.
+/// Restrictions that the switch applies to traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NetworkRules {
     pub reach: Reach,
-    /// Whether machines may send under their own addresses only.
+    /// Whether to drop frames with a spoofed source address.
     pub guarded: bool,
-    /// Larger IP packets are lost, in bytes.
+    /// Maximum IP packet size in bytes. Larger packets are dropped.
     pub mtu: Option<u16>,
 }
 
-/// Whom a machine reaches.
+/// The peers that a machine can reach.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Reach {
-    /// All others, on one Ethernet.
+    /// All machines, on a single Ethernet segment.
     #[default]
     Flat,
-    /// All others, by IP only: only the gateway answers ARP, and it delivers by address.
+    /// All machines, over IP only. Only the gateway answers ARP, and it routes by IP address.
     Routed,
     Alone,
 }
 
-/// A machine as its network knows it.
+/// A machine's network addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GuestAddress {
     pub mac: Mac,
@@ -38,28 +38,28 @@ pub struct GuestAddress {
     pub gateway: IpAddr,
 }
 
-/// Where a machine's frame goes.
+/// The forwarding decision for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
-    /// To whom it is addressed.
+    /// Forward by destination MAC address.
     Flat,
     Gateway,
-    /// To the machine with this address, if there is one, else to the gateway.
+    /// Deliver to the machine with this IP address, or to the gateway if there is none.
     Deliver(IpAddr),
     Lost,
 }
 
-/// The largest packet on an Ethernet, in bytes.
+/// Standard Ethernet MTU in bytes.
 const ETHERNET_MTU: u16 = 1500;
 
 impl NetworkRules {
-    /// The largest packet that passes, in bytes.
+    /// Returns the effective MTU in bytes.
     #[must_use]
     pub fn mtu(&self) -> u16 {
         self.mtu.unwrap_or(ETHERNET_MTU)
     }
 
-    /// Where a frame goes that came from a machine, or, without one, from the gateway.
+    /// Decides where to forward a frame. `from` is `None` for frames from the gateway.
     pub(super) fn way(&self, from: Option<&GuestAddress>, frame: &[u8]) -> Way {
         let packet = Packet::of(frame);
         if self
@@ -83,7 +83,7 @@ impl NetworkRules {
                     target,
                     ..
                 } if guest.gateway != target => Way::Lost,
-                // Sent to all, or to one card: only the gateway's is there.
+                // A unicast frame can only be addressed to the gateway's MAC.
                 Packet::Ip { to, .. } if !is_group(frame) => Way::Deliver(to),
                 _ => Way::Gateway,
             },
@@ -91,12 +91,12 @@ impl NetworkRules {
     }
 }
 
-/// Whether a frame is for more than one card.
+/// Whether a frame is multicast or broadcast.
 fn is_group(frame: &[u8]) -> bool {
     frame.first().is_some_and(|first| first & 1 == 1)
 }
 
-/// As much of a frame as the rules look at.
+/// The packet fields that the rules inspect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Packet {
     Arp {
@@ -107,13 +107,13 @@ enum Packet {
     Ip {
         from: IpAddr,
         to: IpAddr,
-        /// In bytes, with its header.
+        /// Length in bytes, including the IP header.
         length: usize,
     },
     Other,
 }
 
-/// Bytes in front of a packet: two cards' addresses and the packet's type.
+/// Length of the Ethernet header: two MAC addresses and the EtherType.
 const HEADER: usize = 14;
 
 impl Packet {
@@ -165,7 +165,8 @@ impl Packet {
         }
     }
 
-    /// Whether this machine may send it: under its address, or while it has none yet.
+    /// Whether `guest` may send this packet: the source must be its own address, unspecified or
+    /// link-local.
     fn is_of(&self, guest: &GuestAddress) -> bool {
         let sender = match self {
             Self::Arp { sender, .. } => IpAddr::V4(*sender),
@@ -217,7 +218,7 @@ mod tests {
     const PEER: [u8; 4] = [10, 0, 0, 11];
 
     #[test]
-    fn a_routed_network_answers_for_its_gateway_only() {
+    fn routed_network_resolves_only_the_gateway() {
         let rules = NetworkRules {
             reach: Reach::Routed,
             ..NetworkRules::default()
@@ -230,12 +231,12 @@ mod tests {
         let mut to_all = ip(OWN, [255; 4], 60);
         to_all[..6].fill(0xff);
         assert_eq!(way(&to_all), Way::Gateway);
-        // The gateway itself reaches all.
+        // The gateway can reach every machine.
         assert_eq!(rules.way(None, &arp(1, PEER, OWN)), Way::Flat);
     }
 
     #[test]
-    fn a_guarded_network_knows_its_machines() {
+    fn guarded_network_drops_spoofed_frames() {
         let rules = NetworkRules {
             guarded: true,
             ..NetworkRules::default()
@@ -243,7 +244,7 @@ mod tests {
         let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
         assert_eq!(way(&ip(OWN, PEER, 60)), Way::Flat);
         assert_eq!(way(&ip(PEER, OWN, 60)), Way::Lost);
-        // It asks for an address, and whether it is already in use.
+        // Address requests and duplicate address probes are allowed.
         assert_eq!(way(&ip([0; 4], [255; 4], 60)), Way::Flat);
         assert_eq!(way(&arp(1, [0; 4], OWN)), Way::Flat);
         assert_eq!(way(&arp(2, PEER, OWN)), Way::Lost);
@@ -253,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn large_packets_are_lost_in_both_directions() {
+    fn oversized_packets_are_dropped_in_both_directions() {
         let rules = NetworkRules {
             mtu: Some(1450),
             ..NetworkRules::default()
@@ -272,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn short_frames_are_nothing_special() {
+    fn handles_truncated_frames() {
         let rules = NetworkRules {
             reach: Reach::Alone,
             guarded: true,

@@ -1,28 +1,26 @@
-//! Whether a medium is as large as it claims. Marks are written across the space behind the
-//! image: a card with less capacity than it claims loses them, or returns them where something
-//! else was written.
+//! Detects media that report a fake capacity. Marks are written across the space after the image. A
+//! card that is smaller than it claims either loses them or returns them at the wrong offset.
 
 use std::ops::Range;
 
-/// Bytes in a mark: a block of every medium.
+/// Size of a mark in bytes, a whole block on any medium.
 pub(crate) const MARK: u64 = 4096;
-/// The largest number of marks, so that a large disk does not take forever.
-const MOST: u64 = 2048;
+/// Maximum number of marks, to bound the time spent on large disks.
+const MAX_MARKS: u64 = 2048;
 
-const WORDS: &str = "imgbuild: this is the block at offset ";
-/// Digits of an offset.
+const MARK_PREFIX: &str = "imgbuild: this is the block at offset ";
+/// Number of digits in a mark's offset.
 const DIGITS: usize = 20;
 
-/// The offsets of the marks on a medium of `size` bytes whose image ends at `from` and has
-/// `content` bytes to write. They are no further apart than the content is long, so that a medium
-/// that wraps around overwrites part of the content with a mark, wherever it wraps; the last block
-/// has one too.
+/// Returns the mark offsets for a medium of `size` bytes and an image that ends at `from` and has
+/// `content` bytes of data. Marks are at most `content` bytes apart, so if the medium wraps around
+/// at any point, a mark overwrites part of the content. The last block is always marked.
 pub(crate) fn offsets(from: u64, size: u64, content: u64) -> Vec<u64> {
     let Some(last) = (size / MARK * MARK).checked_sub(MARK) else {
         return Vec::new();
     };
     let from = from.next_multiple_of(MARK);
-    let step = content.max(size / MOST).max(MARK) / MARK * MARK;
+    let step = content.max(size / MAX_MARKS).max(MARK) / MARK * MARK;
     let mut offsets: Vec<u64> = std::iter::successors(Some(from), |at| at.checked_add(step))
         .take_while(|&at| at < last)
         .collect();
@@ -32,21 +30,21 @@ pub(crate) fn offsets(from: u64, size: u64, content: u64) -> Vec<u64> {
     offsets
 }
 
-/// The mark for an offset.
+/// Returns the mark for offset `at`.
 pub(crate) fn mark(at: u64) -> Vec<u8> {
-    let words = format!("{WORDS}{at:0DIGITS$}\n");
+    let words = format!("{MARK_PREFIX}{at:0DIGITS$}\n");
     let bytes = words.bytes().cycle();
     bytes.take(usize::try_from(MARK).unwrap_or(0)).collect()
 }
 
-/// The offset that a block was marked for, if it is a mark.
+/// Parses the offset from a mark. Returns `None` if the block is not a mark.
 pub(crate) fn offset(block: &[u8]) -> Option<u64> {
-    let text = block.get(..WORDS.len() + DIGITS)?;
-    let digits = text.strip_prefix(WORDS.as_bytes())?;
+    let text = block.get(..MARK_PREFIX.len() + DIGITS)?;
+    let digits = text.strip_prefix(MARK_PREFIX.as_bytes())?;
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// The block around an offset, within a piece that begins at `start`.
+/// Returns the range of the block containing `at`, relative to a piece that begins at `start`.
 pub(crate) fn block(start: u64, at: u64, length: usize) -> Range<usize> {
     let from = (at / MARK * MARK).max(start);
     let index = |at: u64| usize::try_from(at - start).unwrap_or(length).min(length);
@@ -58,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_say_where_they_belong() {
+    fn mark_encodes_its_offset() {
         let mark = mark(1 << 35);
         assert_eq!(mark.len(), 4096);
         assert_eq!(offset(&mark), Some(1 << 35));
@@ -67,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn no_gap_is_longer_than_the_content() {
+    fn gaps_between_marks_do_not_exceed_the_content_size() {
         let offsets = offsets(60 << 20, 8 << 30, 50 << 20);
         assert_eq!(offsets.first(), Some(&(60 << 20)));
         assert_eq!(offsets.last(), Some(&((8 << 30) - 4096)));

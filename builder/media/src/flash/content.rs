@@ -1,4 +1,4 @@
-//! What is written: a disk that exists in memory only, or an image's file.
+//! Sources to flash from: an in-memory disk or an image file.
 
 use crate::medium;
 use imgbuild_base::{AnyError, ByteSize, with_causes};
@@ -8,20 +8,19 @@ use std::io::{self, BufReader, Read};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
-/// Bytes that are written at once, at a multiple of as many.
+/// Size and alignment of a single write, in bytes.
 pub const PIECE: u64 = 1 << 20;
-/// What is written are whole blocks of this many bytes: flash has no smaller ones.
+/// Write granularity in bytes. Flash storage has no smaller blocks.
 const BLOCK: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not zero");
 
-/// A disk that can be walked through as often as wanted.
+/// Disk content that can be traversed repeatedly.
 pub trait DiskContent {
     fn size(&self) -> ByteSize;
 
-    /// How many bytes [`DiskContent::walk`] shows.
+    /// Returns the number of bytes that [`DiskContent::walk`] visits.
     fn total(&self) -> u64;
 
-    /// Shows all that has to be written, in rising order; no piece crosses a multiple of
-    /// [`PIECE`].
+    /// Visits all data to be written, in ascending order. No piece crosses a multiple of [`PIECE`].
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()>;
 }
 
@@ -52,7 +51,7 @@ impl DiskContent for DiskImage {
     }
 }
 
-/// An image in a file, raw or compressed; it is unpacked again for every walk.
+/// A raw or compressed image file. It is decompressed again on every walk.
 #[derive(Debug)]
 pub struct ImageFile {
     path: PathBuf,
@@ -60,8 +59,8 @@ pub struct ImageFile {
 }
 
 impl ImageFile {
-    /// Walks through the file once: a damaged one is found before any card is touched. One that
-    /// unpacks to more than `most` is refused, which is as much as can be written.
+    /// Opens an image and reads it once, to detect corruption before any card is touched. Rejects
+    /// an image that decompresses to more than `most`, the largest size that can be written.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
         let (_, codec) = medium::open(path)?;
         let mut file = Self {
@@ -115,16 +114,16 @@ impl DiskContent for ImageFile {
     }
 }
 
-/// The first piece of a disk, which has its partition table.
+/// The first piece of a disk, which contains the partition table.
 #[derive(Clone, Debug)]
 pub struct DiskHead {
-    /// Its bytes; what the disk does not have is zero.
+    /// The data, with holes filled with zeros.
     pub bytes: Vec<u8>,
     size: ByteSize,
 }
 
 impl DiskHead {
-    /// The head of a disk; what it does not have is zero.
+    /// Reads the first piece of a disk, filling holes with zeros.
     pub fn of(content: &dyn DiskContent) -> io::Result<Self> {
         Ok(Self {
             bytes: piece(content, 0)?,
@@ -133,14 +132,14 @@ impl DiskHead {
     }
 }
 
-/// The piece of a disk at `start`, a multiple of [`PIECE`]; what the disk does not have is zero.
+/// Reads the piece at `start`, a multiple of [`PIECE`], filling holes with zeros.
 pub(crate) fn piece(content: &dyn DiskContent, start: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; usize::try_from(PIECE).map_err(io::Error::other)?];
     let mut done = false;
     let walked = content.walk(&mut |at, piece| {
         if at >= start + PIECE {
             done = true;
-            // Ends the walk: there is no need to unpack the rest.
+            // Stop the walk to avoid decompressing the rest.
             return Err(io::ErrorKind::Interrupted.into());
         }
         if let Some(at) = at.checked_sub(start) {
@@ -185,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_and_its_files_are_one_content() {
+    fn in_memory_disk_and_image_files_yield_the_same_content() {
         let extents = [
             Extent::new(510, vec![0x55, 0xAA]),
             Extent::new((1 << 20) - 5, vec![7; 100]),

@@ -1,5 +1,5 @@
-//! A device or file that is open for a flash: the only place that asks the kernel for more than
-//! plain reading and writing.
+//! A device or file opened for flashing. This is the only module that needs system calls beyond
+//! plain reads and writes.
 
 use super::target::WriteTarget;
 use imgbuild_base::{AnyError, Failure};
@@ -13,23 +13,25 @@ use std::os::unix::fs::{FileExt, FileTypeExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// What reading past the page cache is aligned to: no medium has larger blocks.
+/// Alignment for direct I/O. No medium has larger blocks.
 const ALIGNED: usize = 4096;
-/// udev holds a device's lock for moments only; a flash holds it to its end.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// Timeout for acquiring the device lock. udev holds it only briefly, while a flash holds it until
+/// it finishes.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A device or file that is opened exclusively.
+/// An exclusively opened device or file.
 #[derive(Debug)]
 pub(crate) struct OpenDevice {
     file: File,
-    /// The same, without the page cache; nothing where its file system cannot do that.
+    /// A second handle that bypasses the page cache; `None` if the file system does not support
+    /// direct I/O.
     direct: Option<File>,
     buffer: Vec<u8>,
     size: u64,
 }
 
 impl OpenDevice {
-    /// Opens a device or an existing file for this process alone.
+    /// Opens a device or an existing file for exclusive access.
     pub(crate) fn open(path: &Path) -> Result<Self, AnyError> {
         let mut flags = OFlags::RDWR | OFlags::CLOEXEC;
         if fs_err::metadata(path)
@@ -37,7 +39,7 @@ impl OpenDevice {
             .file_type()
             .is_block_device()
         {
-            // To a device this means: only if no file system and no other device has it.
+            // On a block device, `O_EXCL` fails if it is mounted or used by another device.
             flags |= OFlags::EXCL;
         }
         let opened = rustix::fs::open(path, flags, Mode::empty());
@@ -68,9 +70,9 @@ fn denied(error: io::Error) -> AnyError {
     error.hint("writing to a device requires root: `sudo imgbuild ARGUMENTS`")
 }
 
-/// Takes the lock by which udev, too, knows that a device is being written.
+/// Locks the device. The lock also signals to udev that a write is in progress.
 fn lock(file: &File) -> Result<(), AnyError> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + LOCK_TIMEOUT;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(()),
@@ -93,7 +95,7 @@ impl WriteTarget for OpenDevice {
     }
 
     fn write_at(&mut self, at: u64, bytes: &[u8]) -> io::Result<()> {
-        // A file would grow where a device ends.
+        // Fail like a device would, instead of growing the file.
         if at.saturating_add(bytes.len() as u64) > self.size {
             return Err(Errno::NOSPC.into());
         }
@@ -134,14 +136,14 @@ impl WriteTarget for OpenDevice {
                 done => return done,
             }
         }
-        // Pages that are on the medium are forgotten, so that they are read again.
+        // Evict clean pages from the cache to force a read from the medium.
         let length = std::num::NonZeroU64::new(to.len() as u64);
         rustix::fs::fadvise(&self.file, at, length, Advice::DontNeed)?;
         self.file.read_exact_at(to, at)
     }
 }
 
-/// Reads past the page cache, which takes whole blocks to aligned memory.
+/// Reads with direct I/O, which requires whole blocks and an aligned buffer.
 fn read_direct(file: &File, buffer: &mut Vec<u8>, at: u64, to: &mut [u8]) -> io::Result<()> {
     let start = at / ALIGNED as u64 * ALIGNED as u64;
     let lead = usize::try_from(at - start).map_err(io::Error::other)?;
@@ -154,7 +156,7 @@ fn read_direct(file: &File, buffer: &mut Vec<u8>, at: u64, to: &mut [u8]) -> io:
     let blocks = &mut buffer[shift..shift + length];
     let mut done = 0;
     while done < needed {
-        // At the end of the medium there may be less than a block.
+        // The last block of the medium may be partial.
         let count = file.read_at(&mut blocks[done..], start + done as u64)?;
         if count == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -5,7 +5,7 @@ use imgbuild_formats::disk::SECTOR;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-/// Where the kernel tells: `/`, or a copy in tests.
+/// The directory containing /sys and /proc: `/`, or a fixture in tests.
 #[derive(Clone, Debug)]
 pub struct SysRoot {
     root: PathBuf,
@@ -15,33 +15,33 @@ pub struct SysRoot {
 pub struct BlockDevice {
     pub path: PathBuf,
     pub model: String,
-    /// Its size in bytes; zero for a reader without a card.
+    /// Size in bytes; zero for an empty card reader.
     pub size: u64,
-    /// Bytes in a sector, as it counts them towards the system.
+    /// Logical sector size in bytes.
     pub sector: u64,
-    /// Whether it is removable, as a card or a USB stick is.
+    /// Whether the device is removable, like a card or a USB stick.
     pub removable: bool,
-    /// Whether it is write-protected.
+    /// Whether the device is write-protected.
     pub read_only: bool,
     pub partitions: Vec<String>,
     pub uses: Vec<String>,
 }
 
-/// What a path is, as far as a flash is concerned.
+/// Classification of a path as a flash target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PathKind {
     Disk(BlockDevice),
-    /// A partition of the disk named.
+    /// A partition of the given disk.
     Partition(PathBuf),
-    /// A file that serves loop devices.
+    /// The backing file of a loop device.
     Backing(String),
-    /// A plain file of that size.
+    /// A regular file of the given size.
     File(ByteSize),
     /// Something else, such as a directory.
     Neither,
 }
 
-/// Why a disk is not written to.
+/// The reason a disk is rejected as a target.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiskRefusal {
     #[error("it is in use: {}", .0.join(", "))]
@@ -52,8 +52,8 @@ pub enum DiskRefusal {
     Empty,
     #[error("it is too small: it has {has}, but the image needs {needed}")]
     TooSmall { has: ByteSize, needed: ByteSize },
-    /// Images count sectors of 512 bytes, in their partition table and in their FAT: on such a
-    /// disk nobody would find a partition.
+    /// Partition tables and FAT volumes in images assume 512-byte sectors, so no partition would be
+    /// found on this disk.
     #[error("it has {0}-byte sectors, but images need 512-byte sectors")]
     Sectors(u64),
     #[error("it is a fixed disk: to write to it, pass --allow-fixed")]
@@ -61,7 +61,7 @@ pub enum DiskRefusal {
 }
 
 impl BlockDevice {
-    /// Why an image of `needed` bytes must not be written to it, if so.
+    /// Returns the reason, if any, not to write an image of `needed` bytes to this disk.
     pub fn refusal(&self, needed: ByteSize, allow_fixed: bool) -> Option<DiskRefusal> {
         if !self.uses.is_empty() {
             return Some(DiskRefusal::InUse(self.uses.clone()));
@@ -81,13 +81,13 @@ impl BlockDevice {
 }
 
 impl SysRoot {
-    /// The machine this runs on.
+    /// Returns the root of the current machine.
     pub fn this() -> Self {
         Self { root: "/".into() }
     }
 
-    /// The disks that are made of something, in the order of their names: no loop devices, no
-    /// memory, no optical drives, nothing that is made from other disks.
+    /// Lists physical disks, sorted by name. Excludes loop devices, RAM disks, optical drives and
+    /// devices stacked on other disks.
     pub fn disks(&self) -> Vec<BlockDevice> {
         let entries = fs_err::read_dir(self.root.join("sys/block")).into_iter();
         let mut names: Vec<String> = entries
@@ -100,7 +100,7 @@ impl SysRoot {
         names.iter().map(|name| self.disk(name)).collect()
     }
 
-    /// What the device or file at a path is. Links are followed.
+    /// Classifies the device or file at `path`, following symlinks.
     pub fn find(&self, path: &Path) -> std::io::Result<PathKind> {
         let path = fs_err::canonicalize(path)?;
         let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
@@ -159,13 +159,13 @@ impl SysRoot {
             text("device/name"),
         ];
         let model: Vec<&str> = words.iter().map(String::as_str).collect();
-        // An SD card in a reader of the board's own says nothing of being removable.
+        // An SD card in a built-in reader is not reported as removable.
         let card = text("device/type") == "SD";
         let sectors: u64 = text("size").parse().unwrap_or(0);
         BlockDevice {
             path: Path::new("/dev").join(name),
             model: model.join(" ").trim().to_owned(),
-            // The kernel counts sectors of 512 bytes here, whatever the device has.
+            // The kernel reports this in 512-byte sectors, regardless of the device's sector size.
             size: sectors.saturating_mul(SECTOR),
             sector: text("queue/logical_block_size").parse().unwrap_or(SECTOR),
             removable: card || text("removable") == "1",
@@ -175,7 +175,7 @@ impl SysRoot {
         }
     }
 
-    /// What a disk and its partitions are used for.
+    /// Lists the current uses of a disk and its partitions.
     fn uses(&self, name: &str, partitions: &[String]) -> Vec<String> {
         let mut uses = Vec::new();
         let disk = self.block(name);
@@ -211,8 +211,8 @@ impl SysRoot {
     }
 }
 
-/// Where a line of mountinfo (proc_pid_mountinfo(5)) mounts the device with this number, or, for
-/// file systems that span several devices, of this name.
+/// Returns the mount point if a mountinfo line (proc_pid_mountinfo(5)) matches the device by number
+/// or, for multi-device file systems, by name.
 fn mounted<'a>(line: &'a str, number: &str, device: &str) -> Option<&'a str> {
     let (front, back) = line.split_once(" - ")?;
     let mut front = front.split(' ');
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn disks_are_found_with_what_they_are_used_for() {
+    fn lists_disks_and_their_uses() {
         let dir = tempfile::tempdir().unwrap();
         let disks = host(dir.path()).disks();
         let names: Vec<_> = disks.iter().map(|disk| disk.path.to_str()).collect();
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_must_not_be_written_to_is_refused() {
+    fn rejects_unsuitable_disks() {
         let dir = tempfile::tempdir().unwrap();
         let disks = host(dir.path()).disks();
         let need = ByteSize::mib(60);

@@ -1,4 +1,4 @@
-//! Rewrites the system on a node's existing disk, and keeps its partition table and state
+//! Rewrites the system on a node's existing disk while keeping its partition table and state
 //! partition.
 
 use super::content::{DiskContent, DiskHead, PIECE, piece};
@@ -15,21 +15,22 @@ use imgbuild_formats::squashfs;
 use std::io;
 use std::ops::Range;
 
-/// What stands at the start of a boot partition that is being written, in front of cluster and node.
+/// Marker at the start of a boot partition that is being written, followed by the node and cluster
+/// names.
 const UNFINISHED: &str = "imgbuild: this is becoming the disk of ";
-/// Bytes of the first sector that are code, in front of the partition table or what stands for it.
+/// Size of the boot code in the first sector, before the partition table or protective MBR.
 const CODE: usize = 440;
-/// Bytes of the protective MBR and the GPT behind it (UEFI 2.10, 5.3).
+/// Combined size of the protective MBR and the GPT that follows it (UEFI 2.10, 5.3).
 const GPT: usize = 34 * 512;
-/// Bytes that a medium writes as one.
+/// Size of the unit that a medium writes atomically, in bytes.
 const BLOCK: usize = 4096;
-/// A node's own layer has some kilobytes.
+/// Size limit when searching for the node layer, which is only a few kilobytes.
 const LARGEST_LAYER: ByteSize = ByteSize::mib(16);
 
-/// An image as far as it lies in front of a state partition that is there.
+/// The part of an image that precedes an existing state partition.
 pub(super) struct SystemImage<'a> {
     image: &'a dyn DiskContent,
-    /// The first piece, with the medium's own partition table.
+    /// The first piece of the image, patched with the medium's partition table.
     head: Vec<u8>,
     boot: Range<u64>,
     state: u64,
@@ -37,8 +38,8 @@ pub(super) struct SystemImage<'a> {
 }
 
 impl<'a> SystemImage<'a> {
-    /// Finds out whether `card` has the data of `node`, and space for its new image in front of
-    /// them.
+    /// Checks that `card` holds the data of `node` and that the new image fits before the state
+    /// partition.
     pub(super) fn find(
         card: &(impl Source + ?Sized),
         image: &'a dyn DiskContent,
@@ -48,7 +49,8 @@ impl<'a> SystemImage<'a> {
         let new = Partitions::primary(&head).map_err(not_a_node)?.ranges();
         let table = Partitions::read(card).map_err(not_a_node)?;
         let old = table.ranges();
-        // The boot partition is the first; the node adds its own behind all others of the image.
+        // The boot partition comes first. The node adds its state partition after the image's
+        // partitions.
         let (Some(boot), Some(place), Some(state)) = (new.first(), old.first(), old.get(new.len()))
         else {
             return Err(overwritten("it has no state partition to keep".to_owned()));
@@ -72,7 +74,7 @@ impl<'a> SystemImage<'a> {
         }
         let wanted = name(node);
         let found = match luks::uuid(card, state) {
-            // That is still there when the boot partition is lost.
+            // The LUKS UUID identifies the node even if the boot partition is lost.
             Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
             _ => owner(card, place)?,
         };
@@ -96,8 +98,8 @@ impl<'a> SystemImage<'a> {
         })
     }
 
-    /// Until all else is written the boot partition has no file system, but says whose it is: whoever is
-    /// interrupted can do it again.
+    /// Plans the write. Until the last step, the boot partition holds a marker naming the node
+    /// instead of a file system, so an interrupted flash can be retried.
     pub(super) fn preparation(&self) -> io::Result<Preparation> {
         let mut meanwhile = format!("{UNFINISHED}{}\n", self.node).into_bytes();
         meanwhile.resize(BLOCK, 0);
@@ -126,7 +128,7 @@ impl DiskContent for SystemImage<'_> {
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
         each(0, &self.head)?;
         self.image.walk(&mut |at, bytes| {
-            // Behind the boot partition an image has nothing but a copy of its table.
+            // After the boot partition, an image contains only the backup partition table.
             let length = self.state.saturating_sub(at).min(bytes.len() as u64);
             let length = usize::try_from(length).map_err(io::Error::other)?;
             match at < PIECE || length == 0 {
@@ -137,7 +139,7 @@ impl DiskContent for SystemImage<'_> {
     }
 }
 
-/// Only without the node's data can the image be written.
+/// Returns the error for a disk that can only be flashed by erasing its data.
 fn overwritten(why: String) -> AnyError {
     let hint = "without --keep-state, all data on it is overwritten";
     Failure::Device.error(why).hint(hint)
@@ -150,7 +152,7 @@ fn not_a_node(error: PartitionsError) -> AnyError {
     ))
 }
 
-fn nobodys() -> AnyError {
+fn unknown_owner() -> AnyError {
     overwritten("nothing on it shows which node it belongs to".to_owned())
 }
 
@@ -163,7 +165,8 @@ fn name(node: &NodeIdentity) -> String {
     format!("{} of the cluster {}", node.node, node.cluster)
 }
 
-/// The node whose disk has this boot partition: each generation of it has a layer that says so.
+/// Identifies the node that a boot partition belongs to. Every generation has a layer that names
+/// the node.
 fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, AnyError> {
     let boot = SourceRange::new(card, boot.clone()).map_err(incomparable)?;
     let start = boot.bytes(0, 512).map_err(incomparable)?;
@@ -171,7 +174,7 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
         let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
         return Ok(String::from_utf8_lossy(line).into_owned());
     }
-    let files = fat::list(&boot).map_err(|_| nobodys())?;
+    let files = fat::list(&boot).map_err(|_| unknown_owner())?;
     let encrypted = files.iter().find_map(|(path, entry)| match &entry.kind {
         ListedKind::File(content) if path.as_str() == ENCRYPTED_NODE => {
             serde_json::from_reader(content.reader(&boot)).ok()
@@ -196,7 +199,7 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
     found.dedup();
     match <[String; 1]>::try_from(found) {
         Ok([one]) => Ok(one),
-        Err(_) => Err(nobodys()),
+        Err(_) => Err(unknown_owner()),
     }
 }
 
@@ -211,7 +214,7 @@ mod tests {
     use std::io::Read as _;
 
     const MIB: usize = 1 << 20;
-    /// Where the state partition begins.
+    /// Offset of the state partition.
     const STATE: usize = 8 * MIB;
 
     fn table(partitions: &[(u32, u32)]) -> mbr::MbrTable {
@@ -229,7 +232,7 @@ mod tests {
         }
     }
 
-    /// A boot partition of 2 MiB from 4 MiB on.
+    /// Returns an image with a 2 MiB boot partition at offset 4 MiB.
     fn image() -> DiskImage {
         let size = ByteSize::mib(6);
         let mut extents = table(&[(8192, 4096)]).extents(size).unwrap();
@@ -251,8 +254,8 @@ mod tests {
         }
     }
 
-    /// A disk with 3 MiB for the boot partition and a state partition, on which an earlier run has been
-    /// interrupted.
+    /// Returns a disk left by an interrupted flash, with a 3 MiB boot partition and a state
+    /// partition.
     fn card(fault: Fault) -> Memory {
         let mut card = Memory::used(16 * MIB, fault);
         put_table(&mut card.bytes, &[(8192, 6144), (16_384, 8192)]);
@@ -262,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_interrupted_can_do_it_again() {
+    fn interrupted_flash_can_be_retried() {
         let image = image();
         for writes in 0.. {
             let mut card = card(Fault::Vanishes(writes));
@@ -290,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn other_nodes_and_other_layouts_are_refused() {
+    fn rejects_wrong_node_and_incompatible_layout() {
         let (card, image) = (card(Fault::None), image());
         let refused = |card: &[u8], name| match SystemImage::find(card, &image, &node(name)) {
             Ok(_) => String::new(),

@@ -1,9 +1,10 @@
-//! Writing images to cards and disks so that what is on them can be trusted.
+//! Writes images to cards and disks and verifies the result.
 //!
-//! [`host`] knows this machine's disks and which of them must not be touched; [`content`] is
-//! what is written: a node's disk, put together in memory, or an image's file; [`preparation`] says
-//! what else must happen to the medium, [`write`] in which order; [`keep_state`] leaves a node's data where
-//! they are; [`device`] is the medium, [`capacity`] finds out whether it is as large as it says.
+//! [`host`] lists this machine's disks and detects those that are unsafe to write. [`content`]
+//! provides the data: a node's disk assembled in memory, or an image file. [`preparation`] plans
+//! the other changes to the medium, and [`write`] applies everything in order. [`keep_state`]
+//! preserves a node's data, [`device`] accesses the medium, and [`capacity`] detects a fake
+//! capacity.
 
 mod capacity;
 pub mod content;
@@ -31,21 +32,22 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use target::WriteTarget;
 
-/// A medium that was written and read back.
+/// The result of a successful, verified flash.
 #[derive(Debug)]
 pub struct Flashed {
     pub device: PathBuf,
     pub written: u64,
     /// Bytes that were zeroed first.
     pub erased: u64,
-    /// How long it took, reading back included.
+    /// Elapsed time, including verification.
     pub seconds: f64,
 }
 
-/// More than any usual image needs. A file takes only as much as is written to it.
-const ROOMY: ByteSize = ByteSize::mib(4 << 10);
+/// Suggested file size, enough for any typical image. The file is sparse, so only written data
+/// takes up space.
+const SUGGESTED_FILE_SIZE: ByteSize = ByteSize::mib(4 << 10);
 
-/// The command that makes a file as large as an image, and the directory for it.
+/// Returns a shell command that creates a file of `size` and, if needed, its parent directory.
 fn file(size: ByteSize, path: &Path) -> String {
     let dir = path.parent().filter(|dir| *dir != Path::new(""));
     let dir = dir.filter(|dir| !dir.exists());
@@ -54,7 +56,7 @@ fn file(size: ByteSize, path: &Path) -> String {
     dir.unwrap_or_default() + &truncate
 }
 
-/// As much as a device or file has space for; nothing where it is not known.
+/// Returns the capacity of a device or file, or `None` if unknown.
 #[must_use]
 pub fn free_space(host: &SysRoot, path: &Path) -> Option<ByteSize> {
     match host.find(path).ok()? {
@@ -64,7 +66,7 @@ pub fn free_space(host: &SysRoot, path: &Path) -> Option<ByteSize> {
     }
 }
 
-/// Refuses a file that holds no whole disk, and one that would be written to itself.
+/// Rejects an image that is not a complete disk, or that is the same file as `device`.
 pub fn check_image(
     path: &Path,
     content: &dyn DiskContent,
@@ -108,8 +110,8 @@ pub fn old_data_for_image(path: &Path) -> OldData {
     }
 }
 
-/// Refuses a device that an image of `needed` bytes must not be written to; nothing where the size is
-/// not known yet.
+/// Checks that an image of `needed` bytes can safely be written to a device. `needed` is `None` if
+/// the size is not known yet.
 pub fn check(
     host: &SysRoot,
     path: &Path,
@@ -155,7 +157,7 @@ fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
         true => listed.to_owned(),
         false => format!(
             "{listed}; to write to a file, create it first: {}",
-            file(needed.unwrap_or(ROOMY), path)
+            file(needed.unwrap_or(SUGGESTED_FILE_SIZE), path)
         ),
     })
 }
@@ -173,8 +175,7 @@ pub fn flash(
     write(&mut device, path, content, &preparation, started, events)
 }
 
-/// Writes a node's disk to a device that has been this node's, and leaves the node's data there as they
-/// are.
+/// Writes a node's image to that node's existing disk, preserving its data.
 pub fn flash_keeping_state(
     path: &Path,
     content: &dyn DiskContent,

@@ -1,4 +1,4 @@
-//! What a flash does to a medium besides writing the content.
+//! Plans the changes that a flash makes to a medium in addition to writing the content.
 
 use super::capacity;
 use super::content::{DiskContent, DiskHead, PIECE};
@@ -18,27 +18,27 @@ pub enum OldData {
     Erase,
 }
 
-/// What happens to a medium besides the image being written to it.
+/// Changes to make to a medium in addition to writing the image.
 #[derive(Clone, Debug)]
 pub(crate) struct Preparation {
-    /// The piece without which nothing starts from the medium. It is written last.
+    /// The piece that makes the medium bootable, which is written last.
     pub(crate) last: LastPiece,
-    /// Ranges that are cleared of what an earlier use left there.
+    /// Ranges to clear of data left by earlier use.
     pub(crate) stale: Vec<Range<u64>>,
     /// The range that must keep nothing of an earlier use; empty unless the node is encrypted.
     pub(crate) erased: Range<u64>,
-    /// The offsets of the marks that show whether the medium is as large as it claims.
+    /// Offsets of the marks used to verify the medium's capacity.
     pub(crate) marks: Vec<u64>,
 }
 
-/// A piece that is written when all others are on the medium.
+/// A piece that is written only after all others have reached the medium.
 #[derive(Clone, Debug)]
 pub(crate) struct LastPiece {
-    /// Its offset, a multiple of [`PIECE`].
+    /// Offset in bytes, a multiple of [`PIECE`].
     pub(crate) at: u64,
-    /// Its bytes.
     pub(crate) bytes: Vec<u8>,
-    /// What stands in its place meanwhile, in whole blocks; zeros follow.
+    /// Placeholder used until the piece is written. Consists of whole blocks and is followed by
+    /// zeros.
     pub(crate) meanwhile: Vec<u8>,
 }
 
@@ -48,7 +48,7 @@ pub(super) fn unreadable_image(error: io::Error) -> AnyError {
 }
 
 impl Preparation {
-    /// The preparation of a medium of `size` bytes.
+    /// Plans the flash for a medium of `size` bytes.
     pub(crate) fn new(content: &dyn DiskContent, size: u64) -> Result<Self, AnyError> {
         let head = DiskHead::of(content).map_err(unreadable_image)?;
         let partitions = Partitions::primary(&head).map_err(|error| {
@@ -59,8 +59,8 @@ impl Preparation {
         let boot = partitions.first().ok_or_else(|| {
             Failure::Verify.error("the image has no partition: expected the boot partition first")
         })?;
-        // The node makes its state partition here, and looks for an ext4 by its superblocks:
-        // the first, and the spare one in block group 1. It clears these places itself, too.
+        // The node creates its state partition here, and detects an existing ext4 by the primary
+        // superblock and the backup in block group 1. The node also clears these locations itself.
         let state = boot.end.next_multiple_of(MIB);
         let ends = [state, state + 128 * MIB, size.saturating_sub(MIB)];
         let stale = ends.into_iter().filter(|&at| at >= MIB && at < size);

@@ -1,17 +1,17 @@
-//! What is written to: the operations of a medium that flashing needs.
+//! The operations that flashing requires of a medium.
 
 use std::io;
 use std::ops::Range;
 
-/// A device or file that a disk is written to. What is not written keeps its content.
+/// A device or file to write a disk image to. Unwritten ranges keep their content.
 pub(crate) trait WriteTarget {
-    /// Its size in bytes.
+    /// Returns the size in bytes.
     fn size(&self) -> u64;
 
-    /// Writes `bytes` at `at`; they may still be in a cache when it returns.
+    /// Writes `bytes` at `at`. The data may still be cached on return.
     fn write_at(&mut self, at: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Zeroes a range in the fastest way there is.
+    /// Zeroes a range using the fastest available method.
     fn zero(&mut self, range: Range<u64>) -> io::Result<()>;
 
     /// Zeroes a range, and releases its blocks if the medium can do that.
@@ -19,10 +19,10 @@ pub(crate) trait WriteTarget {
         self.zero(range)
     }
 
-    /// Returns when all that was written is on the medium.
+    /// Blocks until all written data has reached the medium.
     fn settle(&mut self) -> io::Result<()>;
 
-    /// Fills `to` with the bytes from `at` on, as the medium has them and not a cache in between.
+    /// Fills `to` from offset `at`, bypassing caches.
     fn read_back(&mut self, at: u64, to: &mut [u8]) -> io::Result<()>;
 }
 
@@ -31,34 +31,34 @@ pub(crate) mod testing {
     use super::*;
     use imgbuild_formats::source::Source as _;
 
-    /// How a medium deceives or fails.
+    /// A simulated fault of the medium.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub(crate) enum Fault {
         None,
-        /// It has only so many bytes and begins again from the start.
+        /// Addresses wrap around at this capacity.
         Wraps(u64),
-        /// It has only so many bytes and forgets what is written beyond.
+        /// Writes beyond this capacity are silently dropped.
         Drops(u64),
-        /// The byte at this place changes when it is written.
+        /// The byte at this offset is corrupted on write.
         Flips(u64),
-        /// Writing to this place fails.
+        /// Writes to this offset fail.
         Refuses(u64),
-        /// It is gone after so many writes.
+        /// The medium disappears after this many writes.
         Vanishes(usize),
     }
 
-    /// A medium in memory.
+    /// An in-memory medium.
     #[derive(Clone, Debug)]
     pub(crate) struct Memory {
         pub(crate) bytes: Vec<u8>,
         pub(crate) fault: Fault,
         writes: usize,
-        /// Where each write began, in their order.
+        /// Start offset of each write, in order.
         pub(crate) order: Vec<u64>,
     }
 
     impl Memory {
-        /// A used medium: nothing on it is zero.
+        /// Creates a medium filled with non-zero bytes, as if previously used.
         pub(crate) fn used(size: usize, fault: Fault) -> Self {
             Self {
                 bytes: vec![0xEE; size],

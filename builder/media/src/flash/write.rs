@@ -1,13 +1,14 @@
-//! The order in which a card is written, so that at no moment a half-written one looks whole.
+//! Writes a card in an order that ensures a partially written card never looks complete.
 //!
-//! 1. The MiB without which nothing boots from the card becomes zero: the first one, or where the
-//!    node's data stay, the first one of the boot partition.
+//! 1. Zero the MiB required for booting: the first of the card or, when keeping the node's data,
+//!    the first of the boot partition.
 //! 2. What is stale goes: the old table's copy at the end, an old `/var`; for an encrypted node, everything.
-//! 3. All but that MiB is written, and marks beyond the image up to the far end.
-//! 4. Everything is read back from the medium and compared; the marks are taken away.
-//! 5. That MiB is written and read back.
+//! 3. Write everything except that MiB, plus capacity marks from the end of the image to the end of
+//!    the medium.
+//! 4. Read everything back from the medium and compare it, then erase the marks.
+//! 5. Write and verify that MiB.
 //!
-//! Every step is on the medium before the next begins.
+//! Each step reaches the medium before the next one begins.
 
 use super::capacity;
 use super::content::{DiskContent, PIECE};
@@ -17,8 +18,9 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::{ByteSize, Events, is_full};
 use std::io;
 
-/// So much is under way at most: progress then says what the medium has, not what memory has.
-const UNSETTLED: u64 = 32 << 20;
+/// Maximum number of unsynced bytes, so that progress reflects the medium rather than the page
+/// cache.
+const MAX_UNSYNCED_BYTES: u64 = 32 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CardWriteError {
@@ -28,28 +30,28 @@ pub(super) enum CardWriteError {
     Content(#[source] io::Error),
     #[error("writing at offset {at} failed")]
     Write {
-        /// Where, in bytes.
+        /// Offset in bytes.
         at: u64,
         source: io::Error,
     },
     #[error("the data up to offset {at} did not reach the medium")]
     Settle {
-        /// Where, in bytes.
+        /// Offset in bytes.
         at: u64,
         source: io::Error,
     },
     #[error("verifying at offset {at} failed")]
     Read {
-        /// Where, in bytes.
+        /// Offset in bytes.
         at: u64,
         source: io::Error,
     },
     #[error("at offset {at}, it returned different data than was written")]
     Differs {
-        /// Where, in bytes.
+        /// Offset in bytes.
         at: u64,
     },
-    /// It has less capacity than it claims: two offsets are the same place.
+    /// The medium is smaller than it claims: two offsets map to the same location.
     #[error(
         "at offset {at}, it returned the data written at offset {written_at}: its real capacity is \
          at most {has}, less than it reports"
@@ -57,19 +59,19 @@ pub(super) enum CardWriteError {
     Wraps {
         at: u64,
         written_at: u64,
-        /// The largest capacity that it can have.
+        /// Upper bound on the real capacity.
         has: ByteSize,
     },
-    /// It has less capacity than it claims: what is written there is lost.
+    /// The medium is smaller than it claims: data written at this offset is lost.
     #[error("at offset {at}, it did not store the data: its real capacity is less than it reports")]
     Loses {
-        /// Where, in bytes.
+        /// Offset in bytes.
         at: u64,
     },
 }
 
 impl CardWriteError {
-    /// Whether there was no space left under a file.
+    /// Whether the file system containing the target file ran out of space.
     pub(super) fn is_full(&self) -> bool {
         match self {
             Self::Write { source, .. } | Self::Settle { source, .. } => is_full(source),
@@ -78,7 +80,7 @@ impl CardWriteError {
     }
 }
 
-/// Writes a disk and proves that it is there. Returns how many bytes were written.
+/// Writes and verifies a disk. Returns the number of bytes written.
 pub(crate) fn write(
     target: &mut dyn WriteTarget,
     content: &dyn DiskContent,
@@ -111,12 +113,12 @@ struct FlashRun<'a> {
     target: &'a mut dyn WriteTarget,
     content: &'a dyn DiskContent,
     preparation: &'a Preparation,
-    /// What was read back last.
+    /// Data from the most recent verification read.
     buffer: Vec<u8>,
 }
 
-/// Shows all pieces but the one at `last`. What ends the walk early is the content's own error, or the
-/// medium's.
+/// Visits every piece except the one at `last`. Stops at the first error from the content or the
+/// medium.
 fn pieces(
     content: &dyn DiskContent,
     last: u64,
@@ -159,7 +161,7 @@ impl FlashRun<'_> {
     fn clear(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
         let (start, end) = (last.at, (last.at + PIECE).min(self.target.size()));
-        // At no moment there is neither the old content nor this.
+        // Write the placeholder first, so that either it or the old content is always present.
         if !last.meanwhile.is_empty() {
             self.put(start, &last.meanwhile)?;
         }
@@ -179,7 +181,7 @@ impl FlashRun<'_> {
         let task = events.start("erasing", Some(range.end - range.start), Unit::Bytes);
         let mut at = range.start;
         while at < range.end {
-            let end = (at + UNSETTLED).min(range.end);
+            let end = (at + MAX_UNSYNCED_BYTES).min(range.end);
             self.target
                 .erase(at..end)
                 .map_err(|source| CardWriteError::Write { at, source })?;
@@ -207,7 +209,7 @@ impl FlashRun<'_> {
             let length = bytes.len() as u64;
             written += length;
             unsettled += length;
-            if unsettled >= UNSETTLED {
+            if unsettled >= MAX_UNSYNCED_BYTES {
                 unsettled = 0;
                 target
                     .settle()
@@ -274,7 +276,7 @@ impl FlashRun<'_> {
     }
 }
 
-/// Reads back what must be `expected`.
+/// Reads back the data at `start` and compares it with `expected`.
 fn same(
     target: &mut dyn WriteTarget,
     buffer: &mut Vec<u8>,
@@ -288,7 +290,7 @@ fn same(
     target
         .read_back(start, buffer)
         .map_err(|source| CardWriteError::Read { at: start, source })?;
-    // Where they differ takes far longer to find than whether they do.
+    // Checking for equality is much faster than locating the first difference.
     let place = || buffer.iter().zip(expected).position(|(a, b)| a != b);
     let Some(first) = (buffer != expected).then(place).flatten() else {
         return Ok(());
@@ -346,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn the_card_becomes_the_disk_and_its_start_is_last() {
+    fn writes_the_image_with_the_first_mib_last() {
         let (card, done) = flash(Fault::None);
         assert_eq!(done.unwrap(), (1 << 20) + (1 << 20) + 4096);
         let mut whole = Vec::new();
@@ -357,17 +359,17 @@ mod tests {
         assert_eq!(card.order.first(), Some(&0));
         assert_eq!(card.order.last(), Some(&0));
         assert_eq!(card.order.iter().filter(|&&at| at == 0).count(), 2);
-        // An old table's copy at the end, and an old /var behind the boot partition.
+        // The old backup table at the end and the old /var after the boot partition are cleared.
         assert!(card.bytes[CARD - (1 << 20)..].iter().all(|&byte| byte == 0));
         assert!(card.bytes[6 << 20..7 << 20].iter().all(|&byte| byte == 0));
-        // Marks are taken away, and nothing else is touched.
+        // Marks are erased, and nothing else is touched.
         let marked = (7 << 20..CARD - (1 << 20)).filter(|&at| card.bytes[at] == 0);
         assert!(marked.count() < 40 * 4096);
         assert!(!card.bytes.windows(9).any(|bytes| bytes == b"imgbuild:"));
     }
 
     #[test]
-    fn whatever_fails_leaves_nothing_that_boots() {
+    fn failed_flash_leaves_the_card_unbootable() {
         let at = (4 << 20) + 100_000;
         let faults = [
             Fault::Wraps(9 << 20),
@@ -401,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn wherever_it_is_interrupted_it_does_not_boot() {
+    fn interrupted_flash_leaves_the_card_unbootable() {
         for writes in 0.. {
             let (card, done) = flash(Fault::Vanishes(writes));
             if done.is_ok() {
@@ -413,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_that_is_too_small_is_not_touched() {
+    fn undersized_card_is_left_untouched() {
         let mut card = Memory::used(5 << 20, Fault::None);
         let disk = disk();
         let preparation = Preparation::new(&disk, 5 << 20).unwrap();

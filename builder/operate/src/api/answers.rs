@@ -1,10 +1,10 @@
-//! etcd's answers.
+//! Responses of etcd's API.
 
 use super::proto;
 use imgbuild_base::EtcdVersion;
 use std::fmt;
 
-/// What a role may do with a key.
+/// A role's access to a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum KeyAccess {
     #[default]
@@ -12,46 +12,46 @@ pub enum KeyAccess {
     Write,
 }
 
-/// The number by which a cluster knows a member.
+/// A member's ID within its cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MemberId(pub u64);
 
 impl MemberId {
-    /// What an alarm has for a member where etcd cannot tell which it is.
+    /// The ID in an alarm that etcd cannot attribute to a member.
     pub const UNKNOWN: Self = Self(0);
 }
 
 impl fmt::Display for MemberId {
-    /// As etcd's programs write it.
+    /// Formats the ID in hexadecimal, as etcd does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:x}", self.0)
     }
 }
 
-/// How a member is (`Maintenance/Status`).
+/// A member's status (`Maintenance/Status`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointStatus {
     id: MemberId,
     cluster: u64,
     pub version: String,
-    /// The version its files are in; etcd 3.6 and later.
+    /// The storage schema version; etcd 3.6 and later.
     pub storage_version: Option<String>,
-    /// The member it follows; 0 when it knows no leader.
+    /// The leader's ID, or 0 if the member has no leader.
     leader: MemberId,
     pub term: u64,
     /// The index of its last raft log entry.
     pub index: u64,
-    /// Size of its database's file, in bytes.
+    /// Size of the database file, in bytes.
     pub size: u64,
-    /// How much of that is in use.
+    /// Bytes of the database file that are in use.
     pub in_use: u64,
-    /// How large the file may become; etcd 3.6 and later.
+    /// Maximum size of the database file; etcd 3.6 and later.
     pub quota: u64,
-    /// Why it does not serve, or not everything: it has no leader, or there are alarms.
+    /// Reasons why the member cannot serve all requests: a missing leader, or alarms.
     pub errors: Vec<String>,
-    /// Whether it only listens and has no vote.
+    /// Whether the member is a non-voting learner.
     pub is_learner: bool,
-    /// The version, such as `3.5.0`, whose form the members' data are being brought to; etcd 3.6 and later.
+    /// The target version of a downgrade in progress, such as `3.5.0`; etcd 3.6 and later.
     pub downgrades_to: Option<String>,
 }
 
@@ -83,36 +83,35 @@ impl EndpointStatus {
         self.id
     }
 
-    /// The cluster it belongs to.
+    /// Returns the cluster ID.
     #[must_use]
     pub const fn cluster(&self) -> u64 {
         self.cluster
     }
 
-    /// The version whose form its data have; nothing where that is not a release.
+    /// Returns the version of the storage schema, or `None` if it is not a release version.
     #[must_use]
     pub fn stored_as(&self) -> Option<EtcdVersion> {
         let stored = self.storage_version.as_ref().unwrap_or(&self.version);
         stored.parse().ok()
     }
 
-    /// The member it follows, or itself.
+    /// Returns the leader's ID, which may be this member's.
     #[must_use]
     pub fn leader(&self) -> Option<MemberId> {
         (self.leader != MemberId::default()).then_some(self.leader)
     }
 }
 
-/// A member as its cluster lists it.
+/// An entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     pub id: MemberId,
-    /// Its name; empty until it has started once.
+    /// Empty until the member has started for the first time.
     pub name: String,
-    /// Where the other members reach it.
     pub peer_urls: Vec<String>,
     pub client_urls: Vec<String>,
-    /// Whether it only listens and has no vote.
+    /// Whether the member is a non-voting learner.
     pub is_learner: bool,
 }
 
@@ -128,17 +127,17 @@ impl From<proto::Member> for Member {
     }
 }
 
-/// What a cluster stops for.
+/// The cause of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlarmKind {
-    /// A database has reached its quota: nothing more is written.
+    /// A database has reached its quota, so writes fail.
     NoSpace,
     /// A member's data differs from the others'.
     Corrupt,
 }
 
 impl AlarmKind {
-    /// As etcd names it.
+    /// Returns etcd's name for the alarm.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -147,7 +146,7 @@ impl AlarmKind {
         }
     }
 
-    /// Its number; 0 is none.
+    /// Returns the protobuf enum value; 0 means no alarm.
     pub(super) const fn number(self) -> i32 {
         match self {
             Self::NoSpace => 1,

@@ -1,5 +1,4 @@
-//! Calls over gRPC: HTTP/2 with messages that have their length before them, and behind them, in the
-//! trailers, how it went
+//! A minimal gRPC transport: length-prefixed messages over HTTP/2, with the status in the trailers
 //! (<https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>).
 
 use super::endpoint::Endpoint;
@@ -11,15 +10,15 @@ use prost::Message;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE};
 use reqwest::{Body, RequestBuilder, Response};
 
-/// What is before a message: whether it is compressed, and its length in four bytes.
+/// Length of a message's prefix: a compression flag and a four-byte length.
 const HEAD: usize = 5;
 
-/// Where a method of etcd's API is, such as `KV/Range`.
+/// Returns the URL of an API method such as `KV/Range`.
 pub(super) fn url(at: &Endpoint, method: &str) -> String {
     format!("{at}/etcdserverpb.{method}")
 }
 
-/// Sends a question; what is answered is still to be read.
+/// Sends a request, and returns the response with its body unread.
 pub(super) async fn ask(
     at: &Endpoint,
     call: RequestBuilder,
@@ -27,7 +26,7 @@ pub(super) async fn ask(
 ) -> Result<Response, ApiError> {
     let question = question.encode_to_vec();
     let mut body = BytesMut::with_capacity(HEAD + question.len());
-    // Questions are short.
+    // Requests are always small.
     let length = u32::try_from(question.len()).unwrap_or(u32::MAX);
     body.extend_from_slice(&[0]);
     body.extend_from_slice(&length.to_be_bytes());
@@ -47,7 +46,7 @@ pub(super) async fn ask(
     }
 }
 
-/// The messages of an answer, as they arrive.
+/// The stream of messages in a response.
 pub(super) struct Messages {
     at: Endpoint,
     headers: HeaderMap,
@@ -65,7 +64,7 @@ impl Messages {
         }
     }
 
-    /// The next one; nothing behind the last of an answer that is complete.
+    /// Returns the next message, or `None` at the end of a successful response.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, ApiError> {
         loop {
             if let Some(message) = self.take()? {
@@ -73,30 +72,30 @@ impl Messages {
             }
             let frame = match self.body.frame().await {
                 Some(frame) => frame.map_err(|why| ApiError::unreachable_member(&self.at, why))?,
-                // Where there is nothing but a refusal, it may be in front.
-                None => return how_it_went(&self.at, &self.headers).map(|()| None),
+                // A trailers-only response has its status in the headers.
+                None => return check_grpc_status(&self.at, &self.headers).map(|()| None),
             };
             match frame.into_data() {
                 Ok(data) => self.arrived.extend_from_slice(&data),
                 Err(frame) => {
                     let trailers = frame.into_trailers().unwrap_or_default();
-                    return how_it_went(&self.at, &trailers).map(|()| None);
+                    return check_grpc_status(&self.at, &trailers).map(|()| None);
                 }
             }
         }
     }
 
-    /// The message of an answer that has one.
+    /// Reads a response that consists of a single message.
     pub(super) async fn only<A: Message + Default>(mut self) -> Result<A, ApiError> {
         let Some(message) = self.next().await? else {
             return Err(ApiError::invalid_response(&self.at, "an empty response"));
         };
-        // What went wrong may be said behind it.
+        // The trailers may still report an error.
         while self.next().await?.is_some() {}
         A::decode(message).map_err(|why| ApiError::invalid_response(&self.at, why))
     }
 
-    /// Takes a message that has arrived whole.
+    /// Removes the first message from the buffer, if it is complete.
     fn take(&mut self) -> Result<Option<Bytes>, ApiError> {
         let [compressed, a, b, c, d, ..] = self.arrived[..] else {
             return Ok(None);
@@ -113,7 +112,7 @@ impl Messages {
     }
 }
 
-fn how_it_went(at: &Endpoint, headers: &HeaderMap) -> Result<(), ApiError> {
+fn check_grpc_status(at: &Endpoint, headers: &HeaderMap) -> Result<(), ApiError> {
     let said = |name| headers.get(name).map(HeaderValue::as_bytes);
     match said("grpc-status") {
         Some(b"0") => Ok(()),

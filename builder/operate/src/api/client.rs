@@ -19,40 +19,41 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 use tokio::runtime::Runtime;
 
-/// How long a member may take to accept a connection: a handshake takes a busy small board seconds.
-const CONNECT: Duration = Duration::from_secs(10);
-/// How long it may take over a question that costs it nothing.
-const ANSWER: Duration = Duration::from_secs(20);
-/// How long a connection waits for the next question. Members come and go while they are watched, and
-/// what a connection tells of them is to be new: only questions that follow at once share one.
-const SAME: Duration = Duration::from_millis(200);
-/// How long each part of its database may take.
-const PART: Duration = Duration::from_secs(60);
-/// How long it may take over writing its whole database again: 2 GiB on the slowest card.
-const REWRITE: Duration = Duration::from_secs(30 * 60);
+/// Connection timeout. A TLS handshake can take seconds on a small, busy board.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for cheap requests.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// Idle timeout of pooled connections. Members restart while they are being watched, so only
+/// back-to-back requests share a connection and its certificate.
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
+/// Timeout for each chunk of a snapshot.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout for rewriting the whole database: enough for 2 GiB on the slowest SD card.
+const REWRITE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// What the connection to a member tells of it.
+/// Details of the TLS connection to a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConnectionInfo {
-    /// When the certificate ends that it shows.
+    /// Expiry of the member's server certificate.
     pub certificate_until: Option<Epoch>,
 }
 
-/// Asks the members of one cluster. Not for use by asynchronous code: it waits for their answers.
+/// A blocking client for the members of one cluster. Must not be called from async code.
 #[derive(Clone)]
 pub struct EtcdClient {
     runtime: Arc<Runtime>,
-    /// For calls, and for what is served without gRPC at the same port.
+    /// Used for unary calls, and for plain HTTP requests to the same port.
     calls: Http,
-    /// Waits for each part of an answer, and not for its end.
+    /// Has a timeout for each read instead of one for the whole response.
     streaming: Http,
 }
 
 impl EtcdClient {
-    /// A client that trusts the cluster's CA only and shows the administrator's certificate.
+    /// Creates a client that trusts only the cluster's CA and presents the administrator's
+    /// certificate.
     ///
     /// # Errors
-    /// When a PEM text cannot be read.
+    /// If the credentials are not valid PEM.
     pub fn new(credentials: &Credentials) -> Result<Self, CredentialsError> {
         let fail = |what, why: &dyn fmt::Display| CredentialsError {
             what,
@@ -79,8 +80,8 @@ impl EtcdClient {
             Http::builder()
                 .tls_info(true)
                 .no_proxy()
-                .connect_timeout(CONNECT)
-                .pool_idle_timeout(SAME)
+                .connect_timeout(CONNECT_TIMEOUT)
+                .pool_idle_timeout(POOL_IDLE_TIMEOUT)
                 .tls_backend_preconfigured(tls.clone())
                 .http2_prior_knowledge()
         };
@@ -92,32 +93,32 @@ impl EtcdClient {
         Ok(Self {
             runtime: Arc::new(runtime),
             calls: calls().build().map_err(|e| fail("HTTP", &e))?,
-            streaming: (calls().read_timeout(PART).build()).map_err(|e| fail("HTTP", &e))?,
+            streaming: (calls().read_timeout(CHUNK_TIMEOUT).build()).map_err(|e| fail("HTTP", &e))?,
         })
     }
 
-    /// How a member is, and what the connection tells.
+    /// Returns a member's status and details of the connection.
     pub fn status(&self, at: &Endpoint) -> Result<(EndpointStatus, ConnectionInfo), ApiError> {
         let (status, connection) =
-            self.call::<proto::StatusResponse>(at, "Maintenance/Status", (), ANSWER)?;
+            self.call::<proto::StatusResponse>(at, "Maintenance/Status", (), REQUEST_TIMEOUT)?;
         Ok((status.into(), connection))
     }
 
-    /// By how many seconds a member's clock is ahead of this machine's, if it tells: what answers calls
-    /// leaves the date out, and what answers the rest does not.
+    /// Returns how many seconds a member's clock is ahead of ours. Uses `/version`, because gRPC
+    /// responses have no `Date` header.
     #[must_use]
     pub fn clock_ahead(&self, at: &Endpoint) -> Option<i64> {
-        let ask = self.calls.get(format!("{at}/version")).timeout(ANSWER);
+        let ask = self.calls.get(format!("{at}/version")).timeout(REQUEST_TIMEOUT);
         clock(&self.runtime.block_on(async { ask.send().await }).ok()?)
     }
 
-    /// The members that the one at `at` knows of; it does not ask the others.
+    /// Returns the member list as `at` knows it, without consulting the other members.
     pub fn members(&self, at: &Endpoint) -> Result<Vec<Member>, ApiError> {
         let proto::MemberListResponse { members } = self.ask(at, "Cluster/MemberList", ())?;
         Ok(members.into_iter().map(Member::from).collect())
     }
 
-    /// Has the cluster wait for a member at these URLs, which gets no vote before it is promoted.
+    /// Adds a non-voting learner with these peer URLs.
     pub fn add_learner(&self, at: &Endpoint, peer_urls: &[String]) -> Result<(), ApiError> {
         let request = proto::MemberAddRequest {
             peer_urls: peer_urls.to_vec(),
@@ -127,28 +128,27 @@ impl EtcdClient {
         Ok(())
     }
 
-    /// Gives a learner that has caught up its vote.
+    /// Promotes a learner that has caught up to a voting member.
     pub fn promote(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: member.0 };
         self.ask::<()>(at, "Cluster/MemberPromote", question)?;
         Ok(())
     }
 
-    /// Takes a member out of the cluster for good.
+    /// Removes a member from the cluster permanently.
     pub fn remove(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: member.0 };
         self.ask::<()>(at, "Cluster/MemberRemove", question)?;
         Ok(())
     }
 
-    /// The alarms that are on; takes a quorum.
+    /// Returns the active alarms. Needs a quorum.
     pub fn alarms(&self, at: &Endpoint) -> Result<Vec<Alarm>, ApiError> {
         let proto::AlarmResponse { alarms } = self.ask(at, "Maintenance/Alarm", ())?;
         let alarms: Option<_> = alarms.iter().map(Alarm::from_proto).collect();
         alarms.ok_or_else(|| ApiError::invalid_response(at, "an unknown alarm"))
     }
 
-    /// Switches an alarm off.
     pub fn clear_alarm(&self, at: &Endpoint, alarm: Alarm) -> Result<(), ApiError> {
         let question = proto::AlarmRequest {
             action: proto::ALARM_DEACTIVATE,
@@ -159,10 +159,10 @@ impl EtcdClient {
         Ok(())
     }
 
-    /// Waits until the member has everything that the cluster has acknowledged before, and returns
-    /// its revision: a read through a quorum.
+    /// Performs a linearizable read, which waits until the member has applied all acknowledged
+    /// writes. Returns its revision.
     pub fn catch_up(&self, at: &Endpoint) -> Result<u64, ApiError> {
-        // A key that none can have: keys are not empty, but for this API's "from the first on".
+        // etcd rejects an empty key, so use `\0`, which in this API means "from the first key".
         let question = proto::RangeRequest {
             key: vec![0],
             range_end: Vec::new(),
@@ -172,8 +172,8 @@ impl EtcdClient {
         Ok(answer.header.unwrap_or_default().revision)
     }
 
-    /// Whether the member serves as [`Self::catch_up`] asks it to. Where etcd's users are in use and
-    /// none of them asks here, it says so only when it has caught up.
+    /// Checks that the member serves linearizable reads. An authentication error counts as success,
+    /// because etcd only returns one after catching up.
     pub fn serves(&self, at: &Endpoint) -> Result<(), ApiError> {
         match self.catch_up(at) {
             Err(error) if !error.is_denial() => Err(error),
@@ -181,31 +181,31 @@ impl EtcdClient {
         }
     }
 
-    /// Forgets the versions of keys before `revision`, on all members.
+    /// Discards the history before `revision` on all members.
     pub fn compact(&self, at: &Endpoint, revision: u64) -> Result<(), ApiError> {
         let question = proto::CompactionRequest {
             revision,
             physical: true,
         };
-        self.call::<()>(at, "KV/Compact", question, REWRITE)?;
+        self.call::<()>(at, "KV/Compact", question, REWRITE_TIMEOUT)?;
         Ok(())
     }
 
-    /// Writes a member's database again without what is not in use. The member serves nobody
+    /// Rewrites a member's database to release unused space. The member serves no requests
     /// meanwhile.
     pub fn defragment(&self, at: &Endpoint) -> Result<(), ApiError> {
-        self.call::<()>(at, "Maintenance/Defragment", (), REWRITE)?;
+        self.call::<()>(at, "Maintenance/Defragment", (), REWRITE_TIMEOUT)?;
         Ok(())
     }
 
-    /// Lets the leader, at `at`, hand over to another member.
+    /// Transfers leadership from the member at `at` to the member `to`.
     pub fn move_leader(&self, at: &Endpoint, to: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: to.0 };
         self.ask::<()>(at, "Maintenance/MoveLeader", question)?;
         Ok(())
     }
 
-    /// Has the members write their data as an older minor version does, such as `3.5`.
+    /// Starts a downgrade of the storage schema to an older minor version, such as `3.5`.
     pub fn downgrade(&self, at: &Endpoint, minor: &str) -> Result<(), ApiError> {
         let question = proto::DowngradeRequest {
             action: proto::DOWNGRADE_ENABLE,
@@ -215,7 +215,7 @@ impl EtcdClient {
         Ok(())
     }
 
-    /// A member's database as it is now, in parts.
+    /// Streams a snapshot of a member's database.
     pub fn snapshot(&self, at: &Endpoint) -> Result<SnapshotChunks, ApiError> {
         let call = self
             .streaming
@@ -234,7 +234,7 @@ impl EtcdClient {
         what: &str,
         question: impl Message,
     ) -> Result<A, ApiError> {
-        let (answer, _) = self.call(at, what, question, ANSWER)?;
+        let (answer, _) = self.call(at, what, question, REQUEST_TIMEOUT)?;
         Ok(answer)
     }
 
@@ -264,7 +264,7 @@ fn connection(response: &Response) -> ConnectionInfo {
     }
 }
 
-/// By how many seconds the clock is ahead that wrote the answer's date.
+/// Returns how many seconds the response's `Date` header is ahead of our clock.
 fn clock(response: &Response) -> Option<i64> {
     let date = response.headers().get(DATE)?.to_str().ok()?;
     let theirs = OffsetDateTime::parse(date, &Rfc2822).ok()?.unix_timestamp();
@@ -272,7 +272,7 @@ fn clock(response: &Response) -> Option<i64> {
     Some(theirs - i64::try_from(ours).ok()?)
 }
 
-/// The parts of a snapshot as they arrive.
+/// An iterator over the chunks of a snapshot.
 pub struct SnapshotChunks {
     at: Endpoint,
     messages: Messages,

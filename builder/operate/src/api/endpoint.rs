@@ -2,19 +2,19 @@ use imgbuild_base::{Classified, ErrorClass, Failure};
 use std::fmt;
 use std::str::FromStr;
 
-/// Where a member answers clients: `https://HOST:PORT`.
+/// A member's client URL: `https://HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint(String);
 
 impl Endpoint {
-    /// A port of this machine, behind which a member is.
+    /// Returns the endpoint for a local port that is forwarded to a member.
     #[must_use]
     pub fn loopback(port: u16) -> Self {
         Self(format!("https://127.0.0.1:{port}"))
     }
 }
 
-/// A text that is not an endpoint.
+/// An invalid endpoint.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:?} is not an endpoint: expected https://HOST:PORT")]
 pub struct EndpointError(String);
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_are_an_address_and_nothing_else() {
+    fn accepts_only_scheme_host_and_port() {
         let shown = |text: &str| text.parse::<Endpoint>().ok().map(|it| it.to_string());
         let good = "https://[fd00::1]:2379";
         assert_eq!(shown(good).as_deref(), Some(good));

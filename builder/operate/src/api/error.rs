@@ -16,7 +16,7 @@ impl Classified for CredentialsError {
     }
 }
 
-/// A member did not do what it was asked.
+/// A request to a member failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     #[error("the recipe has no members")]
@@ -53,7 +53,7 @@ impl ApiError {
         }
     }
 
-    /// Whether etcd's authentication refuses: the user is unknown, or lacks the permission.
+    /// Whether authentication failed: the user is unknown or lacks permission.
     #[must_use]
     pub fn is_denial(&self) -> bool {
         let denials = [
@@ -64,18 +64,18 @@ impl ApiError {
         matches!(self, Self::Refused { why, .. } if denials.iter().any(|denial| why.contains(denial)))
     }
 
-    /// Whether the database is full, so that neither keys nor leases can be made.
+    /// Whether the database is full, so that neither keys nor leases can be created.
     #[must_use]
     pub fn is_no_space(&self) -> bool {
         matches!(self, Self::Refused { why, .. } if why.contains("database space exceeded"))
     }
 
-    /// Whether there is no role of the name.
+    /// Whether the role does not exist.
     pub(super) fn is_unknown_role(&self) -> bool {
         matches!(self, Self::Refused { why, .. } if why.contains("role name not found"))
     }
 
-    /// What is wrong, without where.
+    /// Returns the cause of the error, without the endpoint.
     #[must_use]
     pub fn reason(&self) -> String {
         match self {
@@ -118,7 +118,7 @@ pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {
     reason.contains("invalid peer certificate")
 }
 
-/// The last of an error's causes: those before say only that a request failed.
+/// Returns the root cause of an error. The outer errors only report that a request failed.
 fn innermost(error: &(dyn Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {

@@ -1,4 +1,4 @@
-//! The few keys that imgbuild has in a cluster.
+//! Key and lease operations, for the few keys that imgbuild stores in a cluster.
 
 use super::client::EtcdClient;
 use super::endpoint::Endpoint;
@@ -11,7 +11,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease(u64);
 
-/// All keys that begin with `prefix`.
+/// Encodes the range of all keys with this prefix.
 fn all(prefix: &str) -> proto::RangeRequest {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
@@ -35,7 +35,7 @@ fn put_request(key: &str, value: &str, lease: u64) -> proto::PutRequest {
 }
 
 impl EtcdClient {
-    /// The keys that begin with `prefix`, without it, and their values.
+    /// Returns the keys below `prefix`, with the prefix removed, and their values.
     pub fn values(
         &self,
         at: &Endpoint,
@@ -61,7 +61,7 @@ impl EtcdClient {
         Ok(())
     }
 
-    /// Sets a key that is not there yet, for as long as the lease lives; whether that was so.
+    /// Creates a key bound to `lease`. Returns false if the key already exists.
     pub fn create(
         &self,
         at: &Endpoint,
@@ -84,7 +84,7 @@ impl EtcdClient {
         Ok(succeeded)
     }
 
-    /// A lease that lives so long unless it is kept alive.
+    /// Grants a lease with the given TTL.
     pub fn lease(&self, at: &Endpoint, lives: Duration) -> Result<Lease, ApiError> {
         let question = proto::LeaseGrantRequest {
             ttl: lives.as_secs(),
@@ -93,14 +93,14 @@ impl EtcdClient {
         Ok(Lease(id))
     }
 
-    /// Has a lease live as long again; false when it had expired, which etcd does not call a failure.
+    /// Renews a lease. Returns false if it has expired, which etcd does not treat as an error.
     pub fn keep_alive(&self, at: &Endpoint, lease: Lease) -> Result<bool, ApiError> {
         let question = proto::IdRequest { id: lease.0 };
         let proto::LeaseResponse { ttl, .. } = self.ask(at, "Lease/LeaseKeepAlive", question)?;
         Ok(ttl > 0)
     }
 
-    /// Ends a lease, and with it its keys.
+    /// Revokes a lease, which deletes its keys.
     pub fn revoke(&self, at: &Endpoint, lease: Lease) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: lease.0 };
         self.ask::<()>(at, "Lease/LeaseRevoke", question)?;

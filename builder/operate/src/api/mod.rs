@@ -1,4 +1,4 @@
-//! One member, asked through etcd's API.
+//! A client for etcd's gRPC API.
 //!
 //! `channel` calls over gRPC, `proto` declares etcd's messages, and `answers` has the types that callers
 //! get. It is not the JSON gateway that etcd

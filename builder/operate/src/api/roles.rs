@@ -1,4 +1,4 @@
-//! Roles of etcd's users. They can be made while the database is full, when no key and no lease can.
+//! Role operations. Unlike keys and leases, roles can be created while the database is full.
 
 use super::answers::KeyAccess;
 use super::client::EtcdClient;
@@ -14,7 +14,7 @@ fn key_access(permission: proto::Permission) -> (String, KeyAccess) {
 }
 
 impl EtcdClient {
-    /// Makes a role; whether there was none of that name.
+    /// Creates a role. Returns false if it already exists.
     pub fn create_role(&self, at: &Endpoint, name: &str) -> Result<bool, ApiError> {
         let question = proto::RoleRequest {
             name: name.to_owned(),
@@ -28,7 +28,7 @@ impl EtcdClient {
         }
     }
 
-    /// Removes a role. Nothing happens where there is none.
+    /// Deletes a role, if it exists.
     pub fn delete_role(&self, at: &Endpoint, name: &str) -> Result<(), ApiError> {
         let question = proto::RoleRequest {
             name: name.to_owned(),
@@ -39,7 +39,7 @@ impl EtcdClient {
         }
     }
 
-    /// Changes what a role may do with a key; it has one permission for each.
+    /// Sets a role's permission for a key, replacing any previous one.
     pub fn permit(
         &self,
         at: &Endpoint,
@@ -62,7 +62,7 @@ impl EtcdClient {
         Ok(())
     }
 
-    /// The keys that a role may do something with; nothing where there is no such role.
+    /// Returns a role's permissions, or `None` if the role does not exist.
     pub fn permissions(
         &self,
         at: &Endpoint,

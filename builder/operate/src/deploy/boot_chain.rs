@@ -1,7 +1,8 @@
-//! What runs before any generation on a node with the cluster's own keys: the firmware's db and the boot loader.
+//! Updates the firmware's db and the boot loader on nodes that use the cluster's own Secure Boot
+//! keys.
 //!
-//! A signing key is replaced by two deploys. In the first, the firmware learns the new key and the node starts
-//! a system signed with it. In the second, the old key and the generations that it has signed are removed.
+//! Replacing a signing key takes two deploys. The first adds the new key to the firmware and boots
+//! a system signed with it. The second removes the old key and the generations signed with it.
 
 use crate::node::{DbUpdate, NodeError, Protection, RemoteNode};
 use crate::protection::check_kind;
@@ -13,7 +14,7 @@ use imgbuild_pki::BootKeys;
 use imgbuild_system::boot::signed::{self, ENROLLED_DB, LOADERS};
 use std::time::UNIX_EPOCH;
 
-/// What a deploy may do to the signing key of nodes.
+/// Whether a deploy may change the nodes' signing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SignerChange {
     /// An outdated lock must not bring back a key that was revoked.
@@ -27,7 +28,7 @@ pub(super) struct BootChainUpdate {
     files: Vec<(&'static str, Bytes)>,
 }
 
-/// Refuses a system that the node could not start.
+/// Rejects a system that the node could not boot.
 pub(super) fn check(
     system: &NodeSystem,
     has: &Protection,
@@ -70,7 +71,7 @@ impl BootChainUpdate {
         })
     }
 
-    /// What changes, in words.
+    /// Describes the changes for the user.
     pub(super) fn changes(&self) -> Vec<String> {
         let db = self.db.iter().map(|(kind, _)| match kind {
             DbUpdate::TrustNew => "new signing key",
@@ -80,8 +81,8 @@ impl BootChainUpdate {
         db.chain(loader).map(str::to_owned).collect()
     }
 
-    /// In this order, the firmware trusts all that it may start at every moment. `kept` are the generation that
-    /// runs and the new one.
+    /// Applies the update in an order that keeps every bootable file trusted at all times. `kept`
+    /// holds the running generation and the new one.
     pub(super) fn apply(&self, node: &RemoteNode<'_>, kept: [u32; 2]) -> Result<(), NodeError> {
         if let Some((DbUpdate::TrustNew, update)) = &self.db {
             node.enrol(DbUpdate::TrustNew, update)?;
@@ -97,7 +98,8 @@ impl BootChainUpdate {
     }
 }
 
-/// The db after the next step, if one is left. What the owner has added, for a card's firmware for example, stays.
+/// Returns the next db update, if any is left. Entries added by the owner, for example for option
+/// ROMs, are preserved.
 fn next_db(
     keys: &BootKeys,
     has: &Protection,
@@ -121,7 +123,7 @@ fn next_db(
     let mut lists = vec![own(der)?];
     for list in has.db.iter().filter(|list| !is_current(list)) {
         lists.push(match list.certificate() {
-            // Marked as ours, so that the second step finds it, whoever has enrolled it.
+            // Mark it as ours so that the second step finds it, even if something else enrolled it.
             Some(old) if is_running(list) => own(old)?,
             _ => list.clone(),
         });
@@ -129,7 +131,8 @@ fn next_db(
     Ok(Some((DbUpdate::TrustNew, lists)))
 }
 
-/// The real time, whatever `SOURCE_DATE_EPOCH` is: each update must be later than the last one.
+/// Signs a db update with the current time, ignoring `SOURCE_DATE_EPOCH`: each update must be newer
+/// than the last.
 fn sign(lists: &[SignatureList], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     let seconds = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
     let time = Epoch::try_from(seconds).map_err(|error| Failure::Other.error(error))?;
@@ -148,7 +151,7 @@ mod tests {
     use super::*;
     use imgbuild_pki::ClusterSecret;
 
-    /// As a cloud or the firmware's menu enrols it.
+    /// Returns a signature list as a cloud provider or the firmware's menu would enrol it.
     fn foreign(der: &[u8]) -> SignatureList {
         let lists = &[SignatureList::of_certificate(der).unwrap()];
         let message = VariableUpdate {
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_key_goes_and_what_the_owner_has_added_stays() {
+    fn rotation_removes_old_key_and_keeps_owner_entries() {
         let keys = BootKeys::derive(
             &ClusterSecret::from_bytes([1; 32]),
             &"a".parse().unwrap(),

@@ -1,4 +1,4 @@
-//! What a deploy changes on a node, and what that takes.
+//! Determines what a deploy changes on a node, and whether that needs a restart.
 
 use super::new_generation::NewGeneration;
 use super::node_files::{differing, is_certificate, is_live, is_stamp};
@@ -8,30 +8,29 @@ use imgbuild_cluster::trust;
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What becomes of a node.
+/// The action needed to apply the changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It runs what it should.
+    /// The node is up to date.
     Nothing,
-    /// Certificates, or etcd's users, are replaced without a restart. etcd takes certificates for
-    /// its next connections.
+    /// Certificates or etcd's users are replaced without a restart. etcd uses the new certificates
+    /// for new connections.
     Certificates,
     Etcd,
     Restart,
-    /// It has been changed already, in a run that was interrupted, and waits for confirmation
-    /// that it is healthy.
+    /// An interrupted run has already changed the node, which now waits to be confirmed as healthy.
     Judge,
 }
 
-/// What a deploy changes on a node.
+/// The changes that a deploy makes on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changes {
     /// In words: `kernel`, the labels of shared layers, and the paths of the node's own files.
     pub what: Vec<String>,
     pub effect: Effect,
-    /// Whether another kernel is started, or in another way.
+    /// Whether the kernel, the initramfs or the command line changes.
     pub(super) other_kernel: bool,
-    /// Of the node's own layer, the files that are others.
+    /// Changed files in the node layer.
     pub(super) files: BTreeSet<String>,
 }
 
@@ -45,7 +44,7 @@ impl Changes {
         }
     }
 
-    /// Has these changes do what others take, too.
+    /// Merges `other` into these changes, keeping the more disruptive effect.
     pub(super) fn include(&mut self, other: Self) {
         let rank = |effect: &Effect| match effect {
             Effect::Nothing => 0,
@@ -83,7 +82,7 @@ impl Changes {
         }
         let mut what = Vec::new();
         let is_other = |role| running.digests(role) != target.digests(role);
-        // Where no boot loader takes any kernel, it is none of the generation's parts.
+        // If the boot loader cannot select a kernel, the kernel is not part of the generation.
         let has_kernel = !target.digests(FileRole::Kernel).is_empty();
         let other_kernel = has_kernel && KERNEL.into_iter().any(is_other);
         if other_kernel {
@@ -106,7 +105,7 @@ impl Changes {
             .iter()
             .all(|path| is_live(path, own) || is_setting(path))
         {
-            // etcd reads whom it trusts when it starts.
+            // etcd reads its trusted CAs only at startup.
             Effect::Etcd
         } else {
             Effect::Restart
@@ -143,10 +142,10 @@ fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<St
     changed.into_iter().map(str::to_owned).collect()
 }
 
-/// What a kernel is started with.
+/// The files that determine how the kernel boots.
 const KERNEL: [FileRole; 3] = [FileRole::Kernel, FileRole::Initramfs, FileRole::CommandLine];
 
-/// The members would trust no authority that the others know.
+/// The new trusted CAs have none in common with those of the other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct UntrustedCa;
 
@@ -168,7 +167,7 @@ mod tests {
         tree
     }
 
-    /// What a node needs to get from one layer of its own to another, and to another kernel.
+    /// Computes the changes between two node layers, with `kernel` as the target kernel.
     fn changes(
         kernel: &str,
         before: &[(&str, &str)],
@@ -177,7 +176,7 @@ mod tests {
         changes_with(&[UNIT], kernel, before, after)
     }
 
-    /// The same of a node whose etcd reads these settings.
+    /// Like `changes`, for a node whose etcd reads `settings`.
     fn changes_with(
         settings: &[&str],
         kernel: &str,
@@ -278,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn as_little_restarts_as_can_be() {
+    fn picks_the_least_disruptive_effect() {
         let certificate = "etc/kubernetes/pki/etcd/server.crt";
         let (old, new) = (
             "-----BEGIN CERTIFICATE-----\n1",
@@ -323,7 +322,7 @@ mod tests {
         let found = changes("other", &before, &with(certificate, new)).unwrap();
         assert_eq!((found.effect, &*found.what[0]), (Effect::Restart, "kernel"));
 
-        // Another authority beside the one that is known, and instead of it.
+        // Add a second CA, then replace the first.
         let both: Vec<_> = before.iter().copied().chain([(&*second, "")]).collect();
         assert_eq!(effect("kernel", &both), Effect::Etcd);
         let other: Vec<_> = both
@@ -337,9 +336,9 @@ mod tests {
             Effect::Etcd
         );
     }
-    /// Another CA restarts etcd alone.
+    /// On a member, a new CA would restart etcd.
     #[test]
-    fn nodes_without_etcd_take_another_authority_while_they_run() {
+    fn nodes_without_etcd_accept_a_new_ca_without_a_restart() {
         let [first, second] = ["1", "2"].map(|key| format!("{}/{key}", trust::DIR));
         let found = changes_with(&[], "kernel", &[(&first, "")], &[(&second, "")]).unwrap();
         assert_eq!(found.effect, Effect::Certificates);

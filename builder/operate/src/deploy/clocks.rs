@@ -1,8 +1,8 @@
-//! Clocks that are behind the certificates which their nodes are about to see.
+//! Advances node clocks that predate the certificates about to be deployed.
 //!
-//! A node without its own clock and without a time server starts at the time of its own certificates
-//! (`/usr/lib/clock-epoch`, systemd(1)). Months later it would refuse those that another member has got as
-//! not valid yet.
+//! A node without a hardware clock or a time server starts at the issue time of its own
+//! certificates (`/usr/lib/clock-epoch`, systemd(1)). Months later, it would reject another
+//! member's new certificates as not yet valid.
 
 use super::{DeploySource, NodePlan};
 use crate::addresses::Addresses;
@@ -13,9 +13,9 @@ use imgbuild_cluster::CLOCK_FLOOR;
 use imgbuild_pki::BACKDATED_SECONDS;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Sets those clocks forward that are before the newest certificates of the plan, to the time at which a
-/// node with these certificates would start. Clocks that are a little behind stay as they are: certificates
-/// are back-dated, and an older agent cannot set a clock.
+/// Advances clocks that predate the plan's newest certificates to the time at which a node with
+/// those certificates would start. Slightly slow clocks are left alone: certificates are backdated,
+/// and older agents cannot set the clock.
 pub(super) fn advance(
     nodes: &[NodePlan<'_>],
     survey: &Survey,
@@ -34,7 +34,7 @@ pub(super) fn advance(
         let answer = member.answer.as_ref().ok();
         let ahead = answer.and_then(|answer| answer.clock_ahead);
         let theirs = ahead.map(|ahead| ours.saturating_add_signed(ahead));
-        // Where /version is served elsewhere, only the node itself tells.
+        // If /version is served on another port, fall back to the time that the agent reports.
         let planned = nodes.iter().find(|planned| planned.name() == member.name);
         let told = || Some(planned?.state.time?.seconds());
         theirs.or_else(told).is_some_and(|time| time < first)
@@ -45,7 +45,7 @@ pub(super) fn advance(
     Ok(())
 }
 
-/// The earliest time at which a node's clock starts with what is planned for it.
+/// Returns the earliest time that the node's clock can show after the deploy.
 fn floor(planned: &NodePlan<'_>) -> Option<Epoch> {
     match &planned.source {
         DeploySource::Built(system) | DeploySource::Renewed(system, _) => {

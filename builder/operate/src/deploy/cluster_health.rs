@@ -1,11 +1,12 @@
-//! Whether a cluster can do without one of its members for a while.
+//! Checks whether a cluster can spare one member for a while.
 
 use crate::api::AlarmKind;
 use crate::survey::{Survey, SurveyedMember};
 
-/// Why no member may be taken out of service now.
+/// Returns the reason why no member may be stopped now, if any.
 pub(super) fn trouble(survey: &Survey) -> Option<String> {
-    // A full database takes no writes anyway, and a deploy may be what raises its quota.
+    // Ignore NOSPACE: a full database accepts no writes anyway, and the deploy may be raising its
+    // quota.
     let is_corrupt = |kind| kind == AlarmKind::Corrupt;
     if survey.alarms.iter().any(|alarm| is_corrupt(alarm.kind)) {
         return Some("the data of a member differs from that of the others".to_owned());
@@ -24,7 +25,7 @@ pub(super) fn trouble(survey: &Survey) -> Option<String> {
     (!has_quorum).then(|| "there is no quorum".to_owned())
 }
 
-/// A node's member, if it was seen.
+/// Finds a node's member in the survey.
 pub(super) fn seen<'s>(survey: &'s Survey, node: &str) -> Option<&'s SurveyedMember> {
     survey.members.iter().find(|member| member.name == node)
 }

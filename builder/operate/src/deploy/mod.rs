@@ -1,9 +1,9 @@
-//! Bringing nodes of a running cluster to what was built, one after the other.
+//! Deploys a build to the nodes of a running cluster, one at a time.
 //!
-//! A node gets what it lacks beside what it runs, as a new generation ([`new_generation`]), and starts that on
-//! trial. It is kept only when the member is back and has caught up ([`rollout`]); a node that is not confirmed as
-//! healthy in time rolls back. So a deploy may be interrupted at any moment, and resume from
-//! another machine.
+//! Each node receives the missing files as a new generation ([`new_generation`]) next to the
+//! running one, and boots it on trial. The generation is kept only once the member is back and has
+//! caught up ([`rollout`]); a node that is not confirmed as healthy in time rolls back. A deploy
+//! can therefore be interrupted at any point and resumed, even from another machine.
 
 mod boot_chain;
 mod changes;
@@ -34,37 +34,36 @@ use imgbuild_recipe::resolved;
 use renewal::Renewal;
 use std::time::Duration;
 
-/// What nodes are brought to.
+/// The state to deploy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeployGoal {
     Built,
-    /// What runs, with the certificates and keys that recipe and lock say.
+    /// The running system, with the certificates and keys from the current recipe and lock.
     Certificates,
-    /// What they ran before.
+    /// The previous generation.
     Before,
 }
 
-/// When those nodes are changed that are not members.
+/// When non-members are deployed, relative to the members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientOrder {
     /// Before the members: no data and no quorum depend on them.
     First,
-    /// After the members, whose versions of etcd their programs follow.
+    /// After the members, because their etcd clients follow the members' version.
     Last,
 }
 
-/// What is asked for.
 #[derive(Clone, Copy, Debug)]
 pub struct DeployOptions {
     pub goal: DeployGoal,
-    /// Whether the nodes are only looked at.
+    /// Whether to plan only, without changing any node.
     pub dry_run: bool,
-    /// Whether the cluster may stand still where every member is needed.
+    /// Whether the cluster may become unavailable if it has no member to spare.
     pub may_interrupt: bool,
-    /// Whether a Raspberry Pi may start another kernel: nothing rolls back from one that does not reach its
-    /// initramfs.
+    /// Whether a Raspberry Pi may boot a new kernel. It cannot roll back from one that fails before
+    /// the initramfs.
     pub may_change_kernel: bool,
-    /// How long a node may take to start and prove itself before it rolls back.
+    /// How long a node may take to boot and become healthy before it rolls back.
     pub patience: Duration,
     pub clients: ClientOrder,
 }
@@ -82,7 +81,7 @@ impl Default for DeployOptions {
     }
 }
 
-/// What is to happen to one node.
+/// The planned deploy of one node.
 #[derive(Debug)]
 pub struct NodePlan<'a> {
     node: RemoteNode<'a>,
@@ -93,18 +92,18 @@ pub struct NodePlan<'a> {
     pub changes: Changes,
 }
 
-/// What a node is to run.
+/// The origin of a node's next generation.
 #[derive(Clone, Debug)]
 enum DeploySource<'a> {
     Built(&'a NodeSystem),
-    /// What runs, with certificates of what was built.
+    /// The running system, with the build's certificates.
     Renewed(&'a NodeSystem, Renewal),
-    /// What it has run before, by its number.
+    /// An earlier generation, by number.
     Before(u32),
 }
 
 impl DeploySource<'_> {
-    /// As files on a node that is as `state` says.
+    /// Returns the generation to install on a node in this `state`.
     fn target(&self, node: &RemoteNode<'_>, state: &NodeState) -> Result<NewGeneration, AnyError> {
         match self {
             Self::Built(system) => NewGeneration::of_system(system, state),
@@ -114,7 +113,7 @@ impl DeploySource<'_> {
             }
             Self::Before(number) => match state.generations.get(number) {
                 Some(generation) => Ok(NewGeneration::from_existing(generation)),
-                None => Err(no_other(node.name)),
+                None => Err(no_previous_generation(node.name)),
             },
         }
     }
@@ -137,19 +136,19 @@ impl NodePlan<'_> {
         }
     }
 
-    /// Whether the node gets certificates and keeps a system that is not the one that was built.
+    /// Whether the node only gets new certificates, and keeps a system that differs from the build.
     #[must_use]
     pub const fn is_renewal(&self) -> bool {
         matches!(self.source, DeploySource::Renewed(..))
     }
 }
 
-fn no_other(node: &str) -> AnyError {
+fn no_previous_generation(node: &str) -> AnyError {
     let text = format!("{node} has no previous generation to roll back to");
     Failure::Cluster.error(text)
 }
 
-/// Refuses versions of etcd that may not follow those that the nodes' members run.
+/// Rejects unsupported transitions from the etcd versions that the members run.
 pub fn check_versions(
     nodes: &[&resolved::Node],
     survey: &Survey,

@@ -1,4 +1,4 @@
-//! What a node is to run, as a generation on its boot partition.
+//! The generation that a deploy installs on a node's boot partition.
 
 use super::device_trees;
 use super::renewal::Renewal;
@@ -17,25 +17,26 @@ use std::time::Duration;
 pub(super) struct GenerationFile {
     pub(super) role: FileRole,
     pub(super) digest: Digest,
-    /// Its path on the boot partition.
+    /// Path on the boot partition.
     pub(super) path: String,
-    /// Its content, where the node does not have it.
+    /// The content, if the node does not have this file yet.
     pub(super) missing: Option<Body>,
 }
 
 #[derive(Clone, Debug)]
 pub struct NewGeneration {
-    /// The kernel and what belongs to it, where the node takes any, and the layers, lowest first.
+    /// The kernel and its files (if the boot loader can select a kernel), then the layers, lowest
+    /// first.
     pub(super) parts: Vec<GenerationFile>,
     words: String,
-    /// Whether the node has run it before.
+    /// Whether this is a rollback to an earlier generation.
     is_back: bool,
-    /// Whether it is what runs, but for its certificates.
+    /// Whether only the certificates differ from the running generation.
     pub(super) is_renewal: bool,
 }
 
 impl NewGeneration {
-    /// What was built, for a node that has some of it already.
+    /// Describes a built system as a generation, reusing files that the node already has.
     pub fn of_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
         let node = &system.node;
         for (user, &new) in &system.users {
@@ -45,7 +46,7 @@ impl NewGeneration {
                      would belong to another user"
                 ));
                 return Err(match old {
-                    // A person's, which the recipe numbers.
+                    // A regular user, whose UID the recipe can set.
                     1000.. => error.hint(format!("set `uid = {old}` in the [[user]] {user}")),
                     _ => error,
                 });
@@ -93,7 +94,7 @@ impl NewGeneration {
                     let start = grub::start_file(&kernel, &initramfs, &words);
                     Some(start.map_err(|error| Failure::Other.error(with_causes(&error)))?)
                 }
-                // The disk may be moved to a machine with a BIOS.
+                // The disk may later be moved to a machine with a BIOS.
                 Loader::SystemdBoot if state.files.contains_key(FIRST_START) => {
                     grub::start_file(&kernel, &initramfs, &words).ok()
                 }
@@ -118,7 +119,7 @@ impl NewGeneration {
         })
     }
 
-    /// A generation that the node has already.
+    /// Reuses a generation that is already on the node.
     pub(super) fn from_existing(generation: &Generation) -> Self {
         let parts = generation
             .parts
@@ -137,17 +138,17 @@ impl NewGeneration {
         }
     }
 
-    /// What runs, with other certificates.
+    /// Returns the running generation with new certificates.
     pub(super) fn renewed(running: &Generation, renewal: &Renewal, state: &NodeState) -> Self {
         let mut target = Self::from_existing(running);
         let (shared, _) = running.split();
-        // A layer with all of the node's files replaces its own; one with certificates alone lies above it.
+        // A complete node layer replaces the old one; a certificates-only layer goes on top of it.
         let (kept, ending) = match renewal.is_whole {
             true => (shared.len(), "squashfs"),
             false => (shared.len() + 1, CERTIFICATES_EXTENSION),
         };
         target.parts.truncate(kept);
-        // Where no boot loader takes any kernel, it is none of the generation's parts.
+        // If the boot loader cannot select a kernel, the kernel is not part of the generation.
         target
             .parts
             .retain(|part| state.loader != Loader::None || part.role == FileRole::Layer);
@@ -157,13 +158,13 @@ impl NewGeneration {
         target
     }
 
-    /// The digests of its files of one kind.
+    /// Returns the digests of the files with this role.
     pub(super) fn digests(&self, role: FileRole) -> Vec<Digest> {
         let parts = self.parts.iter().filter(|part| part.role == role);
         parts.map(|part| part.digest).collect()
     }
 
-    /// The digests of the layers that it has in common with other nodes, lowest first.
+    /// Returns the digests of the shared layers, lowest first.
     pub(super) fn shared_layers(&self) -> Vec<Digest> {
         let mut layers = self.digests(FileRole::Layer);
         let own = own_layers(self.own_layer());
@@ -171,7 +172,8 @@ impl NewGeneration {
         layers
     }
 
-    /// Whether a generation is just that. How it is started follows from where its files are.
+    /// Whether `generation` has the same files. The start script is ignored, because it only
+    /// depends on their paths.
     pub(super) fn is(&self, generation: &Generation) -> bool {
         let own = self.parts.iter().map(|part| (part.role, part.digest));
         let other = generation.parts.iter();
@@ -180,7 +182,7 @@ impl NewGeneration {
         own.filter(counts).eq(other.filter(counts))
     }
 
-    /// Whether a generation differs in the node's own layers only, if at all.
+    /// Whether `generation` is identical apart from its node layers.
     pub(super) fn has_same_system(&self, generation: &Generation) -> bool {
         let shared = self.parts.len() - own_layers(self.own_layer()).min(self.parts.len());
         let own = self.parts.iter().take(shared);
@@ -191,18 +193,18 @@ impl NewGeneration {
         own.filter(counts).eq(other.filter(counts))
     }
 
-    /// What has to be sent.
+    /// Returns the files that must be uploaded.
     pub fn missing(&self) -> impl Iterator<Item = (&str, &Body)> {
         let parts = self.parts.iter();
         parts.filter_map(|part| Some((part.path.as_str(), part.missing.as_ref()?)))
     }
 
-    /// The path of the node's own layer, which is the highest.
+    /// Returns the path of the node layer, which is the topmost.
     pub(super) fn own_layer(&self) -> &str {
         self.parts.last().map_or("", |part| &part.path)
     }
 
-    /// How much that is.
+    /// Returns the number of bytes to upload.
     pub(super) fn size(&self) -> ByteSize {
         let sizes = self.missing().map(|(_, body)| body.bytes().len() as u64);
         ByteSize::bytes(sizes.sum())
@@ -222,7 +224,7 @@ impl NewGeneration {
         list.to_string()
     }
 
-    /// The boot loader's entry for it.
+    /// Renders the boot loader entry.
     pub fn entry(&self, number: u32, trial: Duration) -> String {
         let path = |role| {
             let part = self.parts.iter().find(|part| part.role == role);
@@ -243,7 +245,7 @@ fn own_part(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
     part(FileRole::Layer, layer, (directory, ending), state)
 }
 
-/// A file where the node has it, or in `directory` by its digest.
+/// Describes a file at its existing path on the node, or else in `directory`, named by its digest.
 fn part(
     role: FileRole,
     body: &Body,
@@ -264,7 +266,7 @@ fn part(
     }
 }
 
-/// Whether the node has the kernel that was built. An older agent says nothing of the command line.
+/// Whether the node already has the built kernel. Older agents do not report the command line.
 fn has_same_kernel(system: &NodeSystem, state: &NodeState) -> bool {
     let files = [KERNEL, INITRAMFS, PI_COMMAND_LINE, VM_COMMAND_LINE];
     files.iter().all(|path| {
@@ -303,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_generation_gets_a_number_of_its_own() {
+    fn rollback_gets_a_new_generation_number() {
         let old = Generation {
             parts: vec![(FileRole::Kernel, Digest::of(b"k"), "k.efi".to_owned())],
             tries: None,

@@ -1,11 +1,11 @@
-//! The files of a node's own layer: which differ, and which may change under running programs.
+//! Compares node layers, and classifies the files that can be replaced on a running system.
 
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::access::HOST_KEY;
 use imgbuild_cluster::{CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Paths of the files that are others, new or gone.
+/// Returns the paths of changed, added and removed files.
 pub(super) fn differing(before: &BTreeMap<String, String>, own: &Tree) -> BTreeSet<String> {
     let after: BTreeMap<String, String> = own
         .iter()
@@ -23,13 +23,14 @@ pub(super) fn differing(before: &BTreeMap<String, String>, own: &Tree) -> BTreeS
     differ.cloned().collect()
 }
 
-/// Files that say of others how old they are, how long they hold or whom they name.
+/// Whether the file is certificate metadata: issue time, expiry or trusted CAs.
 pub(super) fn is_stamp(path: &str) -> bool {
     let stamps = [CLOCK_FLOOR, CERTIFICATES_UNTIL, LOCK_TIME, "etc/.updated"];
     stamps.contains(&path) || path.starts_with(trust::DIR)
 }
 
-/// Whether a file may be replaced under running programs: a unit waits for other users of etcd.
+/// Whether the file can be replaced on a running system. This includes etcd's users, which a path
+/// unit watches.
 pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     let is_users = path == ETCD_USERS && own.file(path).is_some();
     is_users || is_certificate(path, own)

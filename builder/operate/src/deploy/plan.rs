@@ -1,12 +1,12 @@
-//! What bringing a node to its system takes, from all that it may consist of now.
+//! Plans the deploy of a node, from whatever state it is in.
 //!
-//! An earlier deploy may have been interrupted anywhere. A node is done only when what runs and what
-//! it starts next are right, and nothing of another generation is left in between.
+//! An earlier deploy may have been interrupted at any point. A node is up to date only if both the
+//! running and the next generation are correct, and no files of a partly applied generation remain.
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
-use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_other, versions};
+use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_previous_generation, versions};
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::survey::{Survey, SurveyedMember};
@@ -20,41 +20,41 @@ use imgbuild_recipe::values::EtcdVersion;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long the ssh server of a node may be silent whose member answers: they start together.
-const SOON: Duration = Duration::from_secs(30);
+/// How long to wait for ssh on a node whose member already responds. The two start together.
+const SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Nodes that are about to be changed, and how they are reached.
+/// Inspects nodes and plans their deploys.
 #[derive(Clone, Copy)]
 pub(super) struct DeployPlanner<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) addresses: &'a Addresses,
     pub(super) keys: &'a SshKeys,
     pub(super) survey: &'a Survey,
-    /// Whether they are only looked at. Otherwise no other imgbuild may change them until the keys are
-    /// dropped.
+    /// Whether this is a dry run. Otherwise the nodes stay locked against other runs until the keys
+    /// are dropped.
     pub(super) looks_only: bool,
-    /// How long to wait for a node that does not answer: it may be starting.
+    /// How long to wait for an unresponsive node, which may be booting.
     pub(super) patience: Duration,
     pub(super) signer_change: SignerChange,
     pub(super) events: &'a Events,
 }
 
 impl<'a> DeployPlanner<'a> {
-    /// Looks at a node and says what bringing it to its system takes. One is looked at after the other,
-    /// because they hash what they have, and one member has to serve.
+    /// Inspects a node and plans its deploy. Nodes are inspected one at a time, because hashing
+    /// their files loads them and the cluster must stay available.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
-        let (node, state) = self.look_at(system.node.as_str())?;
+        let (node, state) = self.inspect_node(system.node.as_str())?;
         self.check_membership(&node, &state, system)?;
         boot_chain::check(system, &state.protection, self.signer_change)?;
         self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
         let mut plan = planned(node, state, DeploySource::Built(system), system)?;
-        // A generation on trial is settled first.
+        // A generation on trial must be confirmed or rolled back first.
         if plan.changes.effect != Effect::Judge {
             plan.boot_chain =
                 BootChainUpdate::plan(system, &plan.state.protection, self.signer_change)?;
         }
         for change in plan.boot_chain.changes() {
-            // Only a restart shows that the machine still starts.
+            // Only a reboot proves that the machine still boots.
             plan.changes.effect = Effect::Restart;
             plan.changes.what.push(change);
         }
@@ -91,7 +91,8 @@ impl<'a> DeployPlanner<'a> {
         Ok(vec![certificate, key])
     }
 
-    /// Refuses systems that would end a node's part in the cluster, or begin one: the others have to know.
+    /// Rejects a system that would add the node to the cluster or remove it, which needs a
+    /// membership change.
     fn check_membership(
         &self,
         node: &RemoteNode<'_>,
@@ -139,28 +140,28 @@ impl<'a> DeployPlanner<'a> {
         Err(Failure::Cluster.error(error).hint(hint))
     }
 
-    /// The same for a node that gets certificates, and keeps everything else that it runs.
+    /// Like [`Self::plan`], but only replaces the node's certificates.
     pub(super) fn plan_certificates(
         &self,
         system: &'a NodeSystem,
     ) -> Result<NodePlan<'a>, AnyError> {
-        let (node, state) = self.look_at(system.node.as_str())?;
+        let (node, state) = self.inspect_node(system.node.as_str())?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
         match planned(node, state.clone(), DeploySource::Built(system), system) {
             Ok(planned) if planned.changes.effect != Effect::Restart => return Ok(planned),
             Err(error) if error.downcast_ref::<NodeError>().is_some() => return Err(error),
-            // Another version or another recipe has made what runs.
+            // The running system was built by a different version or recipe.
             _ => {}
         }
         let renewal = Renewal::new(&node, &state, system, &withheld)?;
         planned(node, state, DeploySource::Renewed(system, renewal), system)
     }
 
-    /// Looks at a node and says what rolling back to the previous generation takes: nothing if it has
-    /// rolled back already.
-    pub(super) fn plan_back(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
-        let (node, state) = self.look_at(name)?;
+    /// Plans a rollback to the previous generation. A node that has already rolled back needs
+    /// nothing.
+    pub(super) fn plan_rollback(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
+        let (node, state) = self.inspect_node(name)?;
         let running = state.generations.get(&state.running);
         let (number, changes) = if running.is_some_and(|running| running.is_back) {
             let effect = match state.on_trial {
@@ -170,7 +171,7 @@ impl<'a> DeployPlanner<'a> {
             (state.running, Changes::new(effect))
         } else {
             let before = state.fallback(state.running);
-            let before = before.ok_or_else(|| no_other(name))?;
+            let before = before.ok_or_else(|| no_previous_generation(name))?;
             self.check_version(&node, &state, before)?;
             let mut changes = Changes::new(Effect::Restart);
             changes.what.push(format!("back to generation {before}"));
@@ -186,12 +187,12 @@ impl<'a> DeployPlanner<'a> {
         })
     }
 
-    fn look_at(&self, name: &'a str) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
+    fn inspect_node(&self, name: &'a str) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
         let node = RemoteNode::find(name, self.addresses, self.keys)?;
         let mut members = self.survey.members.iter();
         let answers = members.any(|member| member.name == name && member.answer.is_ok());
         let patience = match answers {
-            true => self.patience.min(SOON),
+            true => self.patience.min(SSH_TIMEOUT),
             false => self.patience,
         };
         node.wait(patience, self.events)?;
@@ -205,7 +206,7 @@ impl<'a> DeployPlanner<'a> {
         Ok((node, state))
     }
 
-    /// Refuses an earlier generation whose etcd cannot read the data as they are now.
+    /// Rejects an earlier generation whose etcd cannot read the current data.
     fn check_version(
         &self,
         node: &RemoteNode<'_>,
@@ -265,8 +266,8 @@ fn planned<'a>(
     })
 }
 
-/// The one write to config.txt that cannot go wrong is taken by the choice of the kernel.
-fn other_config_txt(node: &str) -> AnyError {
+/// config.txt allows only one atomic write, and kernel selection uses it.
+fn config_txt_changed(node: &str) -> AnyError {
     let error = Failure::Recipe.error(format!(
         "`image.config_txt` has changed for {node}, and config.txt cannot be changed on a running node"
     ));
@@ -307,15 +308,15 @@ fn changes(
         let Some(left) = state.generations.get(&number) else {
             continue;
         };
-        // Only a node's own layer is applied to a running system.
+        // Only node layers are ever applied to a running system.
         if target.is(left) || number != state.running && !target.has_same_system(left) {
             continue;
         }
         let before = node.own_files(left)?;
         let more = Changes::between(left, target, &system.layers, &before, own, settings)
-            .map_err(|UntrustedCa| other_authority(node.name))?;
+            .map_err(|UntrustedCa| untrusted_ca(node.name))?;
         if more.files.contains(CONFIG_TXT) {
-            return Err(other_config_txt(node.name));
+            return Err(config_txt_changed(node.name));
         }
         changes.include(more);
     }
@@ -333,7 +334,7 @@ fn changes(
     Ok(changes)
 }
 
-fn other_authority(node: &str) -> AnyError {
+fn untrusted_ca(node: &str) -> AnyError {
     let text = format!("{node} would trust only a CA that the other members do not use");
     Failure::Cluster.error(text).hint(
         "members must trust both CAs for a while: `imgbuild renew NAME --ca` does that for a CA derived from the \
@@ -341,9 +342,9 @@ fn other_authority(node: &str) -> AnyError {
     )
 }
 
-/// The generations of which the running system may have files: the one that runs; one that was being
-/// applied; and the one that the node starts next, if that was confirmed as healthy. An agent that does not say
-/// what it was applying would have chosen another one only after that.
+/// Returns the generations that may have left files in the running system: the running one, one
+/// that was being applied, and the next one if it is confirmed. The last case covers older agents,
+/// which do not report what they were applying but select the generation afterwards.
 fn left_in_system(state: &NodeState) -> BTreeSet<u32> {
     let next = state.next();
     let tries = state.generations.get(&next).and_then(|next| next.tries);

@@ -1,8 +1,9 @@
-//! Certificates for a node whose system differs from what would be built now, because another version of
-//! imgbuild or another recipe made it. It keeps that system.
+//! Renews the certificates of a node without replacing its system, which a different recipe or
+//! version of imgbuild has built.
 //!
-//! Where only shared layers differ, the node gets its own layer as it was built now. Otherwise, it keeps its
-//! own layer, and a small one with certificates alone lies above it. The next deploy replaces both.
+//! If only the shared layers differ, the node gets the newly built node layer. Otherwise it keeps
+//! its node layer, and a small layer with only the certificates is stacked on top. The next deploy
+//! replaces both.
 
 use super::node_files::{differing, is_certificate, is_live};
 use crate::node::{Generation, NodeState, RemoteNode};
@@ -14,36 +15,36 @@ use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
 use std::io::Cursor;
 
-/// The certificates that a node gets, as a layer.
+/// A layer with a node's new certificates.
 #[derive(Clone, Debug)]
 pub(super) struct Renewal {
     pub(super) layer: Body,
-    /// Whether all files of the node's own are in it.
+    /// Whether this is a complete node layer.
     pub(super) is_whole: bool,
 }
 
-/// What a node runs.
+/// Returns the generation that a node is running.
 pub(super) fn running<'s>(
     system: &NodeSystem,
     state: &'s NodeState,
 ) -> Result<&'s Generation, AnyError> {
     if state.protection.runs_changed_files {
-        return Err(only_whole(format!(
+        return Err(needs_full_deploy(format!(
             "the boot partition of {} was changed: it does not have the system that runs",
             system.node
         )));
     }
     let running = state.generations.get(&state.running);
     running.ok_or_else(|| {
-        only_whole(format!(
+        needs_full_deploy(format!(
             "the boot partition of {} has no file list of what runs",
             system.node
         ))
     })
 }
 
-/// A node cannot get certificates alone.
-fn only_whole(why: String) -> AnyError {
+/// Builds the error for a node that needs a full deploy before it can be renewed.
+fn needs_full_deploy(why: String) -> AnyError {
     Failure::Recipe.error(why).hint(
         "update the whole node first with `imgbuild deploy NAME`, then run `imgbuild renew NAME` again",
     )
@@ -67,8 +68,8 @@ impl Renewal {
             owners.contains(uid) && state.users.get(user.as_str()) != Some(*uid)
         });
         if let Some((user, _)) = other {
-            // Keys would belong to another user.
-            return Err(only_whole(format!(
+            // The keys would be owned by the wrong user.
+            return Err(needs_full_deploy(format!(
                 "the user {user} has another UID on {name} than in the new system"
             )));
         }
@@ -84,8 +85,8 @@ impl Renewal {
             });
         }
         if before.contains_key(UPDATE_PROGRAM) {
-            // Its own update program knows only one layer of the node's own.
-            return Err(only_whole(format!(
+            // The old update script supports only a single node layer.
+            return Err(needs_full_deploy(format!(
                 "{name} runs an older system and installs releases automatically, which would remove \
                  certificates that were renewed alone"
             )));
@@ -97,8 +98,8 @@ impl Renewal {
             is_named_so && own.at(path).is_none() && !withheld.contains(path)
         });
         if let Some(path) = gone {
-            // What is there would still expire.
-            return Err(only_whole(format!(
+            // The old file would stay in place and expire.
+            return Err(needs_full_deploy(format!(
                 "{name} uses certificates in other files than the recipe now has, such as /{path}"
             )));
         }
@@ -113,7 +114,7 @@ impl Renewal {
     }
 }
 
-/// A layer with a node's certificates, and the directories in which they are.
+/// Builds a layer with only the certificates and their parent directories.
 fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
     let files = own.iter().map(|(path, _)| path);
     let files: Vec<&TreePath> = files
@@ -140,7 +141,7 @@ mod tests {
     use crate::node::{BootAttempts, FileRole, Loader};
     use imgbuild_base::{Kind, Meta};
 
-    /// As it lies on the boot partition afterwards.
+    /// Returns the generation as the node would report it after the deploy.
     fn stored(target: &NewGeneration) -> Generation {
         let parts = target.parts.iter();
         Generation {
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_runs_stays_below_its_new_certificates() {
+    fn renewal_keeps_the_running_layers() {
         let digest = |text: &str| imgbuild_base::Digest::of(text.as_bytes());
         let parts = [
             FileRole::Kernel,
@@ -208,7 +209,7 @@ mod tests {
         let whole = renew(&third, "all", true);
         assert_eq!(names(&whole), all(&["kernel", "base", "etcd", "all"]));
 
-        // The node can roll back to what it had before.
+        // The node can still roll back to its previous generation.
         let state = NodeState {
             running: 1,
             generations: [(0, first), (1, second)].into(),
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_layer_of_certificates_has_nothing_else() {
+    fn certificate_layer_contains_only_certificates() {
         let mut own = Tree::new();
         for (path, text) in [
             ("etc/hostname", "a"),

@@ -1,5 +1,5 @@
-//! The deploy itself: one node after the other, the leader last, each only when the one before is healthy. Nodes
-//! that are not members need no turn and no quorum.
+//! The rolling deploy: one node at a time, the leader last, each only after the previous one is
+//! healthy. Non-members need neither the maintenance lock nor a quorum.
 
 use super::cluster_health::{seen, trouble};
 use super::new_generation::NewGeneration;
@@ -17,18 +17,19 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::{Duration, Instant};
 
-/// How often a node is asked whether it is back.
-const LOOK: Duration = Duration::from_secs(2);
-/// The longest pause between checks of a node that stays unhealthy: each costs a small board a second.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
-/// How long a cluster may be unhealthy before a node of it is not touched: a busy member misses an answer now
-/// and then, and one that has restarted takes a moment.
-const SPELL: Duration = Duration::from_secs(30);
-/// How long a node may take from its restart until its initramfs looks at the time, and from there to
-/// its ssh server once more when it rolls back.
-const STARTS: Duration = Duration::from_secs(300);
+/// Polling interval while waiting for a node.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Maximum polling interval for a node that stays unhealthy. Each check costs a small board a
+/// second.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// How long to wait for an unhealthy cluster to recover before aborting. Busy members occasionally
+/// miss a request, and restarted ones need a moment.
+const UNHEALTHY_GRACE: Duration = Duration::from_secs(30);
+/// Extra time on top of the trial: for the boot up to the initramfs, where the trial starts, and
+/// for ssh to return after a rollback.
+const REBOOT_MARGIN: Duration = Duration::from_secs(300);
 
-/// What became of a node.
+/// The result of deploying one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct DeployedNode {
     pub(super) node: String,
@@ -36,7 +37,7 @@ pub(super) struct DeployedNode {
     pub(super) took: Duration,
 }
 
-/// A running cluster whose nodes are brought to something.
+/// State of a rolling deploy.
 struct Rollout<'a> {
     client: &'a EtcdClient,
     addresses: &'a [MemberAddress],
@@ -46,19 +47,20 @@ struct Rollout<'a> {
     record: Cell<Option<RolloutRecorder<'a>>>,
 }
 
-/// Writes down what the nodes get, before the first of them changes.
+/// Records the deploy locally, before the first node changes.
 pub(super) type RolloutRecorder<'a> = &'a dyn Fn() -> io::Result<()>;
 
-/// A generation that a node has stored.
+/// A generation that has been uploaded to a node.
 struct StoredGeneration {
     number: u32,
-    /// What the boot loader is told of it.
+    /// Its boot loader entry.
     entry: String,
     target: NewGeneration,
 }
 
-/// Brings the nodes to what was planned for them. `record` is called when all is ready, and not at all
-/// where something fails before. Nodes that were done by then stay so, and deploying again goes on from there.
+/// Applies the plans to the nodes. `record` is called just before the first change, so not at all
+/// if preparation fails. After a failure, finished nodes stay finished and the next deploy resumes
+/// with the rest.
 pub(super) fn roll(
     mut nodes: Vec<NodePlan<'_>>,
     client: &EtcdClient,
@@ -99,15 +101,15 @@ pub(super) fn roll(
     let mut done = Vec::new();
     for planned in &nodes {
         if let Some(lock) = &lock {
-            lock.check().map_err(|error| taken_by_other(&error))?;
+            lock.check().map_err(|error| lock_error(&error))?;
         }
         let started = Instant::now();
         let generation = match planned.changes.effect {
             Effect::Nothing => continue,
-            Effect::Certificates => roll.exchange(planned)?,
-            Effect::Etcd => roll.start_etcd_again(planned)?,
+            Effect::Certificates => roll.replace_certificates(planned)?,
+            Effect::Etcd => roll.restart_etcd_on_trial(planned)?,
             Effect::Restart => roll.restart(planned)?,
-            Effect::Judge => roll.judge(planned)?,
+            Effect::Judge => roll.await_confirmation(planned)?,
         };
         roll.unfinished.done(planned.name());
         done.push(DeployedNode {
@@ -121,8 +123,8 @@ pub(super) fn roll(
 }
 
 impl Rollout<'_> {
-    /// First those that have been changed already, then those that are not members, then those whose member
-    /// does not serve anyway, and the leader last.
+    /// Orders the nodes: those already on trial, then non-members, then members that are down, and
+    /// the leader last.
     fn sort(&self, nodes: &mut [NodePlan<'_>], survey: &Survey) {
         nodes.sort_by_cached_key(|planned| {
             let is_late = match self.options.clients {
@@ -142,8 +144,8 @@ impl Rollout<'_> {
         self.address(planned.name()).is_some()
     }
 
-    /// Makes sure that nothing else takes a member out of service. Where nothing can be written, nobody else can
-    /// either; and where etcd's own authentication is on, no node updates itself.
+    /// Takes the maintenance lock. It is skipped without a quorum, when no other process can take
+    /// it either, and with etcd's own authentication, when nodes do not update themselves.
     fn acquire_lock(
         &self,
         nodes: &[NodePlan<'_>],
@@ -160,11 +162,11 @@ impl Rollout<'_> {
         {
             Err(MaintenanceLockError::Api(error)) if error.is_denial() => Ok(None),
             Ok(taken) => Ok(Some(taken)),
-            Err(error) => Err(taken_by_other(&error)),
+            Err(error) => Err(lock_error(&error)),
         }
     }
 
-    /// Has what the nodes get written down, once.
+    /// Calls the recorder, at most once.
     fn record(&self) -> Result<(), AnyError> {
         let record = self.record.take();
         record.map_or(Ok(()), |record| {
@@ -174,29 +176,30 @@ impl Rollout<'_> {
         })
     }
 
-    /// Replaces certificates in what the node starts next time, and in the running system.
-    fn exchange(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
+    /// Replaces the certificates both in the next generation and in the running system.
+    fn replace_certificates(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         let stored = self.store(planned)?;
         self.record()?;
         let node = &planned.node;
-        self.say_half_done(planned.name());
+        self.note_partly_applied(planned.name());
         let what = format!("replacing certificates on {}", planned.name());
         let task = self.events.start(what, None, Unit::Items);
-        // In this order a run that is interrupted between the two leaves a node that is not done.
+        // In this order, an interruption between the two steps leaves a node that the next run
+        // detects as unfinished.
         node.set_next_generation(stored.number, BootAttempts::Unlimited, &stored.entry)?;
         self.apply(planned, &stored)?;
-        self.forget_others(planned, stored.number)?;
+        self.prune_other_generations(planned, stored.number)?;
         task.done();
         Ok(stored.number)
     }
 
-    fn say_half_done(&self, node: &str) {
+    fn note_partly_applied(&self, node: &str) {
         let how = format!("{node} may have some of its new files, and needs the others");
         self.unfinished.now(how);
     }
 
-    /// Says what becomes of a node that is not confirmed as healthy.
-    fn say_on_trial(&self, node: &str) {
+    /// Sets the message shown on interruption while a node is on trial.
+    fn note_on_trial(&self, node: &str) {
         let minutes = self.options.patience.as_secs().div_ceil(60);
         self.unfinished.now(format!(
             "{node} is running its new generation on trial, and rolls back in {minutes} min \
@@ -204,15 +207,16 @@ impl Rollout<'_> {
         ));
     }
 
-    /// Has etcd start with other settings. The node restarts with the old ones unless it proves itself.
-    fn start_etcd_again(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
+    /// Restarts etcd with new settings. Unless it becomes healthy, the node reboots into the old
+    /// ones.
+    fn restart_etcd_on_trial(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         self.check(planned)?;
         let stored = self.store(planned)?;
         self.take_out_of_service(planned)?;
         let before = planned.node.start()?;
         let status = self.status(planned.name());
         self.record()?;
-        self.say_on_trial(planned.name());
+        self.note_on_trial(planned.name());
         let what = format!("restarting etcd on {}", planned.name());
         let task = self.events.start(what, None, Unit::Items);
         self.apply(planned, &stored)?;
@@ -230,7 +234,7 @@ impl Rollout<'_> {
         self.record()?;
         let kept = [planned.state.running, stored.number];
         planned.boot_chain.apply(node, kept)?;
-        self.say_on_trial(planned.name());
+        self.note_on_trial(planned.name());
         node.set_next_generation(stored.number, BootAttempts::Some(1), &stored.entry)?;
         self.take_out_of_service(planned)?;
         let before = node.start()?;
@@ -250,13 +254,13 @@ impl Rollout<'_> {
         Ok(stored.number)
     }
 
-    /// Goes on where a run was interrupted after the node was changed. Which units had failed before is
-    /// not known any more: those that have now say nothing.
-    fn judge(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
+    /// Resumes a deploy that was interrupted after the node changed. It is no longer known which
+    /// units had failed before, so those that are failed now are ignored.
+    fn await_confirmation(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         let number = planned.state.running;
         let target = planned.source.target(&planned.node, &planned.state)?;
         self.record()?;
-        self.say_on_trial(planned.name());
+        self.note_on_trial(planned.name());
         let what = format!("waiting for {}", planned.name());
         let task = self.events.start(what, None, Unit::Items);
         self.wait(planned, number, None, &planned.state.failed, None)?;
@@ -273,17 +277,17 @@ impl Rollout<'_> {
         Ok(number)
     }
 
-    /// Sends what the node lacks and has it know the new generation.
+    /// Uploads the missing files and the new generation's list.
     fn store(&self, planned: &NodePlan<'_>) -> Result<StoredGeneration, AnyError> {
-        // Lists and entries take some clusters of their own.
+        // Lists and entries need a few FAT clusters too.
         const SPARE: u64 = 64 << 10;
         let node = &planned.node;
         let mut target = planned.source.target(node, &planned.state)?;
         let mut free = planned.state.free;
         if free < target.size().get() + SPARE {
-            let state = self.make_room(planned)?;
+            let state = self.free_space(planned)?;
             free = state.free;
-            // Of what was there some may be gone.
+            // Pruning may have removed files that the target relied on.
             target = planned.source.target(node, &state)?;
         }
         if free < target.size().get() + SPARE {
@@ -313,8 +317,8 @@ impl Rollout<'_> {
         })
     }
 
-    /// Has the node forget all that it neither runs nor is to run.
-    fn make_room(&self, planned: &NodePlan<'_>) -> Result<NodeState, AnyError> {
+    /// Frees space by removing all generations that are not needed.
+    fn free_space(&self, planned: &NodePlan<'_>) -> Result<NodeState, AnyError> {
         let mut needed = vec![planned.state.running];
         needed.extend(planned.state.proven());
         if let DeploySource::Before(number) = planned.source {
@@ -324,24 +328,24 @@ impl Rollout<'_> {
         Ok(planned.node.state()?)
     }
 
-    /// Makes the files that are others those of the running system.
+    /// Copies the changed files into the running system.
     fn apply(&self, planned: &NodePlan<'_>, stored: &StoredGeneration) -> Result<(), AnyError> {
         let files: Vec<String> = planned.changes.files.iter().cloned().collect();
         let own = stored.target.own_layer();
         Ok(planned.node.apply(stored.number, own, &files)?)
     }
 
-    /// Keeps the generation, and the one to which the node could roll back.
+    /// Confirms the generation, and keeps one to roll back to.
     fn keep(&self, planned: &NodePlan<'_>, stored: &StoredGeneration) -> Result<(), AnyError> {
         let node = &planned.node;
-        // A restart has ended that.
+        // A reboot releases the node's lock: take it again.
         node.hold()?;
         node.set_next_generation(stored.number, BootAttempts::Unlimited, &stored.entry)?;
-        self.forget_others(planned, stored.number)
+        self.prune_other_generations(planned, stored.number)
     }
 
-    /// Removes all generations but the one that runs now, and the one to which the node could roll back.
-    fn forget_others(&self, planned: &NodePlan<'_>, number: u32) -> Result<(), AnyError> {
+    /// Removes all generations except `number` and the one to roll back to.
+    fn prune_other_generations(&self, planned: &NodePlan<'_>, number: u32) -> Result<(), AnyError> {
         let before = planned.state.proven();
         let before = before.filter(|before| *before != number);
         let before = before.or_else(|| planned.state.fallback(number));
@@ -349,12 +353,12 @@ impl Rollout<'_> {
         Ok(planned.node.prune_generations(&kept)?)
     }
 
-    /// Waits a moment until the cluster can do without the node for a while.
+    /// Waits briefly until the cluster can spare this node.
     fn check(&self, planned: &NodePlan<'_>) -> Result<(), AnyError> {
         if !self.is_member(planned) {
             return Ok(());
         }
-        let deadline = Instant::now() + SPELL;
+        let deadline = Instant::now() + UNHEALTHY_GRACE;
         let survey = loop {
             let survey = Survey::take(self.client, self.addresses);
             // Restarting a member that is already down does no harm, and may repair it.
@@ -363,7 +367,7 @@ impl Rollout<'_> {
             }
             match trouble(&survey) {
                 None => break survey,
-                Some(_) if Instant::now() < deadline => std::thread::sleep(LOOK),
+                Some(_) if Instant::now() < deadline => std::thread::sleep(POLL_INTERVAL),
                 Some(why) => {
                     let error =
                         Failure::Cluster.error(format!("the cluster is not healthy: {why}"));
@@ -381,7 +385,8 @@ impl Rollout<'_> {
         Ok(())
     }
 
-    /// Has another member lead. Sending has taken its time: the others are looked at once more.
+    /// Moves leadership away from the node. Checks the cluster again first, because the upload took
+    /// time.
     fn take_out_of_service(&self, planned: &NodePlan<'_>) -> Result<(), AnyError> {
         self.check(planned)?;
         if let Some((id, at)) = self.member(planned.name())
@@ -407,9 +412,9 @@ impl Rollout<'_> {
         Some((self.status(node)?.id(), address.endpoint.clone()))
     }
 
-    /// Waits until the node is healthy with its new generation: its member has everything that the cluster
-    /// acknowledged, systemd has finished starting, no unit has failed that had not before, and the recipe's
-    /// checks succeed. Where it is to restart, `before` is how it was started until now.
+    /// Waits until the node is healthy on its new generation: its member has caught up, systemd has
+    /// finished starting, no additional unit has failed, and the recipe's checks pass. For a
+    /// reboot, `before` identifies the previous boot.
     fn wait(
         &self,
         planned: &NodePlan<'_>,
@@ -419,10 +424,10 @@ impl Rollout<'_> {
         status: Option<EndpointStatus>,
     ) -> Result<(), AnyError> {
         let name = planned.name();
-        let deadline = Instant::now() + self.options.patience + STARTS;
+        let deadline = Instant::now() + self.options.patience + REBOOT_MARGIN;
         let mut why = "it has not come back".to_owned();
         let mut serves_since = None;
-        let (mut back_since, mut pause) = (None, LOOK);
+        let (mut back_since, mut pause) = (None, POLL_INTERVAL);
         while Instant::now() < deadline {
             std::thread::sleep(pause);
             let Ok(now) = planned.node.start() else {
@@ -438,7 +443,7 @@ impl Rollout<'_> {
                 )));
             }
             let waited = back_since.get_or_insert_with(Instant::now).elapsed();
-            pause = (waited / 5).clamp(LOOK, LONGEST_PAUSE);
+            pause = (waited / 5).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL);
             let address = self.address(name);
             let served = address.map(|address| self.client.serves(&address.endpoint));
             if let Some(Err(error)) = served {
@@ -452,20 +457,20 @@ impl Rollout<'_> {
                 Ok(Some(why)) => why,
                 Err(_) => continue,
             };
-            if serves_since.elapsed() > SPELL && self.has_risen(name, status.as_ref()) {
-                // The etcd before could not read the data any more.
+            if serves_since.elapsed() > UNHEALTHY_GRACE && self.storage_version_upgraded(name, status.as_ref()) {
+                // Keep it anyway: the previous etcd could no longer read the data.
                 self.events.warn(format!("{name} is not healthy: {why}"));
                 return Ok(());
             }
         }
-        // It has not rolled back yet.
+        // The trial has timed out, but the node has not rolled back yet.
         Err(failed_trial(format!(
             "{name} is not healthy with its new generation: {why}"
         )))
     }
 
-    /// Whether a member's data have the form of a newer minor version than they had.
-    fn has_risen(&self, node: &str, before: Option<&EndpointStatus>) -> bool {
+    /// Whether the member's storage schema has moved to a newer minor version.
+    fn storage_version_upgraded(&self, node: &str, before: Option<&EndpointStatus>) -> bool {
         let now = self.status(node);
         let now = now.filter(|now| now.storage_version.is_some());
         let minor = |status: &EndpointStatus| status.stored_as().map(|version| version.minor);
@@ -476,7 +481,7 @@ impl Rollout<'_> {
     }
 }
 
-fn taken_by_other(error: &MaintenanceLockError) -> AnyError {
+fn lock_error(error: &MaintenanceLockError) -> AnyError {
     let error = Failure::Cluster.error(with_causes(error));
     error.hint("wait until it has finished, then run the same command again")
 }

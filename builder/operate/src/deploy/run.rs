@@ -1,4 +1,4 @@
-//! A deploy from its request to its report.
+//! Runs a deploy, from the request to the report.
 
 use super::boot_chain::SignerChange;
 use super::plan::DeployPlanner;
@@ -6,7 +6,7 @@ use super::rollout::{DeployedNode, RolloutRecorder, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
-use crate::node::{NodeError, STARTS};
+use crate::node::{NodeError, FIRST_BOOT_TIMEOUT};
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
@@ -16,15 +16,15 @@ use imgbuild_engine::build::{self, ADMIN};
 use imgbuild_engine::project::request::Request;
 use std::time::Duration;
 
-/// How long a node may be silent that only gets certificates: the others do not wait for it.
-const MOMENT: Duration = Duration::from_secs(30);
+/// How long a renewal waits for an unresponsive node before going on without it.
+const RENEW_SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Brings the nodes of a request to a goal.
+/// Deploys to the request's nodes.
 pub fn run(request: &Request, options: DeployOptions, report: Report<'_>) -> Result<(), AnyError> {
     run_with_record(request, options, &|| Ok(()), report)
 }
 
-/// The same; `record` is called before the first node changes.
+/// Like [`run`], but calls `record` before the first node changes.
 pub(crate) fn run_with_record(
     request: &Request,
     options: DeployOptions,
@@ -32,14 +32,14 @@ pub(crate) fn run_with_record(
     report: Report<'_>,
 ) -> Result<(), AnyError> {
     let mut outcome = change_nodes(request, options, record, report)?;
-    // Certificates are others after each new lock.
+    // Every new lock reissues the certificates.
     if options.goal == DeployGoal::Built && !options.dry_run && request.out.join(ADMIN).is_dir() {
         outcome.renew_admin(request)?;
     }
     outcome.finish(request, report)
 }
 
-/// What became of the nodes.
+/// The result of a deploy, before it is reported.
 pub(crate) struct DeployOutcome {
     result: DeployReport,
     /// Nodes that could not be reached.
@@ -47,7 +47,7 @@ pub(crate) struct DeployOutcome {
 }
 
 impl DeployOutcome {
-    /// Writes the admin bundle of what the nodes run now.
+    /// Rewrites the admin bundle to match the deployed nodes.
     pub(crate) fn renew_admin(&mut self, request: &Request) -> Result<(), AnyError> {
         let secret = request
             .secret()
@@ -62,7 +62,7 @@ impl DeployOutcome {
         Ok(())
     }
 
-    /// Reports it. Nodes that were away are an error.
+    /// Reports the result. Fails if any node was unreachable.
     pub(crate) fn finish(self, request: &Request, report: Report<'_>) -> Result<(), AnyError> {
         report(Stage::Deployed(request, &self.result));
         match self.away.is_empty() {
@@ -71,7 +71,7 @@ impl DeployOutcome {
         }
     }
 
-    /// Whether all nodes were there.
+    /// Whether all nodes were reachable.
     pub(crate) const fn is_complete(&self) -> bool {
         self.away.is_empty()
     }
@@ -86,7 +86,8 @@ fn unreachable(nodes: &[String]) -> AnyError {
     error.hint("the other nodes are done: run the same command again once all nodes are reachable")
 }
 
-/// Changes the nodes, or only says what that takes. `record` is called before the first of them changes.
+/// Plans the deploy and, unless it is a dry run, applies it. `record` is called before the first
+/// node changes.
 pub(crate) fn change_nodes(
     request: &Request,
     options: DeployOptions,
@@ -118,8 +119,8 @@ pub(crate) fn change_nodes(
         survey: &survey,
         looks_only: options.dry_run,
         patience: match options.goal {
-            DeployGoal::Certificates => MOMENT,
-            DeployGoal::Built | DeployGoal::Before => STARTS,
+            DeployGoal::Certificates => RENEW_SSH_TIMEOUT,
+            DeployGoal::Built | DeployGoal::Before => FIRST_BOOT_TIMEOUT,
         },
         signer_change: match request.lock.keys().boot {
             Some(key) if key.unfinished => SignerChange::Allow,
@@ -131,7 +132,7 @@ pub(crate) fn change_nodes(
     let planned: Vec<NodePlan<'_>> = match options.goal {
         DeployGoal::Before => nodes
             .iter()
-            .map(|node| planner.plan_back(node.name.as_str()))
+            .map(|node| planner.plan_rollback(node.name.as_str()))
             .collect::<Result<_, _>>()?,
         DeployGoal::Built => systems
             .iter()
@@ -180,7 +181,7 @@ pub(crate) fn change_nodes(
         }
         report(Stage::Updated(done.len()));
         if !survey.alarms.is_empty() {
-            // A larger quota is what ends some.
+            // A larger quota may have resolved NOSPACE alarms.
             for alarm in defrag::disarm(&client, &addresses.members)? {
                 events.note(format!(
                     "cleared the alarm {} of {}",

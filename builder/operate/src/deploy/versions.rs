@@ -1,13 +1,13 @@
-//! Which version of etcd may follow which on a cluster with data
-//! (<https://etcd.io/docs/v3.6/upgrades/>, <https://etcd.io/docs/v3.6/downgrades/>).
+//! Rules for etcd upgrades and downgrades (<https://etcd.io/docs/v3.6/upgrades/>,
+//! <https://etcd.io/docs/v3.6/downgrades/>).
 
 use crate::api::EndpointStatus;
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_recipe::values::EtcdVersion;
 
-/// The first patches whose members the next minor version takes over whole: before 3.6, see etcd's issue
-/// 19557; before 3.7, its guide for that upgrade.
-const READY: [EtcdVersion; 2] = [
+/// The oldest patch releases that can safely be upgraded to the next minor version. For 3.6, see
+/// etcd's issue 19557; for 3.7, its upgrade guide.
+const OLDEST_UPGRADABLE: [EtcdVersion; 2] = [
     EtcdVersion {
         major: 3,
         minor: 5,
@@ -32,7 +32,7 @@ pub enum VersionChangeError {
     TooOld {
         from: EtcdVersion,
         to: EtcdVersion,
-        /// The first patch that may become it.
+        /// The oldest patch release that supports the upgrade.
         first: EtcdVersion,
     },
     #[error("etcd {to} cannot read the data of {from}")]
@@ -56,14 +56,14 @@ impl Classified for VersionChangeError {
     }
 }
 
-/// Whether a member that is as `status` says may run `to` next.
+/// Checks that a member with this `status` can change to version `to`.
 pub(super) fn check(status: &EndpointStatus, to: EtcdVersion) -> Result<(), VersionChangeError> {
     // A version that is not a release is the user's deliberate choice.
     let Ok(from) = status.version.parse::<EtcdVersion>() else {
         return Ok(());
     };
     let stored = status.stored_as().unwrap_or(from);
-    let ready = READY.into_iter().find(|ready| ready.minor == from.minor);
+    let ready = OLDEST_UPGRADABLE.into_iter().find(|ready| ready.minor == from.minor);
     if let Some(first) = ready.filter(|first| to.minor == from.minor + 1 && from < *first) {
         return Err(VersionChangeError::TooOld { from, to, first });
     }
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn one_minor_version_follows_the_other() {
+    fn allows_one_minor_version_at_a_time() {
         for (from, to) in [
             ("3.6.1", "3.6.16"),
             ("3.6.16", "3.6.1"),
@@ -118,9 +118,9 @@ mod tests {
         assert_eq!(step("3.6.11", None, "3.7.0"), Ok(()));
     }
 
-    /// `downgrade enable` has the members write their data in the older form.
+    /// `downgrade enable` converts the members' data to the older schema.
     #[test]
-    fn a_cluster_goes_back_when_its_data_have() {
+    fn downgrade_needs_converted_data() {
         assert!(matches!(
             step("3.6.16", Some("3.6.0"), "3.5.26"),
             Err(VersionChangeError::Back { .. })

@@ -1,19 +1,18 @@
-//! The maintenance lock while a database is full. etcd then refuses keys and leases, but still creates roles,
-//! and each name once: who creates the role holds the lock.
+//! The maintenance lock for a cluster whose database is full. etcd then rejects keys and leases but
+//! still creates roles, so the process that creates a certain role holds the lock.
 //!
-//! The role has one permission. Its key names the holder, and its kind changes with every renewal: a lock that
-//! does not change for some time is that of a killed process. Nodes never update themselves while
-//! there is an alarm.
+//! The role has one permission. Its key identifies the holder, and its type flips with every
+//! heartbeat, so a lock that stops changing belongs to a killed process. Nodes never update
+//! themselves while an alarm is active.
 
-use super::held::{BEAT, KEY, LIVES, LOOK, MaintenanceLock, MaintenanceLockError, first};
+use super::held::{HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, first};
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient, KeyAccess};
 use imgbuild_base::Events;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-/// Waits until no one holds such a lock. That of a process that was killed is removed; returns whether there
-/// was one.
+/// Waits until the role lock is free. Removes a stale one, and returns whether it did.
 pub(super) fn wait(
     client: &EtcdClient,
     addresses: &[MemberAddress],
@@ -28,7 +27,7 @@ pub(super) fn wait(
         "waiting for {name}, which is changing this cluster"
     ));
     let since = Instant::now();
-    while since.elapsed() < LIVES {
+    while since.elapsed() < LOCK_TTL {
         std::thread::sleep(LOOK);
         match look()? {
             None => return Ok(false),
@@ -40,7 +39,7 @@ pub(super) fn wait(
     Ok(true)
 }
 
-/// The holder's name.
+/// Extracts the holder's name from the role's permission.
 fn holder(permissions: &[(String, KeyAccess)]) -> String {
     let name = permissions
         .first()
@@ -48,15 +47,15 @@ fn holder(permissions: &[(String, KeyAccess)]) -> String {
     name.map_or("another operation", |(who, _)| who).to_owned()
 }
 
-/// Acquires the lock for `who` if it is free. `was_left`: another process may have seen as well that the
-/// last one was left behind, and remove this one for it.
+/// Acquires the lock for `who` if it is free. `was_left` means that a stale lock was just removed:
+/// another process may have seen it too, and could remove ours by mistake.
 pub(super) fn take(
     client: &EtcdClient,
     addresses: &[MemberAddress],
     who: &str,
     was_left: bool,
 ) -> Result<MaintenanceLock, MaintenanceLockError> {
-    // Taken while there was space.
+    // A lease-based lock may date from before the database filled up.
     let leased = first(addresses, |at| client.values(at, KEY))?;
     if let Some(holder) = leased.into_values().next() {
         return Err(MaintenanceLockError::Taken(holder));
@@ -97,12 +96,13 @@ fn hold(
     let (end, ended) = channel();
     let beat = std::thread::spawn(move || {
         let mut access = KeyAccess::Read;
-        while ended.recv_timeout(BEAT) == Err(RecvTimeoutError::Timeout) {
+        while ended.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             access = match access {
                 KeyAccess::Read => KeyAccess::Write,
                 KeyAccess::Write => KeyAccess::Read,
             };
-            // Nodes remove roles that their recipe does not name when its users change.
+            // Recreate the role: when their users change, nodes delete roles that are not in their
+            // recipe.
             let _ = first(&addresses, |at| client.create_role(at, KEY));
             let _ = first(&addresses, |at| client.permit(at, KEY, &own, access));
         }

@@ -1,4 +1,4 @@
-//! A maintenance lock that is held, however it was acquired.
+//! The guard of a maintenance lock, whether it is backed by a lease or by a role.
 
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, Lease};
@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// The key whose value is the holder.
+/// The lock's key. Its value names the holder.
 pub(crate) const KEY: &str = "imgbuild/updates/turn";
 
-/// How long the lock of a holder that was killed lasts.
-pub(super) const LIVES: Duration = Duration::from_secs(60);
-/// How often the holder renews it.
-pub(super) const BEAT: Duration = Duration::from_secs(15);
-/// How often others look whether it is free.
+/// Time until the lock of a killed holder expires.
+pub(super) const LOCK_TTL: Duration = Duration::from_secs(60);
+/// Interval between the holder's heartbeats.
+pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
+/// Polling interval while waiting for the lock.
 pub(super) const LOOK: Duration = Duration::from_secs(5);
 
 /// Another process is changing the cluster.
@@ -23,25 +23,24 @@ pub(super) const LOOK: Duration = Duration::from_secs(5);
 pub enum MaintenanceLockError {
     #[error("{0} is changing this cluster")]
     Taken(String),
-    /// This machine slept, or reached no member for too long, and another process took the lock.
+    /// The lock expired while this machine was asleep or cut off, and another process took it.
     #[error("the cluster's maintenance lock expired, and {0} holds it now")]
     Lost(String),
     #[error(transparent)]
     Api(#[from] ApiError),
 }
 
-/// Released when it is dropped.
+/// Releases the lock when dropped.
 #[derive(Debug)]
 pub struct MaintenanceLock {
-    /// The lease of the lock, or who has taken it over after that had expired; nothing while there is no
-    /// space for leases.
+    /// The lock's lease, or the new holder if it was lost. `None` for a role-based lock.
     pub(super) lease: Option<Arc<Mutex<Result<Lease, String>>>>,
     pub(super) end: Option<Sender<()>>,
     pub(super) beat: Option<JoinHandle<()>>,
 }
 
 impl MaintenanceLock {
-    /// Fails if another process holds it meanwhile.
+    /// Fails if another process has taken over the lock.
     pub(crate) fn check(&self) -> Result<(), MaintenanceLockError> {
         let Some(lease) = &self.lease else {
             return Ok(());
@@ -57,14 +56,14 @@ impl Drop for MaintenanceLock {
     fn drop(&mut self) {
         self.end = None;
         if let Some(beat) = self.beat.take() {
-            // It has nothing to say.
+            // The heartbeat thread returns no result.
             let _ = beat.join();
         }
         release_at_end(None);
     }
 }
 
-/// The answer of the first member that gives one, or the last refusal.
+/// Tries each member in turn, and returns the first success or the last error.
 pub(crate) fn first<T>(
     addresses: &[MemberAddress],
     ask: impl Fn(&Endpoint) -> Result<T, ApiError>,

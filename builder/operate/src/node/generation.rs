@@ -1,27 +1,27 @@
-//! Generations as they lie on a node's boot partition, and what chooses between them.
+//! Generations on a node's boot partition, and the boot loaders that select them.
 
 use imgbuild_base::Digest;
 use imgbuild_formats::boot_partition::{
     BootAttempts, CERTIFICATES_EXTENSION, FileRole, ListedFile,
 };
 
-/// What chooses a generation when the node starts.
+/// The mechanism that selects a generation at boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Loader {
-    /// systemd-boot, by the names of its entries (systemd-boot(7), "Boot counting").
+    /// systemd-boot, using the names of its entries (systemd-boot(7), "Boot counting").
     SystemdBoot,
-    /// GRUB, which a PC's BIOS started, by its environment block.
+    /// GRUB on a BIOS machine, using its environment block.
     Grub,
-    /// The initramfs, which has a Raspberry Pi's firmware start another kernel where that is needed.
-    /// Nothing rolls back from a kernel that does not reach its initramfs.
+    /// The initramfs, which makes the Raspberry Pi firmware load a different kernel if needed. A
+    /// kernel that fails before its initramfs cannot be rolled back.
     Firmware,
-    /// The initramfs, which stacks other layers on the kernel that there is.
+    /// The initramfs, which selects only the layers. The kernel is fixed.
     #[default]
     None,
 }
 
 impl Loader {
-    /// Reads the agent's word for it.
+    /// Parses the name that the agent reports.
     pub(super) fn parse(word: &str) -> Self {
         match word {
             "systemd-boot" => Self::SystemdBoot,
@@ -37,15 +37,15 @@ impl Loader {
 pub struct Generation {
     /// Role, digest and path of each of its files. Those of generation 0 are what came with the image.
     pub parts: Vec<(FileRole, Digest, String)>,
-    /// Whether it may be started; `None` when nothing starts it.
+    /// Remaining boot attempts, or `None` if the generation has no boot entry.
     pub tries: Option<BootAttempts>,
-    /// The kernel's command line, where systemd-boot has it.
+    /// The kernel command line from its systemd-boot entry, if any.
     pub words: String,
     /// Whether the node rolled back to it on request.
     pub is_back: bool,
 }
 
-/// How many layers are the node's own, where `highest` is the path of the highest.
+/// Returns the number of node layers, given the path of the topmost layer.
 pub(crate) fn own_layers(highest: &str) -> usize {
     match highest.ends_with(CERTIFICATES_EXTENSION) {
         true => 2,
@@ -54,20 +54,20 @@ pub(crate) fn own_layers(highest: &str) -> usize {
 }
 
 impl Generation {
-    /// What it has in common with other nodes, and the node's own layers, lowest first.
+    /// Splits the files into the shared ones and the node layers, lowest first.
     pub(crate) fn split(&self) -> (&[ListedFile], &[ListedFile]) {
         let own = self.parts.last().map_or(0, |(.., path)| own_layers(path));
         self.parts.split_at(self.parts.len().saturating_sub(own))
     }
 
-    /// The digests of the layers that it has in common with other nodes, lowest first.
+    /// Returns the digests of the shared layers, lowest first.
     pub(crate) fn shared_layers(&self) -> Vec<Digest> {
         let (shared, _) = self.split();
         let layers = shared.iter().filter(|(role, ..)| *role == FileRole::Layer);
         layers.map(|(_, digest, _)| *digest).collect()
     }
 
-    /// The digests of its files of one kind.
+    /// Returns the digests of the files with this role.
     pub(crate) fn digests(&self, role: FileRole) -> Vec<Digest> {
         let parts = self.parts.iter().filter(|(of, ..)| *of == role);
         parts.map(|(_, digest, _)| *digest).collect()

@@ -1,19 +1,19 @@
-//! Nodes that one run of imgbuild keeps for itself while it changes them. A connection stays open for each,
-//! so that a node is free again when the run ends, however it ends.
+//! Per-node locks that keep other runs of imgbuild away during a change. Each is an open ssh
+//! connection, so it is released even if the process is killed.
 
 use std::collections::BTreeMap;
 use std::process::{Child, ChildStdin};
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The nodes that are held, by name.
+/// The node locks that this process holds, by node name.
 #[derive(Debug)]
 pub(super) struct Held {
     name: String,
     nodes: Mutex<BTreeMap<String, Holding>>,
 }
 
-/// A connection that holds a node until its input ends.
+/// An ssh connection that holds a node's lock until its stdin is closed.
 #[derive(Debug)]
 pub(super) struct Holding {
     input: Option<ChildStdin>,
@@ -32,7 +32,7 @@ impl Holding {
 impl Drop for Holding {
     fn drop(&mut self) {
         self.input = None;
-        // The node may be restarting, and say nothing.
+        // The node may be rebooting and never close the connection.
         let _ = self.ssh.kill();
         let _ = self.ssh.wait();
     }
@@ -58,7 +58,7 @@ impl Held {
         self.with(|nodes| nodes.insert(node.to_owned(), holding));
     }
 
-    /// Lets go of a node.
+    /// Releases a node's lock.
     pub(super) fn end(&self, node: &str) {
         self.with(|nodes| nodes.remove(node));
     }

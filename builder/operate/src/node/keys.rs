@@ -1,5 +1,5 @@
-//! What ssh needs to reach a cluster's nodes: the key that follows from the cluster's secret, and the
-//! nodes' host keys, which do too. Nothing of the user's own ssh is asked or changed.
+//! The ssh credentials for a cluster's nodes: the deploy key and the host keys, all derived from
+//! the cluster secret. The user's own ssh configuration is neither read nor changed.
 
 use super::held::Held;
 use super::signer::{SigningSocket, remove_abandoned};
@@ -14,22 +14,21 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// What the names of their directories begin with.
+/// Prefix of the temporary directories.
 const PREFIX: &str = "imgbuild-";
 
-/// A directory with what is public of the keys, a socket at which the private one signs, and ssh's own
-/// sockets. It is gone when this is dropped, or the program is interrupted; what a killed run leaves is
-/// removed by the next.
+/// A temporary directory with the public keys, the signing agent's socket and ssh's control
+/// sockets. It is removed on drop or interruption; the next run cleans up after a killed one.
 #[derive(Debug)]
 pub struct SshKeys {
-    /// The nodes that are kept from others.
+    /// The node locks that this run holds.
     pub(super) held: Held,
     signer: SigningSocket,
     dir: Partial,
 }
 
 impl SshKeys {
-    /// Those of a cluster.
+    /// Derives the cluster's keys and starts the signing agent.
     pub fn new(
         secret: &ClusterSecret,
         recipe: &Recipe,
@@ -59,24 +58,24 @@ impl SshKeys {
         })
     }
 
-    /// The options for ssh (ssh_config(5)) to reach this node and no other.
+    /// Returns the ssh options (ssh_config(5)) that accept only this node's host key.
     pub(super) fn options(&self, node: &str) -> Vec<OsString> {
         let mut options = ["-F", "none", "-T", "-i"].map(OsString::from).to_vec();
-        // The public key says which of the agent's is meant.
+        // The public key selects the agent's identity.
         options.push(self.dir.path().join("key.pub").into());
         let known = self.dir.path().join("known_hosts");
         for option in [
             "BatchMode=yes",
             "IdentitiesOnly=yes",
             "StrictHostKeyChecking=yes",
-            // A small board that is busy takes its time over a key exchange.
+            // A key exchange is slow on a small, busy board.
             "ConnectTimeout=45",
             "ServerAliveInterval=15",
             "LogLevel=ERROR",
         ] {
             options.extend(["-o", option].map(OsString::from));
         }
-        // One connection serves what follows on it, until it has been idle for some seconds.
+        // Reuse one connection until it has been idle for a few seconds.
         let shared = self.dir.path().join("%C");
         for option in [
             "ControlMaster=auto".to_owned(),
@@ -92,7 +91,7 @@ impl SshKeys {
     }
 }
 
-/// Writes a file that only its owner may read.
+/// Writes a file with mode 0600.
 fn private(path: &Path, text: &str) -> io::Result<()> {
     let mut options = fs_err::OpenOptions::new();
     options.write(true).create_new(true).mode(0o600);

@@ -1,5 +1,5 @@
-//! A node as the cluster's owner changes it: by the script `overlays/base/usr/lib/imgbuild/agent`,
-//! which is all that the cluster's own key may run there over ssh.
+//! The client for a node's agent (`overlays/base/usr/lib/imgbuild/agent`), which is the deploy
+//! key's forced ssh command.
 
 mod generation;
 mod held;
@@ -33,19 +33,19 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-/// ssh's own exit status: it did not reach the node, or was not let in (ssh(1)).
-const NOT_REACHED: i32 = 255;
+/// ssh's exit status when it fails to connect or authenticate (ssh(1)).
+const SSH_FAILURE: i32 = 255;
 
-/// How long a small board may take from its first start until ssh works.
-pub const STARTS: Duration = Duration::from_secs(300);
+/// Time allowed from a small board's first power-on until ssh works.
+pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The agent's output for a healthy node.
 const WELL: &str = "well";
 
-/// How many bytes are sent before progress is told.
-const PIECE: usize = 256 << 10;
+/// Bytes sent between progress updates.
+const CHUNK_SIZE: usize = 256 << 10;
 
-/// Why a node does not do what it is asked.
+/// A request to a node failed.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     #[error("cannot run ssh")]
@@ -88,10 +88,10 @@ impl NodeError {
     fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NoSsh(_) => "install OpenSSH's client (Debian: openssh-client)",
-            Self::Unreachable { said, .. } if said.contains(NOT_LET_IN) => {
+            Self::Unreachable { said, .. } if said.contains(KEY_REJECTED) => {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
-            Self::Unreachable { said, .. } if said.contains(STRANGER) => {
+            Self::Unreachable { said, .. } if said.contains(HOST_KEY_MISMATCH) => {
                 "another machine has this address, this is the secret of another cluster, or the node's keys are \
                  not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
             }
@@ -114,12 +114,12 @@ impl NodeError {
     }
 }
 
-/// What ssh says where the key is refused, and where the host key is another.
-const NOT_LET_IN: &str = "Permission denied";
-const STRANGER: &str = "Host key verification failed";
+/// ssh's messages for a rejected key and for a host key mismatch.
+const KEY_REJECTED: &str = "Permission denied";
+const HOST_KEY_MISMATCH: &str = "Host key verification failed";
 
 impl NodeError {
-    /// Whether the node's agent is older than the action.
+    /// Whether the node's agent is too old to support the command.
     fn is_unknown(&self) -> bool {
         matches!(
             self,
@@ -131,10 +131,10 @@ impl NodeError {
     }
 
     pub(crate) fn is_unknown_host_key(&self) -> bool {
-        matches!(self, Self::Unreachable { said, .. } if said.contains(STRANGER))
+        matches!(self, Self::Unreachable { said, .. } if said.contains(HOST_KEY_MISMATCH))
     }
 
-    /// What was wrong, without the node's name.
+    /// Returns the cause of the error, without the node's name.
     fn reason(&self) -> String {
         match self {
             Self::Unreachable { said, .. } | Self::Refused { said, .. } => said.clone(),
@@ -142,11 +142,11 @@ impl NodeError {
         }
     }
 
-    /// Whether the node may only be starting.
-    fn may_pass(&self) -> bool {
+    /// Whether the error may be temporary because the node is still booting.
+    fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { said, .. } => {
-                !said.contains(NOT_LET_IN) && !said.contains(STRANGER)
+                !said.contains(KEY_REJECTED) && !said.contains(HOST_KEY_MISMATCH)
             }
             _ => false,
         }
@@ -160,10 +160,10 @@ pub struct RemoteNode<'a> {
     pub keys: &'a SshKeys,
 }
 
-/// A member's data that are made of a snapshot.
+/// Parameters for restoring a member's data from a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreSpec<'a> {
-    /// By what they are told from those of other times.
+    /// Identifies this restore.
     pub mark: u32,
     /// The snapshot's size in bytes.
     pub size: u64,
@@ -180,7 +180,8 @@ fn join(dirs: &[&TreePath]) -> String {
     dirs.join(" ")
 }
 
-/// How the nodes are, by name; or why one does not answer. All are asked at once.
+/// Queries all nodes in parallel, and returns each one's state or the reason why it does not
+/// respond.
 #[must_use]
 pub fn healths(
     addresses: &Addresses,
@@ -206,7 +207,7 @@ pub fn healths(
 }
 
 impl<'a> RemoteNode<'a> {
-    /// The node of that name, where the cluster's addresses have it.
+    /// Looks up a node by name.
     pub fn find(
         name: &'a str,
         addresses: &Addresses,
@@ -221,17 +222,17 @@ impl<'a> RemoteNode<'a> {
         })
     }
 
-    /// Waits until it can be asked, for at most `patience`: it may have been switched on a moment ago.
+    /// Waits up to `patience` for the agent to respond, as the node may have just been switched on.
     pub fn wait(&self, patience: Duration, events: &Events) -> Result<BootState, NodeError> {
         let what = format!("waiting for {}, which does not answer over ssh", self.name);
         wait_for(&what, patience, events, || match self.start() {
-            Err(error) if error.may_pass() => Waited::NotYet(error),
+            Err(error) if error.is_transient() => Waited::NotYet(error),
             answer => Waited::Done(answer),
         })?
     }
 
-    /// Keeps it from other imgbuilds until these keys are dropped, or it restarts. An older agent cannot
-    /// do that.
+    /// Locks the node against other runs of imgbuild until the keys are dropped or it reboots. Does
+    /// nothing with an older agent.
     pub fn hold(&self) -> Result<(), NodeError> {
         let held = &self.keys.held;
         if held.contains(self.name) {
@@ -242,7 +243,7 @@ impl<'a> RemoteNode<'a> {
         let mut ssh = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         let mut answer = String::new();
         if let Some(output) = ssh.stdout.take() {
-            // Nothing is read where it refuses, and then it ends.
+            // If the agent refuses, it exits without any output.
             let _ = BufReader::new(output).read_line(&mut answer);
         }
         if !answer.is_empty() {
@@ -261,9 +262,9 @@ impl<'a> RemoteNode<'a> {
         BootState::parse(&said).map_err(|source| self.wrong(source))
     }
 
-    /// Why the node is not healthy, if it is not: systemd is still starting, a unit has failed that is not
-    /// among those of `before`, etcd does not respond there, or one of the recipe's checks fails. An older
-    /// agent knows only the units, as `now` has them.
+    /// Returns the reason why the node is unhealthy, if any: systemd is still starting, a unit not
+    /// in `before` has failed, etcd does not respond, or one of the recipe's checks fails. With an
+    /// older agent, only the failed units in `now` are considered.
     pub fn unhealthy(
         &self,
         now: &BootState,
@@ -280,24 +281,26 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    /// How it is, but for the files of its boot partition and its users.
+    /// Returns the node's state, without its boot partition's files and its users.
     pub fn health(&self) -> Result<NodeState, NodeError> {
         let said = self.ask("health")?;
         NodeState::parse(&said).map_err(|source| self.wrong(source))
     }
 
-    /// Everything about it. Its files are hashed, which takes a small board some seconds.
+    /// Returns the node's full state. This hashes its files, which takes a few seconds on a small
+    /// board.
     pub fn state(&self) -> Result<NodeState, NodeError> {
         let said = self.ask("state")?;
         NodeState::parse(&said).map_err(|source| self.wrong(source))
     }
 
-    /// The files of a layer on its boot partition: paths with digests, and links with targets.
+    /// Lists a layer on the boot partition: files with their digests, and symlinks with their
+    /// targets.
     pub fn layer_digests(&self, layer: &str) -> Result<BTreeMap<String, String>, NodeError> {
         Ok(state::sums(&self.ask(&format!("sums {layer}"))?))
     }
 
-    /// The files of a generation that are the node's own, as [`Self::layer_digests`] has them.
+    /// Lists the files of a generation's node layers, in the format of [`Self::layer_digests`].
     pub(crate) fn own_files(
         &self,
         generation: &Generation,
@@ -305,14 +308,15 @@ impl<'a> RemoteNode<'a> {
         let mut files = BTreeMap::new();
         let (_, own) = generation.split();
         for (.., path) in own {
-            // Certificates that were renewed alone come with all CAs that are trusted.
+            // A certificates-only layer lists all trusted CAs, replacing those of the layer below.
             files.retain(|path: &String, _| !path.starts_with(trust::DIR));
             files.extend(self.layer_digests(path)?);
         }
         Ok(files)
     }
 
-    /// The note of where the etcd in a layer is from; nothing where there is none, or the agent is older.
+    /// Returns the origin note of the etcd in a layer, or `None` if it has none or the agent is too
+    /// old.
     pub fn origin(&self, layer: &str) -> Result<Option<String>, NodeError> {
         match self.ask(&format!("origin {layer}")) {
             Err(NodeError::Refused { .. }) => Ok(None),
@@ -320,19 +324,19 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    /// Puts a file on its boot partition.
+    /// Uploads a file to the boot partition.
     pub fn upload(&self, path: &str, bytes: &[u8], progress: &Task) -> Result<(), NodeError> {
         let words = format!("put {path} {}", Digest::of(bytes));
         self.send(&words, &mut &bytes[..], Some(progress)).map(drop)
     }
 
-    /// Replaces its boot loader, or the db that this enrols.
+    /// Replaces the boot loader, or the db that it enrols.
     pub fn replace(&self, path: &str, bytes: &[u8]) -> Result<(), NodeError> {
         let words = format!("replace {path} {}", Digest::of(bytes));
         self.send(&words, &mut &bytes[..], None).map(drop)
     }
 
-    /// Writes a signed update to its firmware's db.
+    /// Writes a signed update to the firmware's db.
     pub fn enrol(&self, kind: DbUpdate, update: &[u8]) -> Result<(), NodeError> {
         let words = match kind {
             DbUpdate::TrustNew => "enrol more",
@@ -341,13 +345,13 @@ impl<'a> RemoteNode<'a> {
         self.send(words, &mut &update[..], None).map(drop)
     }
 
-    /// Puts the list of a generation there.
+    /// Uploads a generation's file list.
     pub fn list(&self, number: u32, text: &str) -> Result<(), NodeError> {
         let words = format!("list {number} {}", Digest::of(text.as_bytes()));
         self.send(&words, &mut text.as_bytes(), None).map(drop)
     }
 
-    /// Has it start a generation from now on; `entry` is for its boot loader.
+    /// Selects the generation for the next boot. `entry` is its boot loader entry.
     pub fn set_next_generation(
         &self,
         number: u32,
@@ -362,32 +366,32 @@ impl<'a> RemoteNode<'a> {
             .map(drop)
     }
 
-    /// Has it forget all other generations.
+    /// Removes all generations except `numbers`.
     pub fn prune_generations(&self, numbers: &[u32]) -> Result<(), NodeError> {
         let numbers: Vec<String> = numbers.iter().map(u32::to_string).collect();
         self.ask(&format!("keep {}", numbers.join(" "))).map(drop)
     }
 
-    /// Sets its clock forward if certificates of that time are not valid there yet.
+    /// Advances the node's clock if certificates issued at `to` would not be valid there yet.
     pub fn advance_clock(&self, to: Epoch) -> Result<(), NodeError> {
         self.ask(&format!("clock {}", to.seconds())).map(drop)
     }
 
-    /// Copies files of a layer into the running system, which is that generation then.
+    /// Copies files from a layer into the running system, which then counts as generation `number`.
     pub fn apply(&self, number: u32, layer: &str, paths: &[String]) -> Result<(), NodeError> {
         let lines: String = paths.iter().map(|path| format!("{path}\n")).collect();
         let words = format!("apply {number} {layer}");
         self.send(&words, &mut lines.as_bytes(), None).map(drop)
     }
 
-    /// Starts its member again, with the files that were applied. Unless the running generation is
-    /// chosen within `trial`, the node restarts with the one that was chosen before.
+    /// Restarts etcd with the applied files. Unless the running generation is confirmed within
+    /// `trial`, the node reboots into the previous one.
     pub fn restart_etcd(&self, trial: Duration) -> Result<(), NodeError> {
         self.ask(&format!("again {}", trial.as_secs())).map(drop)
     }
 
-    /// Has it make a member's data of a snapshot, in `restored-MARK` below its directories, by
-    /// `command`, which finds the snapshot in the first of them. They are not used yet.
+    /// Uploads a snapshot into the first of the member's directories, and runs `command` to restore
+    /// it to `restored-MARK` below each. The restored data is not used yet.
     pub fn restore(
         &self,
         restored: RestoreSpec<'_>,
@@ -406,8 +410,8 @@ impl<'a> RemoteNode<'a> {
         self.ask("stop").map(drop)
     }
 
-    /// Starts its member with the data that were restored, or with none. Those that it had are kept in
-    /// its directories below `before-MARK`.
+    /// Starts the member with the restored data, or with none. The previous data is moved to
+    /// `before-MARK` in its directories.
     pub fn start_restored_etcd(&self, mark: u32, dirs: &[&TreePath]) -> Result<(), NodeError> {
         self.ask(&format!("begin {mark} {}", join(dirs))).map(drop)
     }
@@ -415,7 +419,7 @@ impl<'a> RemoteNode<'a> {
     pub fn reboot(&self) -> Result<(), NodeError> {
         self.ask("reboot")?;
         self.keys.held.end(self.name);
-        // Requests over the shared connection would hang after the node's restart.
+        // Requests over the shared connection would hang after the reboot.
         let mut end = self.ssh();
         end.args(["-O", "exit"]).arg(self.login());
         let _ = end.stdout(Stdio::null()).stderr(Stdio::null()).status();
@@ -426,10 +430,11 @@ impl<'a> RemoteNode<'a> {
         format!("root@{}", self.address.ip())
     }
 
-    /// ssh with the options for this node.
+    /// Returns an ssh command with this node's options.
     fn ssh(&self) -> Command {
         let mut ssh = Command::new("ssh");
-        // Ctrl-C is for imgbuild. The node sees that its input ends, and does not use half of it.
+        // Keep Ctrl-C from reaching ssh. The agent then sees its input end early, and discards the
+        // partial upload.
         ssh.process_group(0);
         ssh.args(self.keys.options(self.name));
         ssh.args(["-p", &self.address.port().to_string()]);
@@ -462,10 +467,10 @@ impl<'a> RemoteNode<'a> {
         };
         let mut child = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         if let Some(mut stdin) = child.stdin.take() {
-            let mut piece = vec![0; PIECE];
+            let mut piece = vec![0; CHUNK_SIZE];
             loop {
                 let length = input.read(&mut piece).map_err(NodeError::Input)?;
-                // The node says itself why it takes no more.
+                // A failed write needs no error here: the agent reports why it stopped reading.
                 if length == 0 || stdin.write_all(&piece[..length]).is_err() {
                     break;
                 }
@@ -484,7 +489,7 @@ impl<'a> RemoteNode<'a> {
         let node = self.name.to_owned();
         match output.status.code() {
             Some(0) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            Some(NOT_REACHED) => Err(NodeError::Unreachable {
+            Some(SSH_FAILURE) => Err(NodeError::Unreachable {
                 node,
                 address: self.address,
                 said,

@@ -1,4 +1,4 @@
-//! What has verified a node's start, and what opens its state.
+//! A node's Secure Boot and encryption status.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,11 +13,12 @@ use std::collections::BTreeMap;
 pub struct Protection {
     /// Whether the firmware enforces Secure Boot; an older agent does not report it.
     pub secure_boot: Option<bool>,
-    /// The digest of the certificate that has signed the running system, if it is the cluster's own.
+    /// Digest of the certificate that signed the running system, if it is the cluster's own.
     pub signer: Option<Digest>,
-    /// What will open the state at the next start.
+    /// The method that will unlock the state partition at the next boot.
     pub encryption: Encryption,
-    /// Whether the TPM's key is not bound to the firmware's keys, because those are being replaced.
+    /// Whether the TPM key is temporarily unbound from the firmware's keys, while those are being
+    /// replaced.
     pub is_resealing: bool,
     /// Whether it runs generation 0, but the boot partition has other files under that generation's names.
     pub runs_changed_files: bool,
@@ -29,7 +30,7 @@ pub struct Protection {
     pub layer_revision: u32,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
-    /// What the firmware trusts.
+    /// The firmware's signature database.
     pub(crate) db: Vec<SignatureList>,
 }
 
@@ -42,7 +43,7 @@ pub(crate) struct FactoryCommandLine {
     pub(super) found: Option<Digest>,
 }
 
-/// Whether an update of the firmware's db ends the replacement of a key.
+/// The two db updates of a signing key rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DbUpdate {
     TrustNew,
@@ -50,7 +51,7 @@ pub enum DbUpdate {
 }
 
 impl Protection {
-    /// Takes a line of the agent; `None` if it is one of these and cannot be read.
+    /// Parses a line of the agent's output. Returns `None` if it is a known line but malformed.
     pub(super) fn read(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["secure-boot", state] => self.secure_boot = Some(state == "on"),
@@ -70,7 +71,7 @@ impl Protection {
                 self.chain.insert(path.to_owned(), digest.parse().ok()?);
             }
             ["db", lists] => self.db = SignatureList::split(&STANDARD.decode(lists).ok()?)?,
-            // A newer agent may say more.
+            // Ignore lines from newer agents.
             _ => {}
         }
         Some(())
@@ -90,7 +91,7 @@ impl Protection {
             .collect()
     }
 
-    /// Whose keys have verified the start: `own`, `debian` or `off`.
+    /// Returns the keys that verified the boot: `own`, `debian` or `off`.
     #[must_use]
     pub fn verified_by(&self) -> Option<&'static str> {
         Some(match (self.secure_boot?, self.signer) {
@@ -101,7 +102,7 @@ impl Protection {
     }
 }
 
-/// The directory into which a layer with a node's keys is put.
+/// Returns the directory for layers that contain a node's keys.
 pub(crate) const fn own_directory(encryption: Encryption) -> &'static str {
     match encryption {
         Encryption::No => STORE,

@@ -1,5 +1,5 @@
-//! A socket at which ssh has its logins signed (`IdentityAgent` in ssh_config(5)). The key itself is in this
-//! process' memory only, and gone with it, however it ends.
+//! A minimal ssh agent (`IdentityAgent` in ssh_config(5)), so that the private key never leaves
+//! this process's memory.
 
 use fs_err as fs;
 use imgbuild_pki::SshAgent;
@@ -10,16 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The socket's name in its directory.
 const SOCKET: &str = "agent";
 
-/// No question is longer: it has a key and what ssh hashes for a login.
-const LONGEST: usize = 64 << 10;
+/// Maximum request size. A request holds only a public key and the data to sign.
+const MAX_REQUEST: usize = 64 << 10;
 
-/// How long ssh may keep a connection open without asking.
-const SILENCE: Duration = Duration::from_secs(120);
+/// Idle timeout of a connection to the agent.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The socket; dropped, nothing is signed any more.
+/// The agent's socket. Signing stops when it is dropped.
 #[derive(Debug)]
 pub(super) struct SigningSocket {
     socket: PathBuf,
@@ -27,7 +26,7 @@ pub(super) struct SigningSocket {
 }
 
 impl SigningSocket {
-    /// Serves signatures by the key of `agent` at a socket in `dir`, which is open to this user only.
+    /// Serves `agent` on a socket in `dir`, which must be private to this user.
     pub(super) fn start(agent: SshAgent, dir: &Path) -> io::Result<Self> {
         let socket = dir.join(SOCKET);
         let listener = UnixListener::bind(&socket)?;
@@ -55,18 +54,18 @@ impl SigningSocket {
 impl Drop for SigningSocket {
     fn drop(&mut self) {
         self.has_ended.store(true, Ordering::SeqCst);
-        // Wakes the thread up.
+        // Unblock the accept loop.
         let _ = UnixStream::connect(&self.socket);
     }
 }
 
 fn serve(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> {
-    stream.set_read_timeout(Some(SILENCE))?;
+    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
     loop {
         let mut length = [0; 4];
         stream.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length) as usize;
-        if length > LONGEST {
+        if length > MAX_REQUEST {
             return Err(ErrorKind::InvalidData.into());
         }
         let mut message = vec![0; length];
@@ -77,10 +76,10 @@ fn serve(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> {
     }
 }
 
-/// Removes directories in `place` whose names begin with `prefix` and at whose socket nobody listens: those
-/// of runs that were killed.
+/// Cleans up after killed runs: removes directories in `place` that start with `prefix` and whose
+/// socket has no listener.
 pub(super) fn remove_abandoned(place: &Path, prefix: &str) {
-    // What cannot be read or removed belongs to another user.
+    // Ignore errors: such directories belong to other users.
     let Ok(entries) = fs::read_dir(place) else {
         return;
     };
@@ -103,9 +102,9 @@ mod tests {
     use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
     use std::process::Command;
 
-    /// ssh-keygen has this agent sign, and checks the signature.
+    /// ssh-keygen signs through the agent, then verifies the signature.
     #[test]
-    fn openssh_takes_its_signatures() {
+    fn openssh_accepts_the_agents_signatures() {
         let dir = tempfile::tempdir().unwrap();
         let secret = ClusterSecret::from_bytes([3; 32]);
         let key = HostKey::derive(&secret, &KeyLabel::new(["deploy"]), "x").unwrap();
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_killed_run_left_is_removed() {
+    fn removes_directories_of_killed_runs() {
         let place = tempfile::tempdir().unwrap();
         let [killed, alive, other] = ["it-a", "it-b", "other"].map(|name| {
             let dir = place.path().join(name);

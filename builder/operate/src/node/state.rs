@@ -1,4 +1,4 @@
-//! What a node's agent prints, read.
+//! Parses the output of a node's agent.
 
 use super::generation::{Generation, Loader};
 use super::protection::Protection;
@@ -13,17 +13,17 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BootState {
     pub generation: u32,
-    /// What the kernel calls this start; no other has the same.
+    /// The kernel's boot ID, which is unique to each boot.
     pub id: String,
-    /// Units that have failed since.
+    /// Units that have failed during this boot.
     pub failed: BTreeSet<String>,
 }
 
-/// A file on a node's boot partition, as it is there.
+/// A file on a node's boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredFile {
     pub digest: Digest,
-    /// Its size in bytes.
+    /// In bytes.
     pub size: u64,
 }
 
@@ -32,43 +32,43 @@ pub struct NodeState {
     /// The agent's protocol version; 0 if it does not state one.
     pub protocol: u32,
     pub running: u32,
-    /// Whether it restarts unless it is confirmed as healthy.
+    /// Whether the node will reboot unless it is confirmed as healthy.
     pub on_trial: bool,
-    /// The generation whose files were being copied into the running system when that ended early, or with
-    /// which etcd has not been started yet.
+    /// A generation whose files were only partly copied into the running system, or with which etcd
+    /// has not been restarted yet.
     pub applying: Option<u32>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,
     pub loader: Loader,
     pub protection: Protection,
-    /// All generations that are there.
+    /// All generations on the boot partition, by number.
     pub generations: BTreeMap<u32, Generation>,
     /// Files of the boot partition by path.
     pub files: BTreeMap<String, StoredFile>,
-    /// Users of the operating system by name.
+    /// UIDs by user name.
     pub users: BTreeMap<String, u32>,
     /// Seconds since the kernel started.
     pub uptime: u64,
-    /// What its clock says; an older agent does not tell.
+    /// The node's current time. Older agents do not report it.
     pub time: Option<Epoch>,
-    /// Memory in bytes: all, and what is available.
+    /// Total and available memory, in bytes.
     pub memory: (u64, u64),
-    /// /var in bytes: all, and what is free.
+    /// Total and free space in /var, in bytes.
     pub state: (u64, u64),
-    /// Bytes written to /var's file system in its life.
+    /// Bytes written to /var's file system since it was created.
     pub written: u64,
     /// Units that have failed.
     pub failed: BTreeSet<String>,
 }
 
-/// An answer that is none.
+/// A reply that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node sent a line that cannot be parsed: {0:?}")]
 pub struct StateError(String);
 
 impl BootState {
-    /// Reads what `running` prints.
+    /// Parses the output of the `running` command.
     pub(super) fn parse(text: &str) -> Result<Self, StateError> {
         let mut lines = text.lines();
         let first = lines.next().unwrap_or_default();
@@ -84,10 +84,10 @@ impl BootState {
 }
 
 impl NodeState {
-    /// Reads what `state` prints, as agents of released versions do too.
+    /// Parses the output of the `state` command, including that of released agents.
     ///
     /// # Errors
-    /// [`StateError`] with the line that cannot be read.
+    /// [`StateError`] with the malformed line.
     pub fn parse(text: &str) -> Result<Self, StateError> {
         let mut state = Self::default();
         let mut entries = Vec::new();
@@ -108,9 +108,9 @@ impl NodeState {
                 ["free", _] => state.free = number(1).ok_or_else(wrong)?,
                 ["loader", loader] => state.loader = Loader::parse(loader),
                 ["entry", name, ref options @ ..] => {
-                    // An older agent does not name the loader; only this one has entries.
+                    // Older agents do not name the loader, but only systemd-boot has entries.
                     state.loader = Loader::SystemdBoot;
-                    // Other people's entries are none of ours.
+                    // Ignore entries that imgbuild did not create.
                     if let Some((generation, tries)) = parse_entry_name(name) {
                         entries.push((generation, tries, options.join(" ")));
                     }
@@ -199,7 +199,7 @@ impl NodeState {
         factory.found != Some(factory.kept) || is_listed_wrongly
     }
 
-    /// The generation that the next start is of.
+    /// Returns the generation that will boot next.
     #[must_use]
     pub fn next(&self) -> u32 {
         let attempts = self
@@ -209,7 +209,8 @@ impl NodeState {
         next_generation(attempts).unwrap_or(self.running)
     }
 
-    /// The generation to roll back to from a new one: the one that runs, if it was confirmed as healthy.
+    /// Returns the rollback target for a new generation: the running one, if it is confirmed as
+    /// healthy.
     #[must_use]
     pub fn proven(&self) -> Option<u32> {
         let running = self.generations.get(&self.running);
@@ -220,14 +221,14 @@ impl NodeState {
         }
     }
 
-    /// The newest generation besides `number` that was confirmed as healthy, and is whole.
+    /// Returns the newest complete and confirmed generation other than `number`.
     #[must_use]
     pub fn fallback(&self, number: u32) -> Option<u32> {
         let mut others = self.generations.iter().rev();
         let found = others.find(|(other, generation)| {
             let is_well = match generation.tries {
                 Some(tries) => tries == BootAttempts::Unlimited,
-                // Where no boot loader counts, only the one to start has a word on it.
+                // Without boot counting, only the selected generation has a recorded status.
                 None => self.loader != Loader::SystemdBoot,
             };
             **other != number && is_well && (**other != 0 || self.is_factory_complete())
@@ -280,8 +281,8 @@ impl NodeState {
             || factory.len() >= of(self.running).len()
     }
 
-    /// Generations that were tried and did not prove themselves.
-    pub fn given_up(&self) -> impl Iterator<Item = u32> {
+    /// Returns the generations that failed their trial.
+    pub fn failed_trials(&self) -> impl Iterator<Item = u32> {
         let generations = self.generations.iter();
         let given_up = generations.filter(|(number, generation)| {
             **number != self.running && generation.tries == Some(BootAttempts::Some(0))
@@ -289,7 +290,7 @@ impl NodeState {
         given_up.map(|(number, _)| *number)
     }
 
-    /// What came with the image; the layers in the order of their names.
+    /// Returns the files of the flashed image, with the layers sorted by name.
     fn first(&self) -> Vec<(FileRole, Digest, String)> {
         let files = self.files.iter();
         let mut parts: Vec<_> = files
@@ -300,7 +301,7 @@ impl NodeState {
     }
 }
 
-/// Reads what `sums` prints: the files of a layer by path, with digests, and links with targets.
+/// Parses the output of the `sums` command: digests of files and targets of symlinks, by path.
 pub(super) fn sums(text: &str) -> BTreeMap<String, String> {
     let lines = text.lines().filter_map(|line| {
         let (first, rest) = line.split_once(' ')?;
@@ -320,7 +321,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_says_what_it_runs() {
+    fn parses_the_agents_state() {
         let [kernel, base, own] = ["k", "b", "o"].map(|text| Digest::of(text.as_bytes()));
         let text = format!(
             "node e0\nrunning 2\ntrial\nkernel 6.12.1-amd64\nfree 1000\n\
@@ -347,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_has_something_to_go_back_to() {
+    fn finds_the_generation_to_roll_back_to() {
         let digest = Digest::of(b"");
         let lists = |numbers: &[u32]| -> String {
             let parts = numbers.iter().map(|number| {
@@ -356,7 +357,7 @@ mod tests {
             parts.collect()
         };
         let state = |text: String| NodeState::parse(&text).unwrap();
-        // The factory's own layer was removed.
+        // The flashed image's node layer was pruned.
         let factory = format!("file {digest} 1 layers/00\n");
         let entries = "entry 0.conf x\nentry 1.conf x\nentry 2.conf x\nentry 3+0-1.conf x\n";
         let uefi = state(format!(
@@ -431,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_board_without_a_loader_that_counts_says_what_it_chose() {
+    fn parses_the_selection_of_a_loader_without_boot_counting() {
         let text = "running 1\nchosen 1 2 0\n";
         let state = NodeState::parse(&format!(
             "{text}part 1 layer {d} a\npart 2 layer {d} b\n",

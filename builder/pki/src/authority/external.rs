@@ -1,4 +1,4 @@
-//! CAs that the user provides.
+//! User-supplied CAs.
 
 use super::Authority;
 use super::limits::{LimitError, SigningLimits};
@@ -15,7 +15,7 @@ use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::X509Certificate;
 use x509_parser::x509::X509Name;
 
-/// Why a certificate and key brought by the user are not an authority.
+/// An error loading a user-supplied CA certificate and key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExternalCaError {
     #[error("the authority's certificate: {0}")]
@@ -28,7 +28,8 @@ pub enum ExternalCaError {
     NotAuthority(String),
     #[error("{0:?} cannot sign certificates: its key usage does not include keyCertSign")]
     MayNotSign(String),
-    /// It names no key identifier, so that nothing could refer to it (RFC 5280 4.2.1.2).
+    /// The certificate has no key identifier for issued certificates to refer to (RFC 5280
+    /// 4.2.1.2).
     #[error("{0:?} has no subject key identifier, which RFC 5280 requires of an authority")]
     NoKeyIdentifier(String),
     #[error(
@@ -38,19 +39,19 @@ pub enum ExternalCaError {
     )]
     Expired {
         name: String,
-        /// Its last instant.
+        /// End of the CA's validity period.
         until: Epoch,
         now: Epoch,
     },
-    /// A certificate of the file is not the one that vouches for the one before it.
+    /// A certificate in the file did not sign the one before it.
     #[error(
         "{issuer:?} did not sign {subject:?}: expected the signing authority's certificate \
          first, then the one that signed it, and so on"
     )]
     Chain {
-        /// The certificate that was looked at.
+        /// The certificate being checked.
         subject: String,
-        /// The next one of the file.
+        /// The next certificate in the file.
         issuer: String,
     },
     #[error(
@@ -59,13 +60,13 @@ pub enum ExternalCaError {
     PathLength {
         name: String,
         allowed: u32,
-        /// How many there are, this one's leaves not counted.
+        /// Number of intermediate CAs below it, excluding leaf certificates.
         below: usize,
     },
     #[error(transparent)]
     Limit(#[from] LimitError),
-    /// Its subject cannot be repeated byte for byte as an issuer: several attributes in one
-    /// component, an attribute that occurs twice, or an unusual string type.
+    /// The subject cannot be reproduced byte for byte as an issuer name, because it has a
+    /// multi-valued component, a repeated attribute or an unusual string type.
     #[error(
         "the name {0:?} cannot be used as an issuer: expected every attribute once, each in its \
          own component, as UTF-8, printable or IA5 text"
@@ -74,15 +75,15 @@ pub enum ExternalCaError {
 }
 
 impl Authority {
-    /// An authority brought by the user: a PEM file with its certificate and one with its
-    /// private key (P-256, RSA or Ed25519; without a passphrase). When another authority
-    /// vouches for it, the certificates of those above may follow in their order: all but a
-    /// self-signed one are then shown along with every certificate that is issued.
+    /// Loads a user-supplied CA from its PEM certificate and private key (P-256, RSA or Ed25519,
+    /// without a passphrase). For an intermediate CA, the parent certificates may follow in order.
+    /// All except a self-signed root are then included with every issued certificate.
     ///
-    /// `now` is when what it issues starts to hold.
+    /// `now` is the start of validity of the certificates to be issued.
     ///
     /// # Errors
-    /// [`ExternalCaError`] when they cannot be read, do not belong together or may not sign.
+    /// Returns [`ExternalCaError`] if the certificate and key cannot be parsed, do not match or are
+    /// not allowed to sign.
     pub fn bring(
         certificate_pem: &str,
         key_pem: &str,
@@ -107,7 +108,7 @@ impl Authority {
             .ok_or_else(|| ExternalCaError::NoKeyIdentifier(subject.clone()))?;
         let mut params = CertificateParams::default();
         params.distinguished_name = issuer_name(parsed.subject())
-            .filter(|name| repeats(name, &key, parsed.subject().as_raw()))
+            .filter(|name| encodes_identically(name, &key, parsed.subject().as_raw()))
             .ok_or(ExternalCaError::Name(subject))?;
         params.key_identifier_method = KeyIdMethod::PreSpecified(key_id.clone());
         let issuer = Issuer::new(params, key);
@@ -124,8 +125,7 @@ impl Authority {
     }
 }
 
-/// Checks that each may sign certificates and holds at `now`, and that each signed the one
-/// before it.
+/// Checks that each certificate is a CA, has not expired at `now`, and signed the one before it.
 fn check_chain(certificates: &[Certificate], now: Epoch) -> Result<(), ExternalCaError> {
     let mut below: Option<(&Certificate, X509Certificate<'_>)> = None;
     for (depth, certificate) in certificates.iter().enumerate() {
@@ -184,7 +184,7 @@ fn check_authority(
     Ok(())
 }
 
-/// The subject of a certificate as the writer's own type; `None` when it cannot say it.
+/// Converts a certificate's subject to rcgen's type, or returns `None` if it cannot be represented.
 fn issuer_name(subject: &X509Name<'_>) -> Option<DistinguishedName> {
     let mut name = DistinguishedName::new();
     for component in subject.iter_rdn() {
@@ -203,8 +203,8 @@ fn issuer_name(subject: &X509Name<'_>) -> Option<DistinguishedName> {
     Some(name)
 }
 
-/// Whether `name`, when written, is `expected` to the byte: verifiers compare encodings.
-fn repeats(name: &DistinguishedName, key: &KeyPair, expected: &[u8]) -> bool {
+/// Whether `name` encodes to exactly `expected`. Verifiers compare the encoded bytes.
+fn encodes_identically(name: &DistinguishedName, key: &KeyPair, expected: &[u8]) -> bool {
     let mut params = CertificateParams::default();
     params.distinguished_name = name.clone();
     params.serial_number = Some(SerialNumber::from(1));

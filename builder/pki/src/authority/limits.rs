@@ -1,5 +1,5 @@
-//! What the certificates of an authority, and of those above it, let it sign: name constraints
-//! and extended key usage, judged as Go's `crypto/x509` does, since etcd is a Go program.
+//! Name constraints and extended key usage of a CA and its chain. They are evaluated as in Go's
+//! `crypto/x509`, since etcd is written in Go.
 
 use super::{AltName, CertificateUsage};
 use crate::{Certificate, CertificateError, certificate};
@@ -33,7 +33,8 @@ pub enum LimitError {
         /// `servers` or `clients`.
         usage: &'static str,
     },
-    /// Constraints that Go does not know, and critical: it refuses every certificate below.
+    /// The CA has critical constraints that Go does not support, so Go rejects every certificate
+    /// under it.
     #[error(
         "the authority {0:?} has critical name constraints other than for DNS names, addresses, \
          e-mail and URIs: etcd rejects all certificates that it signs"
@@ -49,8 +50,8 @@ pub enum LimitError {
     },
 }
 
-/// What may be critical for Go's `processExtensions`: key usage, names, basic and name constraints,
-/// revocation lists, policies, extended key usage.
+/// Extensions that Go's `processExtensions` allows to be critical: key usage, alternative names,
+/// basic and name constraints, revocation lists, policies and extended key usage.
 const MAY_BE_CRITICAL: [&str; 10] = [
     "2.5.29.15",
     "2.5.29.17",
@@ -64,7 +65,7 @@ const MAY_BE_CRITICAL: [&str; 10] = [
     "2.5.29.54",
 ];
 
-/// What one certificate of the chain allows.
+/// The constraints of one certificate in the chain.
 #[derive(Clone, Debug)]
 struct CertificateConstraints {
     authority: String,
@@ -74,10 +75,10 @@ struct CertificateConstraints {
     clients: bool,
 }
 
-/// A part of the space of names.
+/// A range of names in a name constraint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Subtree {
-    /// A domain and what is below it; with a leading dot only what is below.
+    /// A domain and its subdomains, or only the subdomains if it starts with a dot.
     Dns(String),
     Ip(Vec<u8>, Vec<u8>),
 }
@@ -104,7 +105,7 @@ fn ip(bytes: &[u8]) -> Option<IpAddr> {
 }
 
 impl Subtree {
-    /// Whether a name is in it; `None` for a name of another kind.
+    /// Whether the subtree contains `name`, or `None` if the name is of a different type.
     fn holds(&self, name: &AltName) -> Option<bool> {
         match (self, name) {
             (Self::Dns(domain), AltName::Dns(name)) => Some(below(name, domain)),
@@ -122,7 +123,7 @@ impl Subtree {
     }
 }
 
-/// Whether a name is a domain or below it, in any letter case.
+/// Whether `name` matches `domain` or one of its subdomains, ignoring case.
 fn below(name: &str, domain: &str) -> bool {
     let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
     match domain.strip_prefix('.') {
@@ -132,15 +133,16 @@ fn below(name: &str, domain: &str) -> bool {
     }
 }
 
-/// What an authority may sign.
+/// The constraints on the certificates that a CA may sign.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SigningLimits(Vec<CertificateConstraints>);
 
 impl SigningLimits {
-    /// Those of an authority's certificate and of the ones above it.
+    /// Collects the constraints of a CA's certificate and its chain.
     ///
     /// # Errors
-    /// [`LimitError::Unknown`] and [`LimitError::Critical`] when Go could not judge them.
+    /// Returns [`LimitError::Unknown`] or [`LimitError::Critical`] for constraints that Go does not
+    /// support.
     pub(super) fn of(
         certificates: &[Certificate],
     ) -> Result<Result<Self, LimitError>, CertificateError> {
@@ -192,10 +194,10 @@ impl SigningLimits {
         Ok(Ok(Self(all)))
     }
 
-    /// Whether a certificate with these names for this use would be taken.
+    /// Checks that a certificate with these names and this usage would be accepted.
     ///
     /// # Errors
-    /// [`LimitError`] for the first reason why not.
+    /// Returns a [`LimitError`] for the first violation.
     pub(super) fn check(
         &self,
         names: &[AltName],
@@ -260,7 +262,7 @@ impl CertificateConstraints {
     }
 }
 
-/// The subtrees of the kinds of names that are issued, and whether Go knows all the kinds.
+/// Returns the DNS and IP subtrees, and whether Go supports all the name types present.
 fn subtrees(all: Option<&[GeneralSubtree<'_>]>) -> (Vec<Subtree>, bool) {
     let mut found = Vec::new();
     let mut known = true;
@@ -283,7 +285,7 @@ mod tests {
     use super::below;
 
     #[test]
-    fn domains_hold_what_is_below_them() {
+    fn domain_constraint_matches_subdomains() {
         for (name, domain, expected) in [
             ("a.example.org", "example.org", true),
             ("example.org", "example.org", true),

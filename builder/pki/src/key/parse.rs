@@ -1,4 +1,4 @@
-//! Reads private keys that the user brings.
+//! Parses user-supplied private keys.
 
 use super::{KeyPair, PrivateKeyError};
 use p256::SecretKey;
@@ -8,8 +8,8 @@ use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use rsa::traits::PublicKeyParts as _;
 
 impl KeyPair {
-    /// Reads a PEM file with a private key: PKCS #8 (RFC 5958), SEC 1 (RFC 5915, with or
-    /// without the curve's parameters block before it) or PKCS #1 (RFC 8017).
+    /// Parses a PEM private key: PKCS #8 (RFC 5958), SEC 1 (RFC 5915, optionally preceded by a
+    /// curve parameters block) or PKCS #1 (RFC 8017).
     pub(crate) fn parse(text: &str) -> Result<Self, PrivateKeyError> {
         let blocks = pem::parse_many(text)
             .map_err(|error| PrivateKeyError::Unreadable(error.to_string()))?;

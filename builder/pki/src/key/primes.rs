@@ -1,9 +1,9 @@
-//! The primes of RSA keys, found in what the cluster's secret gives.
+//! Derives RSA primes from the cluster secret.
 //!
-//! The candidates are a sequence without end: for the numbers 0, 1, 2, …, as many derived bytes
-//! as the prime has, with the two highest bits and the lowest bit set. The first that is prime,
-//! and whose predecessor has no factor in common with the public exponent, is taken (FIPS 186-5
-//! A.1.3). So a key is a function of secret and label alone, whatever way primality is tested.
+//! Candidate 0, 1, 2, … is a derived byte string of the prime's length, with the two highest bits
+//! and the lowest bit set. The first prime p for which p - 1 is coprime to the public exponent is
+//! used (FIPS 186-5 A.1.3). A key therefore depends only on the secret and the label, and not on
+//! the primality test.
 
 use crate::{ClusterSecret, KeyLabel};
 use num_bigint_dig::prime::probably_prime;
@@ -13,15 +13,14 @@ use zeroize::Zeroizing;
 /// The public exponent of every key.
 pub(super) const EXPONENT: u64 = 65_537;
 
-/// Rounds of Miller and Rabin's test, besides one to base 2 and Lucas's test: for random
-/// candidates of 1024 bits and more, five are enough for an error below 2^-112 (FIPS 186-5
-/// table B.1).
+/// Miller-Rabin rounds, in addition to a base 2 round and a Lucas test. For random candidates of at
+/// least 1024 bits, five give an error probability below 2^-112 (FIPS 186-5 table B.1).
 const ROUNDS: usize = 8;
 
-/// Every odd prime below this divides no candidate that is tested further.
-const SMALL: u32 = 4096;
+/// Candidates are first trial-divided by every odd prime below this bound.
+const TRIAL_DIVISION_BOUND: u32 = 4096;
 
-/// The two primes of a key, `N` bytes each.
+/// Derives the two primes of a key, `N` bytes each.
 pub(super) fn pair<const N: usize>(
     secret: &ClusterSecret,
     purpose: &str,
@@ -39,7 +38,7 @@ pub(super) fn pair<const N: usize>(
                 Zeroizing::new(BigUint::from_bytes_be(bytes.as_slice()))
             })
             .find(|candidate| {
-                // FIPS 186-5 A.1.1: the primes differ within their first 100 bits.
+                // FIPS 186-5 A.1.1: the primes must differ within their first 100 bits.
                 let apart = |other: &BigUint| leading::<N>(candidate) != leading::<N>(other);
                 not.is_none_or(apart)
                     && residue(candidate, EXPONENT) != 1
@@ -53,12 +52,12 @@ pub(super) fn pair<const N: usize>(
     [first, second]
 }
 
-/// The first 96 bits of a number of `N` bytes.
+/// Returns the top 96 bits of an `N`-byte number.
 fn leading<const N: usize>(number: &BigUint) -> BigUint {
     number >> (8 * N - 96)
 }
 
-/// The odd primes below [`SMALL`], in groups whose products fit 32 bits.
+/// Returns the odd primes below [`TRIAL_DIVISION_BOUND`], grouped so that each group's product fits in 32 bits.
 fn small_primes() -> Vec<(u64, Vec<u64>)> {
     let is_prime = |n: &u32| {
         (3..)
@@ -67,7 +66,7 @@ fn small_primes() -> Vec<(u64, Vec<u64>)> {
             .all(|d| !n.is_multiple_of(d))
     };
     let mut groups: Vec<(u64, Vec<u64>)> = Vec::new();
-    for prime in (3..SMALL).step_by(2).filter(is_prime).map(u64::from) {
+    for prime in (3..TRIAL_DIVISION_BOUND).step_by(2).filter(is_prime).map(u64::from) {
         match groups.last_mut() {
             Some((product, group)) if *product * prime <= u64::from(u32::MAX) => {
                 *product *= prime;
@@ -79,7 +78,7 @@ fn small_primes() -> Vec<(u64, Vec<u64>)> {
     groups
 }
 
-/// The number modulo `by`.
+/// Returns `number` modulo `by`.
 fn residue(number: &BigUint, by: u64) -> u64 {
     let rest = (number % by).to_bytes_be();
     rest.iter()
@@ -98,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn residues() {
+    fn computes_residues() {
         let number = (BigUint::from(1_u32) << 100) + BigUint::from(9_u32);
         // 2^100 = 4 (mod 12), and 2^100 = (2^16)^6 * 16 = 16 (mod 65537).
         assert_eq!(residue(&number, 12), 1);
@@ -107,9 +106,9 @@ mod tests {
     }
 
     #[test]
-    fn small_primes_are_all_there() {
+    fn small_prime_table_is_complete() {
         let all: Vec<u64> = small_primes().into_iter().flat_map(|(_, p)| p).collect();
-        // There are 564 primes below 4096, 2 among them.
+        // There are 564 primes below 4096, including 2.
         assert_eq!((all.len(), all[0], all[562]), (563, 3, 4093));
         let small = small_primes();
         assert!(has_small_factor(&BigUint::from(4093_u32 * 5003), &small));
@@ -117,8 +116,8 @@ mod tests {
     }
 
     #[test]
-    fn tells_primes_from_others() {
-        // The largest prime of 1024 bits is 2^1024 - 105.
+    fn distinguishes_primes_from_composites() {
+        // The largest 1024-bit prime is 2^1024 - 105.
         let end = BigUint::from(1_u32) << 1024;
         assert!(probably_prime(&(&end - BigUint::from(105_u32)), ROUNDS));
         assert!(!probably_prime(&(&end - BigUint::from(103_u32)), ROUNDS));

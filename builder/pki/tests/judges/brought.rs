@@ -1,8 +1,8 @@
-//! Authorities that OpenSSL made, brought by the user.
+//! Tests of user-supplied CAs, generated with OpenSSL.
 
 use super::*;
 
-/// Has OpenSSL make an authority; `key` are the arguments of its key.
+/// Generates a CA with OpenSSL. `key` holds the arguments for generating its key.
 fn foreign_authority(desk: &Desk, key: &str, subject: &str, extensions: &str) {
     ok(desk, &format!("openssl genpkey -out own.key {key}"));
     let line = format!(
@@ -26,7 +26,7 @@ fn refusal(desk: &Desk) -> ExternalCaError {
 }
 
 #[test]
-fn a_brought_authority_signs() {
+fn external_ca_issues_valid_certificates() {
     for (key, subject, convert) in [
         (P256, "/C=CH/O=Example/OU=Ops/CN=Own-CA", None),
         (
@@ -60,10 +60,10 @@ fn a_brought_authority_signs() {
     }
 }
 
-/// An authority that excludes what it would sign makes certificates that nobody takes: OpenSSL
-/// refuses those names, and so is the authority here.
+/// Certificates that violate their CA's constraints are useless, since OpenSSL and other verifiers
+/// reject them. Issuing must reject the same names.
 #[test]
-fn an_authority_signs_only_what_it_may() {
+fn issuing_respects_ca_constraints() {
     for (extension, usage, refused) in [
         (
             "nameConstraints=critical,permitted;DNS:example.org",
@@ -120,9 +120,9 @@ fn an_authority_signs_only_what_it_may() {
     }
 }
 
-/// etcd 3.6.16 said of a client of such an authority: `x509: unhandled critical extension`.
+/// etcd 3.6.16 rejected a client of such a CA with `x509: unhandled critical extension`.
 #[test]
-fn an_authority_that_go_cannot_judge_is_refused() {
+fn rejects_ca_with_critical_extension_unknown_to_go() {
     for (extension, refused) in [
         ("1.2.3.4=critical,DER:0500", true),
         ("1.2.3.4=DER:0500", false),
@@ -143,7 +143,7 @@ fn an_authority_that_go_cannot_judge_is_refused() {
     }
 }
 
-/// OpenSSL dates an authority by this machine's clock; from then on it may sign.
+/// Returns the start of the CA's validity, which OpenSSL takes from the system clock.
 fn start(ca: &Authority) -> Epoch {
     ca.certificate().validity().not_before()
 }
@@ -157,7 +157,7 @@ fn leaf_of(ca: &Authority) -> LeafSpec {
     spec
 }
 
-/// A root and, signed by it, the authority that is brought; extensions of each.
+/// Generates a root CA and an intermediate signed by it. `root` and `own` are their extensions.
 fn intermediate(desk: &Desk, root: &str, own: &str) {
     foreign_authority(desk, RSA, "/CN=Root", root);
     for kind in ["key", "crt"] {
@@ -183,7 +183,7 @@ fn intermediate(desk: &Desk, root: &str, own: &str) {
 const OWN: &str = "basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign";
 
 #[test]
-fn an_intermediate_authority_is_shown_along() {
+fn issued_chain_includes_the_intermediate_ca() {
     let desk = Desk::new();
     intermediate(&desk, CA, OWN);
     let ca = bring(&desk).unwrap();
@@ -192,12 +192,12 @@ fn an_intermediate_authority_is_shown_along() {
     assert_eq!(names, ["CN=Own-CA"], "the root is everybody's own");
     desk.put("shown.crt", &issued.pem());
     let from = start(&ca).seconds();
-    // Who trusts only the root is shown what lies between.
+    // A client that trusts only the root gets the intermediate from the chain.
     let line = format!(
         "openssl verify -x509_strict -attime {from} -CAfile root.crt -untrusted shown.crt shown.crt"
     );
     ok(&desk, &line);
-    // Who trusts the issuing authority, as etcd does, needs nothing else.
+    // A client that trusts the issuing CA, as etcd does, needs nothing else.
     desk.put("ca.crt", ca.certificate().pem());
     let line = format!(
         "openssl verify -x509_strict -partial_chain -attime {from} -CAfile ca.crt shown.crt"
@@ -206,7 +206,7 @@ fn an_intermediate_authority_is_shown_along() {
 }
 
 #[test]
-fn a_chain_must_hold_together() {
+fn rejects_broken_chains() {
     let desk = Desk::new();
     let narrow = "-addext basicConstraints=critical,CA:TRUE,pathlen:0 \
                   -addext keyUsage=critical,keyCertSign";
@@ -241,7 +241,7 @@ fn a_chain_must_hold_together() {
 }
 
 #[test]
-fn a_brought_authority_must_fit() {
+fn rejects_unusable_external_cas() {
     let desk = Desk::new();
     foreign_authority(&desk, P256, "/CN=a", CA);
     let other = Desk::new();

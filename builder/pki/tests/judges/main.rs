@@ -1,4 +1,4 @@
-//! OpenSSL and OpenSSH read what this crate writes. A missing judge fails the test.
+//! Checks this crate's output with OpenSSL and OpenSSH. Tests fail if these tools are missing.
 
 #![allow(clippy::unwrap_used)]
 
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 const NOW: u32 = 1_780_000_000;
 
-/// A directory of files for the judges.
+/// A temporary working directory for the external tools.
 struct Desk(TempDir);
 
 impl Desk {
@@ -35,7 +35,7 @@ impl Desk {
     }
 }
 
-/// Whether the command succeeded, and all it said.
+/// Runs a command and returns whether it succeeded, with its combined output.
 fn run(desk: &Desk, line: &str) -> (bool, String) {
     let mut words = line.split_whitespace();
     let program = words.next().unwrap();
@@ -49,7 +49,7 @@ fn run(desk: &Desk, line: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8(said).unwrap())
 }
 
-/// What the command said; it must succeed.
+/// Runs a command that must succeed and returns its output.
 fn ok(desk: &Desk, line: &str) -> String {
     let (success, said) = run(desk, line);
     assert!(success, "{line}: {said}");
@@ -115,7 +115,7 @@ fn verify(desk: &Desk, extra: &str) -> (bool, String) {
 }
 
 #[test]
-fn openssl_verifies_strictly() {
+fn certificates_pass_strict_openssl_verification() {
     let desk = lay_out(&authority(), CertificateUsage::ServerAndClient);
     for extra in [
         "",
@@ -135,7 +135,7 @@ fn openssl_verifies_strictly() {
 }
 
 #[test]
-fn openssl_keeps_usages_apart() {
+fn openssl_enforces_extended_key_usage() {
     for (usage, server, client) in [
         (CertificateUsage::Server, true, false),
         (CertificateUsage::Client, false, true),
@@ -148,7 +148,7 @@ fn openssl_keeps_usages_apart() {
 }
 
 #[test]
-fn validity_is_judged() {
+fn openssl_enforces_the_validity_period() {
     let desk = lay_out(&authority(), CertificateUsage::Server);
     let at = |time: u64| {
         let line = format!("openssl verify -x509_strict -attime {time} -CAfile ca.crt leaf.crt");
@@ -162,7 +162,7 @@ fn validity_is_judged() {
 }
 
 #[test]
-fn openssl_shows_the_fields() {
+fn openssl_shows_the_expected_fields() {
     let desk = lay_out(&authority(), CertificateUsage::ServerAndClient);
     let text = ok(&desk, "openssl x509 -noout -text -in leaf.crt");
     let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -204,7 +204,7 @@ fn openssl_shows_the_fields() {
 }
 
 #[test]
-fn every_kind_of_key() {
+fn supports_every_key_type() {
     for (kind, signature, key, usage) in [
         (
             KeyKind::Rsa2048,
@@ -260,7 +260,7 @@ fn every_kind_of_key() {
         let again = authority_of(kind).issue(&secret(), &spec).unwrap();
         assert_eq!(again.key.expose(), issued.key.expose());
         assert_eq!(again.pem(), issued.pem());
-        // Kinds may be mixed.
+        // The CA and the leaf may use different key types.
         let mixed = ca
             .issue(&secret(), &leaf(CertificateUsage::Server))
             .unwrap();
@@ -270,7 +270,7 @@ fn every_kind_of_key() {
 }
 
 #[test]
-fn openssl_takes_the_key() {
+fn openssl_accepts_the_private_key() {
     let desk = lay_out(&authority(), CertificateUsage::Client);
     let said = ok(&desk, "openssl pkey -check -noout -in leaf.key");
     assert!(said.contains("Key is valid"), "{said}");
@@ -281,7 +281,7 @@ fn openssl_takes_the_key() {
 }
 
 #[test]
-fn equal_inputs_give_equal_bytes() {
+fn output_is_deterministic() {
     let make = || {
         let ca = authority();
         let issued = ca
@@ -297,7 +297,7 @@ fn equal_inputs_give_equal_bytes() {
 }
 
 #[test]
-fn a_different_certificate_has_a_different_serial() {
+fn different_certificates_have_different_serials() {
     let desk = Desk::new();
     let ca = authority();
     let mut serials = std::collections::BTreeSet::new();
@@ -333,7 +333,7 @@ fn a_different_certificate_has_a_different_serial() {
 }
 
 #[test]
-fn a_renewed_authority_still_vouches_for_old_certificates() {
+fn old_certificates_verify_against_the_renewed_ca() {
     let desk = lay_out(&authority(), CertificateUsage::Server);
     let later = Epoch::from_u32(NOW + 200 * 86_400);
     let renewed = Authority::derive(
@@ -356,7 +356,7 @@ fn a_renewed_authority_still_vouches_for_old_certificates() {
 }
 
 #[test]
-fn another_generation_is_another_authority() {
+fn next_ca_generation_does_not_verify_old_certificates() {
     let desk = lay_out(&authority(), CertificateUsage::Server);
     let next = Authority::derive(
         &secret(),
@@ -374,7 +374,7 @@ fn another_generation_is_another_authority() {
 }
 
 #[test]
-fn refuses_unfit_specifications() {
+fn rejects_invalid_specs() {
     let ca = authority();
     let issue = |change: &dyn Fn(&mut LeafSpec)| {
         let mut spec = leaf(CertificateUsage::Server);
@@ -400,7 +400,7 @@ fn refuses_unfit_specifications() {
 }
 
 #[test]
-fn openssh_takes_the_host_key() {
+fn openssh_accepts_the_host_key() {
     let desk = Desk::new();
     let label = KeyLabel::new(["ssh", "n1"]);
     let make = || HostKey::derive(&secret(), &label, "root@n1").unwrap();

@@ -1,11 +1,11 @@
-//! Digests of certificates: a cluster's secret and lock must give the same ones in every later
-//! version, or nodes would be given certificates that do not go with those of their peers.
+//! Pinned certificate digests. A cluster's secret and lock must yield the same certificates in
+//! every later version, or new nodes would be incompatible with their peers.
 
 use super::{authority_of, leaf, secret};
 use imgbuild_base::Digest;
 use imgbuild_pki::{Certificate, CertificateUsage, KeyKind};
 
-/// A CA's, a server's and a client's certificate, and the server's key.
+/// Returns the digests of a CA, a server and a client certificate, and of the server's key.
 fn digests(kind: KeyKind) -> [String; 4] {
     let ca = authority_of(kind);
     let issue = |usage| {
@@ -28,7 +28,7 @@ fn digests(kind: KeyKind) -> [String; 4] {
 }
 
 #[test]
-fn certificates_are_pinned() {
+fn derived_certificates_are_stable() {
     let pinned = [
         (
             KeyKind::P256,

@@ -11,7 +11,7 @@ use imgbuild_recipe::resolved::{Board, Node};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// A release as far as it is known before anything is written about it.
+/// The information about a release that is available before its documents are written.
 #[derive(Clone, Copy)]
 pub(super) struct ReleaseDraft<'a> {
     pub(super) name: &'a str,
@@ -22,13 +22,13 @@ pub(super) struct ReleaseDraft<'a> {
     pub(super) key: Option<&'a SigningKey>,
 }
 
-/// Commands that lead somewhere.
+/// Shell commands that accomplish one task.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Instructions {
     pub(super) to: String,
-    /// Lines for a shell in the release's directory.
+    /// Commands to run in the release directory.
     pub(super) commands: Vec<String>,
-    /// What then follows on a platform, as its vendor documents it.
+    /// Follow-up commands for the platform, as documented by its vendor.
     pub(super) there: Vec<String>,
 }
 
@@ -43,7 +43,7 @@ impl Instructions {
 }
 
 impl ReleaseDraft<'_> {
-    /// What the images start on.
+    /// Returns the kind of machine that the images boot on.
     pub(super) fn machine(&self) -> &'static str {
         match self.recipe.image.board {
             Board::Vm => "virtual machines",
@@ -51,7 +51,7 @@ impl ReleaseDraft<'_> {
         }
     }
 
-    /// What the images are of.
+    /// Returns the kind of cluster that the images are for.
     pub(super) fn what(&self) -> &'static str {
         match self.recipe.members().next() {
             Some(_) => "an etcd cluster",
@@ -59,7 +59,8 @@ impl ReleaseDraft<'_> {
         }
     }
 
-    /// The versions of etcd in the images, before the system that they are on; empty without etcd.
+    /// Returns the etcd versions in the images as a prefix for the OS name, or an empty string if
+    /// there is no etcd.
     pub(super) fn etcd_on(&self) -> String {
         let sources = self.recipe.etcd_sources().into_iter();
         let versions: BTreeSet<String> = sources
@@ -74,13 +75,12 @@ impl ReleaseDraft<'_> {
         }
     }
 
-    /// The names of the nodes.
     pub(super) fn nodes(&self) -> Vec<&str> {
         let nodes = self.recipe.nodes.iter();
         nodes.map(|node| node.name.as_str()).collect()
     }
 
-    /// How the files are checked, the quick way first.
+    /// Returns instructions for verifying the files, quickest method first.
     pub(super) fn checks(&self) -> [Instructions; 2] {
         let sums = format!("sha256sum -c {SUMS}");
         let key = self.key.map(|key| key.public().to_line());
@@ -97,7 +97,8 @@ impl ReleaseDraft<'_> {
         ]
     }
 
-    /// How an image becomes a disk, and the disk a machine: the first node's, as an example.
+    /// Returns instructions for writing an image to a disk and creating a machine from it, using
+    /// the first node as the example.
     pub(super) fn ways(&self) -> Vec<Instructions> {
         let Some(image) = self.images.iter().find(|image| !image.secret) else {
             return Vec::new();
@@ -121,7 +122,7 @@ impl ReleaseDraft<'_> {
             && let Some(node) = self.recipe.nodes.first()
         {
             ways.push(self.disk_of(node, image));
-            // The platforms' commands make machines with stock keys, which refuse these images.
+            // The platform commands create machines with stock keys, which reject these images.
             if self.recipe.image.secure_boot.is_own() {
                 let steps = [
                     "# UEFI with Secure Boot: in setup mode, or with the certificates secure-boot/*.der",
@@ -141,7 +142,8 @@ impl ReleaseDraft<'_> {
         ways
     }
 
-    /// How a node's disk is made: from its own image where the release has it, else from the one for all.
+    /// Returns instructions for creating a node's disk, from its own image if the release has one
+    /// and otherwise from the shared image.
     fn disk_of(&self, node: &Node, image: &ImageRecord) -> Instructions {
         let name = &node.name;
         let mut images = self.images.iter();
@@ -168,7 +170,7 @@ impl ReleaseDraft<'_> {
     }
 }
 
-/// The command that writes an image's disk to its output.
+/// Returns a command that writes the raw disk image to stdout.
 fn unpacked(image: &ImageRecord) -> String {
     let file = image.file.path.as_str();
     match image.packing {

@@ -1,5 +1,5 @@
-//! What a release says of itself, written from the inside to the outside: what is described
-//! first, what describes it next, the checksums of all and their signature last.
+//! Writes a release's metadata. Each file is written before the files that describe it, so the
+//! checksums and their signature come last.
 
 use super::about::ReleaseDraft;
 use super::error::ReleaseError;
@@ -17,18 +17,19 @@ use imgbuild_engine::project::request::PublicInputs;
 use imgbuild_engine::realise;
 use imgbuild_pki::SecretFingerprint;
 
-/// All that documents are written from, and where to.
+/// Inputs and destination for a release's documents.
 pub(super) struct Documents<'a> {
     pub(super) request: &'a ReleaseRequest,
     pub(super) inputs: &'a PublicInputs,
     pub(super) assembly: &'a Assembly<'a>,
     pub(super) staging: &'a Staging,
-    /// By what the secret is recognised that nodes' own images were made with.
+    /// Fingerprint of the secret that the per-node images were built with.
     pub(super) secret: Option<SecretFingerprint>,
 }
 
 impl Documents<'_> {
-    /// Writes them; gives the manifest, and every file but the checksums and their signature.
+    /// Writes the documents. Returns the manifest and all files except the checksums and their
+    /// signature.
     pub(super) fn write(
         &self,
         images: Vec<ImageRecord>,
@@ -87,7 +88,7 @@ impl Documents<'_> {
         Ok((manifest, files))
     }
 
-    /// Recipe and lock, with which anybody can build the same.
+    /// Writes the recipe and lock, which allow the build to be reproduced.
     fn inputs(&self) -> Result<(FileRecord, FileRecord), ReleaseError> {
         let name = self.request.build.project.name();
         let put = |kind: &str, text: &str| {

@@ -1,4 +1,4 @@
-//! Why there is no release.
+//! Errors from creating a release.
 
 use imgbuild_attest::ReleasePathError;
 use imgbuild_attest::sbom::BomError;
@@ -17,11 +17,11 @@ pub enum ReleaseError {
     Foreign(PathBuf),
     #[error("preparing the release {}", path.display())]
     Open {
-        /// Where the release is to go.
+        /// Destination of the release.
         path: PathBuf,
         source: io::Error,
     },
-    /// A file cannot be written; the error names it.
+    /// A file could not be written. The error includes its path.
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
@@ -34,7 +34,7 @@ pub enum ReleaseError {
     Project(#[from] ProjectError),
     #[error(transparent)]
     Secret(#[from] SecretFileError),
-    /// A file's name that a release cannot have.
+    /// A file name is not valid in a release.
     #[error(transparent)]
     Path(#[from] ReleasePathError),
     #[error("looking into {stem}")]
@@ -43,12 +43,12 @@ pub enum ReleaseError {
         "the release would be signed with {given}, but the recipe's nodes accept only updates signed with {wanted}"
     )]
     OtherKey {
-        /// The public half of the key that signs.
+        /// The public key that matches the signing key.
         given: String,
-        /// The one that the recipe has in `updates.key`.
+        /// The public key in the recipe's `updates.key`.
         wanted: String,
     },
-    /// A layer that nodes are to fetch is not part of the release.
+    /// A layer that nodes need to fetch is missing from the release.
     #[error("the release has no {0}")]
     NoLayer(String),
     #[error(transparent)]

@@ -1,4 +1,4 @@
-//! A release's images: written, and described.
+//! Writes and describes a release's images.
 
 use super::error::ReleaseError;
 use super::staging::{FilePermissions, Staging};
@@ -13,9 +13,9 @@ use imgbuild_media::description;
 use rayon::prelude::*;
 use std::io::{self, Write as _};
 
-/// An image that is to be part of a release.
+/// An image to include in a release.
 pub(super) struct PlannedImage<'a> {
-    /// Its file's name, without what tells how it is packed.
+    /// File name without the format extension.
     pub(super) stem: String,
     pub(super) nodes: Vec<String>,
     pub(super) access: FilePermissions,
@@ -35,7 +35,8 @@ pub(super) fn write(
     let each = images.par_iter().zip(files).zip(maps);
     each.map(|((image, file), map)| {
         let path: ReleasePath = format!("{}.img.bmap", image.stem).parse()?;
-        // It says what blocks with keys are like, though not what they are.
+        // The block map reveals information about blocks that contain keys, though not the keys
+        // themselves.
         let mut out = staging.create(&path, image.access)?;
         out.write_all(map.as_bytes())?;
         let block_map = FileRecord {
@@ -64,7 +65,7 @@ pub(super) fn write(
     .collect()
 }
 
-/// Writes the images and nothing else.
+/// Writes only the image files.
 fn pack(
     images: &[PlannedImage<'_>],
     disks: &[&DiskImage],

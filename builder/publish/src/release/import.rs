@@ -1,8 +1,8 @@
-//! From a disk to a machine on each platform, by the commands of its vendor.
+//! Vendor commands for creating a machine from a disk on each platform.
 //!
-//! There is one source of them: the pages that docs/ has on platforms. In their blocks of commands, the
-//! example's names are replaced with a release's. A section is a platform; of its blocks, those count whose
-//! file can be made from a raw disk.
+//! The commands are extracted from the platform pages in docs/, with the example names replaced by
+//! those of the release. Each section covers one platform. A code block is used only if its input
+//! file can be created from a raw disk.
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::resolved::Node;
@@ -12,26 +12,26 @@ const PAGES: [&str; 2] = [
     include_str!("../../../../docs/clouds.md"),
 ];
 
-/// What the pages' commands are shown with.
+/// Example recipes used by the commands in the docs.
 const RECIPES: [&str; 2] = ["vm-3node", "vm-1node-arm64"];
 const NODE: &str = "etcd-0";
 const ADDRESS: &str = "10.40.0.10";
 const ARCH: &str = "x86_64";
 
-/// Platforms whose machines have one kind of processor.
+/// Platforms that support only one architecture.
 const AMD64_ONLY: [&str; 4] = ["Proxmox VE", "VMware", "VirtualBox", "Hyper-V"];
 const ARM64_ONLY: [&str; 1] = ["UTM"];
 
-/// A platform, and how it takes a disk.
+/// A platform and its commands for importing a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Platform {
     pub(super) name: &'static str,
-    /// What follows the node's name in the name of the file that it takes.
+    /// Suffix of the imported file's name, after the node name.
     suffix: &'static str,
     commands: Vec<&'static str>,
 }
 
-/// Those with machines for an architecture, in the order of the pages.
+/// Returns the platforms that support `arch`, in documentation order.
 pub(super) fn platforms(arch: Arch) -> impl Iterator<Item = Platform> {
     let others: &[&str] = match arch {
         Arch::Amd64 => &ARM64_ONLY,
@@ -63,7 +63,7 @@ fn read(page: &'static str) -> Vec<Platform> {
     found
 }
 
-/// The end of the name of the file that a command takes, if such a file can be made here.
+/// Returns the suffix of a command's input file, if there is a conversion to that format.
 fn suffix(command: &'static str) -> Option<&'static str> {
     let rest = RECIPES.iter().find_map(|recipe| {
         let (_, rest) = command.split_once(&format!("images/{recipe}/{NODE}"))?;
@@ -76,7 +76,7 @@ fn suffix(command: &'static str) -> Option<&'static str> {
         .find_map(|(known, _)| (*known == suffix).then_some(*known))
 }
 
-/// How each kind of file is made from NODE.img.
+/// Commands that convert NODE.img to each format.
 const CONVERSIONS: [(&str, &[&str]); 6] = [
     (".img", &[]),
     (
@@ -103,7 +103,8 @@ const CONVERSIONS: [(&str, &[&str]); 6] = [
 ];
 
 impl Platform {
-    /// The commands that make its file from the node's raw disk, which is in the same directory.
+    /// Returns the commands that convert the node's raw disk to the platform's format, in the same
+    /// directory.
     pub(super) fn conversion(&self, node: &Node) -> Vec<String> {
         let known = CONVERSIONS
             .iter()
@@ -116,7 +117,8 @@ impl Platform {
             .collect()
     }
 
-    /// The vendor's commands for a node of a recipe, with the file in the same directory.
+    /// Returns the vendor's commands for a node, assuming that the file is in the current
+    /// directory.
     pub(super) fn commands(&self, recipe: &str, arch: Arch, node: &Node) -> Vec<String> {
         let arch = match arch {
             Arch::Amd64 => ARCH,
@@ -141,8 +143,8 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    /// What the documentation promises.
-    const PROMISED: [&str; 13] = [
+    /// The platforms listed in the documentation.
+    const DOCUMENTED_PLATFORMS: [&str; 13] = [
         "Proxmox VE",
         "libvirt",
         "VMware",
@@ -159,10 +161,10 @@ mod tests {
     ];
 
     #[test]
-    fn every_platform_of_the_pages_is_there_once() {
+    fn finds_each_documented_platform_once() {
         let all: Vec<Platform> = PAGES.into_iter().flat_map(read).collect();
         let names: Vec<&str> = all.iter().map(|platform| platform.name).collect();
-        assert_eq!(names, PROMISED);
+        assert_eq!(names, DOCUMENTED_PLATFORMS);
         let limited: BTreeSet<&str> = AMD64_ONLY.into_iter().chain(ARM64_ONLY).collect();
         assert!(limited.iter().all(|name| names.contains(name)));
         let count = |arch| platforms(arch).count();
@@ -170,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn no_name_of_the_example_is_left() {
+    fn replaces_all_example_names() {
         let recipe = imgbuild_recipe::find("pi-2node", std::path::Path::new("")).unwrap();
         let recipe = recipe.settle().unwrap().recipe;
         let node = &recipe.nodes[1];

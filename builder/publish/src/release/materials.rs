@@ -1,4 +1,4 @@
-//! What images are made from, as bills of materials and provenance name it.
+//! The inputs of an image, as listed in SBOMs and provenance.
 
 use bytes::Bytes;
 use imgbuild_attest::licence::Licence;
@@ -13,7 +13,7 @@ use imgbuild_golang::GoLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// All that a lock pins.
+/// Returns all materials pinned by a lock.
 pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
     let mut materials: Vec<Material> = lock.debian.packages.iter().map(of_package).collect();
     for etcd in lock.etcds() {
@@ -26,7 +26,7 @@ pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
             }
             EtcdLock::Build(build) => of_go(&build.go),
         };
-        // Two etcds may be compiled from some of the same modules.
+        // Two etcd builds may share modules.
         for material in own {
             if !materials.contains(&material) {
                 materials.push(material);
@@ -65,7 +65,8 @@ fn of_go(go: &GoLock) -> Vec<Material> {
     modules.chain(toolchains).chain(library).collect()
 }
 
-/// What images contain, with licences. `boots` are the files of their boot partitions.
+/// Returns the components of the images, with their licences. `boots` holds the files of their boot
+/// partitions.
 pub(super) fn contained(
     lock: &Lock,
     arch: Arch,
@@ -104,7 +105,7 @@ pub(super) fn contained(
                     contained.copyright = Some(path);
                 }
                 if let (MaterialKind::Firmware, Some(tree)) = (kind, trees.get(name)) {
-                    contained.files = as_they_are(tree, boots);
+                    contained.files = unmodified_boot_files(tree, boots);
                 }
             }
             contained
@@ -112,8 +113,8 @@ pub(super) fn contained(
         .collect()
 }
 
-/// The copyright file of a package and its path; some packages refer to another's by a link instead
-/// of their directory (Debian Policy 12.5).
+/// Returns the path and content of a package's copyright file. The doc directory may be a symlink
+/// to that of a different package (Debian Policy 12.5).
 fn copyright_of<'a>(trees: &'a BTreeMap<&str, Tree>, name: &str) -> Option<(String, &'a Bytes)> {
     let directory = format!("usr/share/doc/{name}");
     let own = trees.get(name)?;
@@ -126,8 +127,8 @@ fn copyright_of<'a>(trees: &'a BTreeMap<&str, Tree>, name: &str) -> Option<(Stri
     Some((format!("/{path}"), text))
 }
 
-/// The files of boot partitions that a package ships with this very content.
-fn as_they_are(package: &Tree, boots: &[Tree]) -> BTreeMap<String, Digest> {
+/// Returns the boot partition files that are identical to a file in `package`.
+fn unmodified_boot_files(package: &Tree, boots: &[Tree]) -> BTreeMap<String, Digest> {
     let digests = |tree: &Tree| -> Vec<(String, Digest)> {
         tree.iter()
             .filter_map(|(path, entry)| match &entry.kind {

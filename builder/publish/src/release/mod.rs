@@ -1,8 +1,8 @@
-//! From a recipe to a directory that can be published: the list of verbs.
+//! The top-level steps that turn a recipe into a publishable directory.
 //!
-//! Without [`ReleaseRequest::secrets`] nothing in the release tells of a secret, and none is read, unless it has
-//! to sign for Secure Boot. What the files say of each other is in [`imgbuild_attest`]; [`crate::verify`]
-//! holds a release against it.
+//! Unless [`ReleaseRequest::secrets`] is set, the release reveals nothing about the secret, and the
+//! secret is read only if needed to sign for Secure Boot. [`imgbuild_attest`] defines how the files
+//! refer to each other, and [`crate::verify`] checks those references.
 
 mod about;
 mod documents;
@@ -45,9 +45,9 @@ use std::path::PathBuf;
 pub struct Released {
     pub path: PathBuf,
     pub manifest: Manifest,
-    /// Every file but the checksums and their signature, with its length and digest.
+    /// All files except the checksums and their signature, with sizes and digests.
     pub files: Vec<FileRecord>,
-    /// The number and the text of the key that checks it, if it is signed.
+    /// The key ID and encoded public key, if the release is signed.
     pub key: Option<(String, String)>,
 }
 
@@ -90,7 +90,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     })
 }
 
-/// The public images, and with secrets those of the nodes.
+/// Writes the public images and, if a secret is given, the per-node images.
 fn write_images(
     request: &ReleaseRequest,
     assembly: &Assembly<'_>,
@@ -131,7 +131,8 @@ fn write_images(
     images::write(&planned, request.packing, staging, &build.events)
 }
 
-/// What a blank image is called: after its first node where nodes do not all have the same.
+/// Returns the file stem of a blank image. If there are several, each additional one is named after
+/// its first node.
 fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
     let build = &request.build;
     let recipe = &build.project.recipe;
@@ -157,14 +158,14 @@ fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
     }
 }
 
-/// What a node's own image is called.
+/// Returns the file stem of a per-node image.
 fn own_stem(request: &ReleaseRequest, node: &Node) -> String {
     let (build, name) = (&request.build, node.name.as_str());
     let template = request.names.clone().unwrap_or_default();
     template.name(&build.project.recipe, &build.lock, node, name)
 }
 
-/// The disks of all nodes.
+/// Builds the disks of all nodes.
 fn own_disks<'a>(
     build: &BuildRequest,
     assembly: &Assembly<'a>,
@@ -175,7 +176,7 @@ fn own_disks<'a>(
     Ok(assembly.node_disks(&composer, secret)?)
 }
 
-/// The layers that nodes share, each once.
+/// Writes each shared layer once.
 fn write_layers(
     assembly: &Assembly<'_>,
     staging: &Staging,

@@ -2,19 +2,19 @@
 
 use imgbuild_attest::{ReleasePath, ReleasePathError};
 
-/// The checksums of all files but these two.
+/// Checksums of all files except this one and its signature.
 pub(crate) const SUMS: &str = "SHA256SUMS";
 pub(crate) const SIGNATURE: &str = "SHA256SUMS.minisig";
-/// The content of the images.
+/// Description of the images' contents.
 pub(crate) const MANIFEST: &str = "manifest.json";
-/// How the release came about.
+/// Record of how the release was built.
 pub(crate) const PROVENANCE: &str = "provenance.intoto.jsonl";
-/// What a person sees first.
+/// The release's landing page.
 pub(crate) const PAGE: &str = "index.html";
-/// What a person reads where there is no browser.
+/// Release notes for reading without a browser.
 pub(crate) const NOTES: &str = "RELEASE.md";
 
-/// A file's path in a release.
+/// Parses a path within a release.
 pub(super) fn path(text: &str) -> Result<ReleasePath, ReleasePathError> {
     text.parse()
 }

@@ -1,4 +1,4 @@
-//! `RELEASE.md`: what a person reads first where there is no browser.
+//! `RELEASE.md`: release notes for reading without a browser.
 
 use super::about::{Instructions, ReleaseDraft};
 use imgbuild_attest::FileRecord;

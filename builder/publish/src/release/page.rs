@@ -1,7 +1,8 @@
-//! `index.html`: the release in a browser, from a web server or a directory alike.
+//! `index.html`: the release's web page, which works both from a web server and from a local
+//! directory.
 //!
-//! One file that loads nothing. Without scripts everything is there to be read and copied; they only
-//! add the search among the packages, which an address can end with (`index.html#ssl`).
+//! The page is a single self-contained file, and all content is available without JavaScript.
+//! Scripts only add the package search, which can be preset in the URL fragment (`index.html#ssl`).
 
 use super::about::ReleaseDraft;
 use imgbuild_attest::manifest::{BootRecord, ImageRecord};
@@ -41,16 +42,16 @@ pub(super) fn html(
         pictures => about.images.iter().map(|image| ImageSizes::of(image, labels)).collect::<Vec<_>>(),
         contents,
     };
-    // The name's end decides how text is escaped.
+    // The template name's extension selects the escaping mode.
     environment.add_template("index.html", TEMPLATE)?;
     environment.get_template("index.html")?.render(page)
 }
 
-/// What the files of an image are for, with their sizes.
+/// The sizes of an image's files, grouped by purpose.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct ImageSizes<'a> {
     image: &'a str,
-    /// Bytes of all parts.
+    /// Total size of all parts in bytes.
     total: u64,
     parts: Vec<PageLayer<'a>>,
 }
@@ -100,7 +101,7 @@ mod tests {
     use imgbuild_base::Digest;
 
     #[test]
-    fn files_are_told_by_what_they_are_for() {
+    fn groups_file_sizes_by_purpose() {
         let file = |path: &str, size| {
             let sha256 = Digest::of(path.as_bytes());
             (path.to_owned(), BootFile { size, sha256 })

@@ -1,4 +1,4 @@
-//! The input of a release.
+//! Parameters for creating a release.
 
 use imgbuild_attest::manifest::Packing;
 use imgbuild_attest::sign::SigningKey;
@@ -11,12 +11,12 @@ use std::sync::Arc;
 pub struct ReleaseRequest {
     pub build: Request,
     pub out: PathBuf,
-    /// Whether nodes' own images are part of it, with their private keys.
+    /// Whether to include per-node images, which contain private keys.
     pub secrets: bool,
-    /// The keys for `secure_boot = "own"`, where they are not to come from the cluster's secret.
+    /// Keys for `secure_boot = "own"`, to use instead of those from the cluster's secret.
     pub boot_keys: Option<Arc<BootKeys>>,
     pub packing: Packing,
-    /// What images are called, instead of the usual.
+    /// Template that overrides the default image names.
     pub names: Option<NameTemplate>,
     /// The signing key, if any.
     pub key: Option<SigningKey>,

@@ -1,4 +1,4 @@
-//! A release of images that the cluster's own key signs.
+//! Support for releases whose images are signed with the cluster's own key.
 
 use super::error::ReleaseError;
 use super::names::path;
@@ -12,10 +12,10 @@ use imgbuild_pki::BootKeys;
 use imgbuild_system::boot::signed;
 use std::sync::Arc;
 
-/// The certificates and signatures with which `verify --rebuild` makes the same images without a key.
+/// Certificates and signatures that let `verify --rebuild` reproduce the images without the key.
 pub(crate) const BOOT_SIGNATURES: &str = "secure-boot/signatures.pem";
 
-/// The keys that sign; `None` if Debian's do.
+/// Returns the signing keys, or `None` if Debian's signatures are used.
 pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, AnyError> {
     let build = &request.build;
     if request.boot_keys.is_some() || build.project.recipe.image.secure_boot.is_debian() {
@@ -29,7 +29,8 @@ pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, An
     })?)
 }
 
-/// Writes the public keys. To be called before any node's layer is signed, so that those signatures stay out.
+/// Writes the public keys. Call this before signing any node layer, so that those signatures are
+/// not included.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     staging: &Staging,
@@ -38,7 +39,7 @@ pub(super) fn write(
         return Ok(Vec::new());
     };
     for disk in assembly.shared_disks() {
-        // Signs it.
+        // Building the content signs it.
         disk.content()?;
     }
     let mut files = Vec::new();

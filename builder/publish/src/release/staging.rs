@@ -11,12 +11,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// A file's permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FilePermissions {
-    /// World-readable: it is going to be published.
+    /// World-readable, for files that will be published.
     Public,
-    /// Its owner: it holds private keys.
+    /// Owner-only, for files that contain private keys.
     Private,
 }
 
@@ -36,21 +35,21 @@ impl FilePermissions {
     }
 }
 
-/// A release on its way: a hidden directory beside the place where it will be.
+/// A release in progress, staged in a hidden directory next to its destination.
 #[derive(Debug)]
 pub(crate) struct Staging {
     target: PathBuf,
     directory: Partial,
     access: FilePermissions,
-    /// Held until the end, so that two releases do not share the directory.
+    /// Held until drop, so that concurrent releases do not share the directory.
     _lock: File,
 }
 
-/// By these a directory is known as a release, which another may replace.
+/// Files that identify a directory as a release, which is safe to replace.
 const MARKS: [&str; 2] = [SUMS, MANIFEST];
 
 impl Staging {
-    /// Begins a release that is to be at `target`, where nothing is yet, or an older release.
+    /// Starts staging a release for `target`, which must be absent, empty or an older release.
     pub(crate) fn open(
         target: &Path,
         access: FilePermissions,
@@ -76,7 +75,7 @@ impl Staging {
             fs_err::create_dir_all(&path)?;
             let lock = fs_err::File::open(&path)?.into_parts().0;
             build_lock::lock(&lock, &target.display().to_string(), events)?;
-            // While this waited, the directory may have become a release.
+            // The directory may have been published while we waited for the lock.
             let same = fs_err::metadata(&path).is_ok_and(|now| {
                 lock.metadata()
                     .is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
@@ -85,7 +84,7 @@ impl Staging {
                 break lock;
             }
         };
-        // What a killed run left.
+        // Remove anything left by a killed run.
         for entry in fs_err::read_dir(&path)? {
             let entry = entry?;
             match entry.file_type()?.is_dir() {
@@ -102,7 +101,7 @@ impl Staging {
         })
     }
 
-    /// Makes a file; its directory is made too.
+    /// Creates a file and its parent directories.
     pub(crate) fn create(
         &self,
         path: &ReleasePath,
@@ -120,7 +119,7 @@ impl Staging {
             .create_new(true)
             .mode(0o600)
             .open(file)?;
-        // Whatever the umask says.
+        // Set the mode explicitly to override the umask.
         file.set_permissions(Permissions::from_mode(access.of_file()))?;
         Ok(file)
     }
@@ -141,7 +140,7 @@ impl Staging {
         })
     }
 
-    /// Puts the finished release in its place, from which an older one is taken away.
+    /// Moves the finished release into place, replacing any older one.
     pub(crate) fn publish(self) -> Result<PathBuf, ReleaseError> {
         refuse_foreign(&self.target)?;
         let Self {
@@ -163,7 +162,7 @@ impl Staging {
     }
 }
 
-/// An error when something other than a release is at `target`.
+/// Fails if `target` exists and is neither a release nor an empty directory.
 fn refuse_foreign(target: &Path) -> Result<(), ReleaseError> {
     let Ok(found) = fs_err::symlink_metadata(target) else {
         return Ok(());
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_is_whole_or_not_there() {
+    fn publishes_atomically() {
         let dir = tempfile::tempdir().unwrap();
         let target = dir.path().join("x");
         drop(release(&target, b"1"));
@@ -206,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_killed_run_left_is_no_part_of_the_next() {
+    fn discards_leftovers_from_a_killed_run() {
         let dir = tempfile::tempdir().unwrap();
         let target = dir.path().join("x");
         let left = dir.path().join(".x.partial/layers");
@@ -217,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn somebody_elses_directory_is_left_alone() {
+    fn refuses_to_replace_an_unrelated_directory() {
         let dir = tempfile::tempdir().unwrap();
         let target = dir.path().join("x");
         fs_err::create_dir(&target).unwrap();
@@ -228,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn modes_do_not_follow_the_umask() {
+    fn sets_exact_file_and_directory_modes() {
         let dir = tempfile::tempdir().unwrap();
         let staging = Staging::open(
             &dir.path().join("x"),

@@ -1,18 +1,20 @@
-//! What nodes fetch by themselves (`[updates]` in the recipe): for each a list of what it would run,
-//! which `overlays/updates/update` reads, and the kernels. The layers are part of every release.
+//! Writes the files that nodes fetch for automatic updates (`[updates]` in the recipe): the
+//! kernels, and a file list for each node, which `overlays/updates/update` reads. The layers are
+//! part of every release.
 //!
-//! A list has one fact on each line:
+//! A list has one entry per line:
 //!
-//! - `cluster NAME`, `time SECONDS` (the lock's), `etcd VERSION`
-//! - `signer SHA256` with Secure Boot keys of the cluster's own; `encrypt HOW` for an encrypted node
-//! - `words …`, the kernel's command line
-//! - `boot SHA256 PATH` for what a board starts from, with its path on the boot partition
+//! - `cluster NAME`, `time SECONDS` (from the lock), `etcd VERSION`
+//! - `signer SHA256` if the cluster uses its own Secure Boot keys; `encrypt HOW` for an encrypted
+//!   node
+//! - `words …`, the kernel command line
+//! - `boot SHA256 PATH` for each boot file, with its path on the boot partition
 //! - `kernel SHA256 SIZE PATH`, `initramfs …`, `command-line …` and `layer …`, lowest first, with their paths in
 //!   the release
 //! - `user NUMBER NAME`
 //!
-//! Nodes that were built before there was Secure Boot ask for `updates/NODE`, which is not there: they expect
-//! the initramfs in the kernel's file. Once one has been deployed to, it asks for the new path.
+//! Nodes built before Secure Boot was supported expect the initramfs inside the kernel file. They
+//! request `updates/NODE`, which does not exist. After one deploy, they request the new path.
 
 use super::error::ReleaseError;
 use super::names::path;
@@ -28,7 +30,7 @@ use imgbuild_formats::boot_partition::{
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Holds the key that signs against the one that nodes trust.
+/// Checks that the signing key is the one that nodes trust.
 pub(super) fn check(request: &ReleaseRequest) -> Result<(), ReleaseError> {
     let build = &request.build;
     let Some(updates) = &build.project.recipe.updates else {
@@ -50,7 +52,8 @@ pub(super) fn check(request: &ReleaseRequest) -> Result<(), ReleaseError> {
     }
 }
 
-/// Writes them, if nodes ask for them; `layers` are the release's.
+/// Writes the file lists and kernels if the recipe enables updates. `layers` are the release's
+/// layer files.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     layers: &[FileRecord],
@@ -73,7 +76,7 @@ pub(super) fn write(
                 assembly.plan().epoch
             );
             if let Some(version) = node.programs().and_then(|(source, _)| source.version()) {
-                // Writing to a string does not fail.
+                // Writing to a string cannot fail.
                 let _ = writeln!(list, "etcd {version}");
             }
             if let Some(keys) = assembly.boot_keys() {
@@ -91,12 +94,12 @@ pub(super) fn write(
     Ok(files.into_values().collect())
 }
 
-/// The list of a node, which asks for it by its name.
+/// Returns the path from which a node fetches its list.
 fn list_name(node: &NodeName) -> String {
     format!("nodes/{node}")
 }
 
-/// What the lists of nodes have in common that are alike; writes their kernel.
+/// Writes the kernel of a shared disk and returns the list entries common to its nodes.
 fn common(
     disk: &SharedDisk,
     layers: &[FileRecord],
@@ -111,7 +114,7 @@ fn common(
             let _ = writeln!(lines, "boot {} {path}", Digest::of(bytes));
         }
     }
-    // Where there is none, the board rolls back from no kernel, and takes none by itself.
+    // Boards without this file cannot roll back a kernel, so updates never change it.
     if let Some(words) = boot.file(VM_COMMAND_LINE) {
         let _ = write!(lines, "words {}", String::from_utf8_lossy(words));
         for (role, file, ending) in [

@@ -1,4 +1,4 @@
-//! Manifest, provenance and bill of materials, against the files, the lock and each other.
+//! Checks the manifest, provenance and SBOM against the files, the lock and each other.
 
 use super::files::ReleaseFiles;
 use super::problems::Problems;
@@ -11,7 +11,7 @@ use imgbuild_engine::lock::Lock;
 use imgbuild_formats::boot_partition::is_node_layer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Checks them; gives the manifest, if it can be read.
+/// Checks the documents and returns the manifest, if it is readable.
 pub(super) fn check(
     files: &ReleaseFiles,
     key: Option<&PublicKey>,
@@ -36,7 +36,7 @@ fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
     if files.sums().get(&path).is_none() {
         problems.add(format!("{path} is not in SHA256SUMS"));
     }
-    // A file that is missing or was changed has been named already.
+    // Missing or modified files have already been reported.
     let manifest = match Manifest::read(&files.read(&path)?) {
         Ok(manifest) => manifest,
         Err(error) => {
@@ -70,7 +70,7 @@ fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
     Some(manifest)
 }
 
-/// What the lock in the release pins.
+/// Returns the materials pinned by the release's lock.
 fn materials(
     files: &ReleaseFiles,
     manifest: &Manifest,
@@ -197,7 +197,7 @@ fn bills(
     }
 }
 
-/// Every shared layer on a public image is one of those that the release has.
+/// Checks that the layers in the images match the release's layer files.
 fn layers(manifest: &Manifest, problems: &mut Problems) {
     let layers = manifest.layers.iter();
     let layers: BTreeMap<&str, Digest> = layers
@@ -228,7 +228,7 @@ fn layers(manifest: &Manifest, problems: &mut Problems) {
     }
 }
 
-/// Names what is in one list of names and digests and not in the other.
+/// Reports the differences between two maps of names to digests.
 fn same(
     place: &str,
     what: &str,

@@ -1,4 +1,4 @@
-//! Why a release cannot be trusted, or not be checked.
+//! Errors from verifying a release.
 
 use crate::release::{ReleaseError, SUMS};
 use imgbuild_attest::sign::SignatureError;
@@ -9,19 +9,19 @@ use imgbuild_fetch::{FetchError, LocationError};
 use std::io;
 use std::path::PathBuf;
 
-/// Why a release cannot be trusted, or not be checked.
+/// The reason a release failed verification or could not be verified.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
     #[error("{place} failed verification:\n  {}", problems.join("\n  "))]
     Problems {
         place: String,
-        /// What is wrong, thing by thing.
+        /// One message per problem.
         problems: Vec<String>,
     },
     #[error("{place} differs from what is built here from its recipe and lock:\n  {}", differences.join("\n  "))]
     NotReproduced {
         place: String,
-        /// The version of imgbuild that made the release.
+        /// The imgbuild version that created the release.
         version: String,
         differences: Vec<String>,
     },
@@ -34,7 +34,7 @@ pub enum VerifyError {
         with_causes(source)
     )]
     NoSignature {
-        /// The number of the key that must have signed.
+        /// ID of the expected signing key.
         key: String,
         source: FetchError,
     },
@@ -48,9 +48,9 @@ pub enum VerifyError {
         ByteSize::bytes(*limit)
     )]
     TooLarge {
-        /// Bytes of all its files.
+        /// Total size of the release's files in bytes.
         size: u64,
-        /// The most that is fetched.
+        /// Download limit in bytes.
         limit: u64,
     },
     #[error("{} is the output of a build, not a release", .0.display())]
@@ -59,10 +59,10 @@ pub enum VerifyError {
     NoManifest,
     #[error("{0} changed during verification")]
     Changed(ReleasePath),
-    /// It is neither a directory nor an address.
+    /// The location is neither a directory nor a URL.
     #[error(transparent)]
     Location(#[from] LocationError),
-    /// A file cannot be read or written; the error names it.
+    /// A file could not be read or written. The error includes its path.
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]

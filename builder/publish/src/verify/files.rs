@@ -1,4 +1,4 @@
-//! The files of a release, each held against its sum.
+//! Checks a release's files against their checksums.
 
 use super::error::VerifyError;
 use super::location::ReleaseLocation;
@@ -14,41 +14,40 @@ use std::io::{self, Read as _, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The largest file of a release whose length its manifest does not say: the manifest itself and
-/// the provenance have some kilobytes, a bill of materials less than one megabyte.
+/// Size limit for files whose size is not in the manifest. The manifest and provenance are a few
+/// kilobytes, and an SBOM is under one megabyte.
 const LARGEST_DOCUMENT: u64 = 16 << 20;
-/// The most that is read into memory: a layer has some ten megabytes.
+/// Size limit for files read into memory. A layer is tens of megabytes.
 const LARGEST_IN_MEMORY: u64 = 256 << 20;
-/// The most that is fetched of a release: a hundred nodes with raw images of 600 MB.
+/// Download limit for a release, enough for a hundred nodes with 600 MB raw images.
 const LARGEST_RELEASE: u64 = 64 << 30;
 
-/// The files that are what the checksums say. Others are not in here.
+/// The files of a release that match their checksums.
 #[derive(Debug)]
 pub(super) struct ReleaseFiles {
     sums: Sums,
     files: BTreeMap<ReleasePath, PathBuf>,
-    /// Where fetched files lie, until the end.
+    /// Keeps the directory of downloaded files alive.
     _fetched: Option<tempfile::TempDir>,
 }
 
 impl ReleaseFiles {
-    /// How many files there are.
+    /// Returns the number of verified files.
     pub(super) fn len(&self) -> usize {
         self.files.len()
     }
 
-    /// The checksums of all files, of those too that are not as they should be.
+    /// Returns the checksums of all files, including those that failed verification.
     pub(super) const fn sums(&self) -> &Sums {
         &self.sums
     }
 
-    /// Where a file's bytes are.
+    /// Returns the local path of a verified file.
     pub(super) fn file(&self, path: &ReleasePath) -> Option<&Path> {
         self.files.get(path).map(PathBuf::as_path)
     }
 
-    /// The bytes of a small file. They are hashed as they are read: nobody can change them in
-    /// between.
+    /// Reads a small file and hashes it again, to detect changes since it was verified.
     pub(super) fn read(&self, path: &ReleasePath) -> Option<Vec<u8>> {
         let file = fs_err::File::open(self.file(path)?).ok()?;
         let mut bytes = Vec::new();
@@ -57,7 +56,7 @@ impl ReleaseFiles {
     }
 }
 
-/// Looks at every file of a release, from an address after fetching it.
+/// Verifies every file of a release, downloading it first if the release is remote.
 pub(super) fn gather(
     place: &ReleaseLocation,
     sums: Sums,
@@ -128,8 +127,8 @@ fn local(
     })
 }
 
-/// Every file below a directory, by its path from there; anything that is neither file nor
-/// directory is a problem.
+/// Recursively collects the relative paths of the files in a directory. Reports entries that are
+/// neither files nor directories.
 fn list(
     directory: &Path,
     prefix: &str,
@@ -187,7 +186,8 @@ fn remote(
             length,
         })
     };
-    // How long the others may be is in the manifest, whose digest is known as all are.
+    // Fetch the manifest first, since it lists the sizes of the other files. Its digest is already
+    // known from the checksums.
     let is_manifest = |path: &ReleasePath| path.as_str() == MANIFEST;
     let mut sizes = BTreeMap::new();
     if let Some((path, digest)) = sums.iter().find(|(path, _)| is_manifest(path)) {
@@ -227,10 +227,10 @@ fn remote(
     })
 }
 
-/// Keeps fetched files under their digests.
+/// Stores downloaded files under their digests.
 struct ByDigest(PathBuf);
 
-/// A file on its way.
+/// A download in progress.
 struct IncomingFile {
     file: tempfile::NamedTempFile,
     hasher: Hasher,

@@ -1,4 +1,4 @@
-//! Every image, opened: what is on its disk, against the manifest.
+//! Checks the contents of each image against the manifest.
 
 use super::files::ReleaseFiles;
 use super::problems::Problems;
@@ -16,10 +16,10 @@ use imgbuild_media::medium::{self, Medium};
 use std::io;
 use std::path::Path;
 
-/// Bytes that are hashed together.
+/// Buffer size for hashing, in bytes.
 const BLOCK: u64 = 1 << 20;
 
-/// Opens one image after the other, and every layer.
+/// Checks each image in turn, then each layer.
 pub(super) fn check(
     files: &ReleaseFiles,
     manifest: &Manifest,
@@ -33,9 +33,9 @@ pub(super) fn check(
     );
     for image in &manifest.images {
         let path = &image.file.path;
-        // A file that is missing or was changed has been named already.
+        // Missing or modified files have already been reported.
         if let Some(file) = files.file(path) {
-            match look(file, image, files, manifest) {
+            match check_image(file, image, files, manifest) {
                 Ok(lines) => lines.iter().for_each(|line| problems.add(line.clone())),
                 Err(error) => problems.add(format!("{path}: {}", with_causes(&*error))),
             }
@@ -52,8 +52,8 @@ pub(super) fn check(
     }
 }
 
-/// What is wrong with the disk in an image file, and with its block map.
-fn look(
+/// Returns the problems found in an image's disk and block map.
+fn check_image(
     file: &Path,
     image: &ImageRecord,
     files: &ReleaseFiles,
@@ -68,7 +68,7 @@ fn look(
         .chain(&secure_boot::check(&medium, manifest)?)
         .map(|line| format!("{path}: {line}"))
         .collect();
-    // A map that is missing or was changed has been named already.
+    // A missing or modified block map has already been reported.
     let map = &image.block_map.path;
     if let Some(bytes) = files.read(map)
         && let Err(error) = bmap::check(&String::from_utf8_lossy(&bytes), &medium)
@@ -78,7 +78,7 @@ fn look(
     Ok(lines)
 }
 
-/// The disk in an image file; one that unpacks to more than the manifest says ends there.
+/// Opens an image file. Fails if it decompresses to more than the size in the manifest.
 fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
     let expected = image.packing;
     let found = match medium::codec(file)? {

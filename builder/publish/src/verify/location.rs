@@ -1,15 +1,15 @@
-//! Where a release is.
+//! The location of a release.
 
 use super::error::VerifyError;
 use imgbuild_fetch::Location;
 use std::path::Path;
 
-/// A directory, or an address from which the files of one are had.
+/// A local directory or a base URL that contains a release.
 #[derive(Debug)]
 pub(super) struct ReleaseLocation(Location);
 
 impl ReleaseLocation {
-    /// From a URL or the path of a directory.
+    /// Parses a URL or a directory path.
     pub(super) fn parse(text: &str) -> Result<Self, VerifyError> {
         let location = match text.contains("://") {
             true => text.parse::<Location>(),
@@ -22,7 +22,7 @@ impl ReleaseLocation {
         &self.0
     }
 
-    /// The directory, if it is one.
+    /// Returns the path if this is a local directory.
     pub(super) fn directory(&self) -> Option<&Path> {
         self.0.as_path()
     }

@@ -1,11 +1,12 @@
-//! Whether a release is what it says: the list of verbs.
+//! The top-level steps of verifying a release.
 //!
-//! From the outside to the inside, each step with what the one before has shown to be genuine:
-//! the signature of the checksums; the checksums of the files ([`files`]); manifest, provenance and bill
-//! of materials against the files, the lock and each other ([`documents`]); every image, opened,
-//! against the manifest ([`images`]); and, if it is wanted, all of it against what recipe and
-//! lock give here ([`rebuild`]). What is wrong is gathered, not only the first thing; but images,
-//! which take nearly all of the time, are opened only when every file matches its checksum.
+//! Each step relies only on what earlier steps have authenticated. First the signature of the
+//! checksums is verified, then the checksums of the files ([`files`]). Next, the manifest,
+//! provenance and SBOM are checked against the files, the lock and each other ([`documents`]), and
+//! each image against the manifest ([`images`]). Optionally, everything is compared with a local
+//! rebuild from the recipe and lock ([`rebuild`]). All problems are collected rather than stopping
+//! at the first. However, images take nearly all of the time, so they are opened only if every file
+//! matches its checksum.
 
 mod documents;
 mod error;
@@ -29,9 +30,9 @@ use location::ReleaseLocation;
 use problems::Problems;
 use std::path::Path;
 
-/// The checksums of a release have about a hundred bytes for each file.
+/// Size limit for the checksum file, which has about a hundred bytes per file.
 const LARGEST_SUMS: u64 = 4 << 20;
-/// A signature has two comments and 75 bytes in base64.
+/// Size limit for the signature file, which holds two comments and about 75 bytes in base64.
 const LARGEST_SIGNATURE: u64 = 16 << 10;
 
 /// A release that passed verification.
@@ -39,11 +40,11 @@ const LARGEST_SIGNATURE: u64 = 16 << 10;
 pub struct Verified {
     pub name: String,
     pub files: usize,
-    /// How many of them are images.
+    /// Number of files that are images.
     pub images: usize,
-    /// The number of the key that signed, if it was checked.
+    /// ID of the signing key, if the signature was checked.
     pub signed_by: Option<String>,
-    /// Whether a rebuild gave the same files.
+    /// Whether a rebuild reproduced the files.
     pub rebuilt: bool,
 }
 
@@ -87,7 +88,7 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<Verified, VerifyError> {
     })
 }
 
-/// The checksums of a release; with a key, only when it has signed them.
+/// Fetches a release's checksums and, if a key is given, verifies their signature.
 fn sums(
     place: &ReleaseLocation,
     fetcher: &Fetcher,

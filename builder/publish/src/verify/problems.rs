@@ -1,8 +1,8 @@
-//! What is wrong with a release.
+//! Collects the problems found in a release.
 
 use super::error::VerifyError;
 
-/// What is wrong, thing by thing.
+/// A list of problems, one message each.
 #[derive(Debug, Default)]
 pub(super) struct Problems(Vec<String>);
 
@@ -15,7 +15,7 @@ impl Problems {
         self.0.is_empty()
     }
 
-    /// An error if a release that is intact gives other files when it is built again.
+    /// Returns an error if rebuilding an intact release produced any differences.
     pub(super) fn or_not_reproduced(self, place: &str, version: &str) -> Result<(), VerifyError> {
         match self.0.is_empty() {
             true => Ok(()),
@@ -27,7 +27,7 @@ impl Problems {
         }
     }
 
-    /// An error if there is a problem with the release at `place`.
+    /// Returns an error if any problem was found in the release at `place`.
     pub(super) fn or(self, place: &str) -> Result<(), VerifyError> {
         match self.0.is_empty() {
             true => Ok(()),

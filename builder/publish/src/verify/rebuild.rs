@@ -1,4 +1,4 @@
-//! A release against what its recipe and lock give here.
+//! Compares a release with a local rebuild from its recipe and lock.
 
 use super::error::VerifyError;
 use super::files::ReleaseFiles;
@@ -15,7 +15,7 @@ use imgbuild_media::description;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Releases the same once more, without secrets and unsigned, and compares all that does not
+/// Rebuilds the release without secrets or a signature, and compares everything that does not
 /// depend on them.
 pub(super) fn check(
     request: &VerifyRequest<'_>,
@@ -31,7 +31,7 @@ pub(super) fn check(
     let project = Project::find(&recipe)?;
     let events = request.events.clone();
     let mut build = Request::without_secrets(project, request.resources, events)?;
-    // A release may have been made for another time than its lock's.
+    // A release's timestamp may differ from that of its lock.
     build.times = Times::at(manifest.epoch, &build.lock);
     let Some(packing) = manifest.images.first().map(|image| image.packing) else {
         problems.add("the release has no image that can be rebuilt");
@@ -64,7 +64,7 @@ pub(super) fn check(
         .collect();
     for image in public {
         let path = &image.file.path;
-        // A release may call its images as it likes: which is which is told by their nodes.
+        // Image names are customisable, so match images by their nodes.
         let other = built.get(&image.nodes).map(|other| {
             let mut other = ImageRecord::clone(other);
             other.file.path = path.clone();
@@ -107,7 +107,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Copies a file of the release under its own name; gives its path.
+/// Copies a release file into `to`, keeping its file name, and returns the new path.
 fn copy(files: &ReleaseFiles, path: &ReleasePath, to: &Path) -> Result<String, VerifyError> {
     let bytes = files.read(path);
     let bytes = bytes.ok_or_else(|| VerifyError::Changed(path.clone()))?;

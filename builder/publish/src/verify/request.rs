@@ -1,16 +1,16 @@
-//! What to check.
+//! The input to verification.
 
 use imgbuild_attest::PublicKey;
 use imgbuild_base::Events;
 use imgbuild_engine::resources::ResourceOptions;
 
-/// What to check, and against what.
+/// Parameters for verifying a release.
 pub struct VerifyRequest<'a> {
     pub place: &'a str,
     pub key: Option<PublicKey>,
-    /// Whether to build it again.
+    /// Whether to rebuild the release and compare the result.
     pub rebuild: bool,
-    /// Store and mirrors, to build with.
+    /// Store and mirrors to use for the rebuild.
     pub resources: &'a ResourceOptions,
     pub events: Events,
 }

@@ -1,4 +1,4 @@
-//! The signatures inside images, against the certificate that their release publishes.
+//! Checks the signatures in images against the certificate published in their release.
 
 use super::files::ReleaseFiles;
 use crate::release::BOOT_SIGNATURES;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 const DB: &str = "secure-boot/db.der";
 
-/// What is wrong with a disk's signatures.
+/// Returns the problems found in a disk's signatures.
 pub(super) fn check(disk: &impl Source, manifest: &Manifest) -> Result<Vec<String>, AnyError> {
     let published = manifest
         .secure_boot
@@ -28,7 +28,7 @@ pub(super) fn check(disk: &impl Source, manifest: &Manifest) -> Result<Vec<Strin
         .collect())
 }
 
-/// The release's signatures, which stand in for its keys in a rebuild.
+/// Loads the release's recorded signatures, which replace its keys in a rebuild.
 pub(super) fn recorded_keys(
     files: &ReleaseFiles,
     manifest: &Manifest,

@@ -1,5 +1,4 @@
-//! The forms of values: strings, numbers, words, arrays, and sections whose keys the user
-//! chooses.
+//! Value forms: strings, numbers, keywords, arrays, and sections with user-defined keys.
 
 mod map;
 mod pairs;
@@ -37,7 +36,7 @@ where
 }
 
 impl TextForm {
-    /// Parses a string of this form, wherever it is.
+    /// Parses `text` in this form, reporting errors at `span`.
     fn parse<T>(
         &'static self,
         at: &At<'_>,
@@ -63,7 +62,7 @@ impl TextForm {
     }
 }
 
-/// A whole number from the first to the second.
+/// An integer within inclusive bounds.
 pub(crate) struct Between(pub(crate) u64, pub(crate) u64);
 
 impl HasShape for Between {
@@ -111,7 +110,7 @@ impl Form<bool> for Flag {
     }
 }
 
-/// One of the words of a type.
+/// One of the keywords of `W`.
 pub(crate) struct OneOf<W>(PhantomData<fn() -> W>);
 
 impl<W> OneOf<W> {
@@ -159,7 +158,7 @@ impl<W: RecipeWord> Form<W> for OneOf<W> {
     }
 }
 
-/// An array of values of one form.
+/// An array whose elements all have the same form.
 pub(crate) struct ListOf<T: 'static>(pub(crate) &'static dyn Form<T>);
 
 impl<T> HasShape for ListOf<T> {

@@ -1,9 +1,9 @@
-//! Values together with where they are in the file.
+//! Values with their source locations.
 
 use super::Reported;
 use std::ops::Range;
 
-/// A value and where it was written; for a default, the place of its section.
+/// A value and its span. A default value gets the span of its section.
 #[derive(Clone, Debug)]
 pub(crate) struct Located<T> {
     pub(crate) value: T,
@@ -12,7 +12,7 @@ pub(crate) struct Located<T> {
 }
 
 impl<T> Located<T> {
-    /// A value that is in the file.
+    /// Creates a value that is set explicitly in the file.
     pub(crate) const fn written(value: T, span: Range<usize>) -> Self {
         Self {
             value,
@@ -21,7 +21,7 @@ impl<T> Located<T> {
         }
     }
 
-    /// A default, of a section that is at `span`.
+    /// Creates a default value for the section at `span`.
     pub(crate) const fn by_default(value: T, span: Range<usize>) -> Self {
         Self {
             value,
@@ -30,7 +30,7 @@ impl<T> Located<T> {
         }
     }
 
-    /// Another value, found at the same place.
+    /// Returns `value` with the same location as `self`.
     pub(crate) fn with<U>(&self, value: U) -> Located<U> {
         Located {
             value,
@@ -40,10 +40,10 @@ impl<T> Located<T> {
     }
 }
 
-/// A key's value, or `None` when it was left out.
+/// A key's value, or `None` if the key is omitted.
 pub(crate) type OptionalValue<T> = Result<Option<Located<T>>, Reported>;
 
-/// What is written, else what is inherited.
+/// Returns `own` if it is set, otherwise `inherited`.
 pub(crate) fn own_or<T: Clone>(
     own: OptionalValue<T>,
     inherited: &OptionalValue<T>,

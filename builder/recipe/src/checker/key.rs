@@ -1,4 +1,4 @@
-//! Typed declarations of keys: what [`Table`](super::Table) reads by.
+//! Typed key declarations, used by [`Table`](super::Table) to read values.
 
 use super::{Checker, Reported, mistake};
 use crate::language::{
@@ -8,22 +8,22 @@ use crate::language::{
 use toml::Spanned;
 use toml::de::DeValue;
 
-/// A form of value, and how it becomes a `T`.
+/// A value form that can be parsed into a `T`.
 pub(crate) trait Form<T>: HasShape {
-    /// Reads a value that is written, or the default.
+    /// Parses an explicit or default value.
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported>;
 }
 
-/// Where a value is: what errors about it name.
+/// The location of a value, for error messages.
 pub(crate) struct At<'a> {
     pub(crate) checker: &'a Checker,
-    /// The key as errors name it: `network.dns`.
+    /// The dotted key shown in errors, such as `network.dns`.
     pub(crate) path: &'a str,
     pub(crate) key: &'static KeySpec,
 }
 
 impl At<'_> {
-    /// Complains about a value of another type.
+    /// Reports a value of the wrong type.
     pub(crate) fn wrong_type(&self, expected: &str, value: &Spanned<DeValue<'_>>) -> Reported {
         let found = value.get_ref().type_str();
         let message = format!(
@@ -65,7 +65,7 @@ impl At<'_> {
     }
 }
 
-/// Whether a value is one of those with which people switch something off.
+/// Whether `value` is commonly used to mean "off".
 fn is_off(value: &DeValue<'_>) -> bool {
     match value {
         DeValue::Boolean(on) => !on,
@@ -74,23 +74,23 @@ fn is_off(value: &DeValue<'_>) -> bool {
     }
 }
 
-/// The key must be there, or has a default that depends on nothing.
+/// Marks a key that is required or has a fixed default.
 #[derive(Clone, Copy)]
 pub(crate) struct Required;
 
-/// The key may be left out; what holds then is derived elsewhere.
+/// Marks a key that may be omitted, in which case its value is derived elsewhere.
 #[derive(Clone, Copy)]
 pub(crate) struct Optional;
 
-/// A key whose values become a `T`. `A` is what holds without it: [`Required`], [`Optional`],
-/// or [`DefaultPerWord`] and [`OptionalDefaultPerWord`] for defaults that depend on one other key.
+/// A key with values of type `T`. `A` determines what happens if it is omitted: [`Required`],
+/// [`Optional`], or [`DefaultPerWord`] and [`OptionalDefaultPerWord`] for defaults that depend on
+/// one other key.
 pub(crate) struct Key<T: 'static, A: 'static = Optional> {
     pub(crate) spec: KeySpec,
     pub(crate) form: &'static dyn Form<T>,
     pub(crate) default: A,
 }
 
-/// A declaration of a key.
 pub(crate) trait KeyDeclaration {
     fn spec(&'static self) -> &'static KeySpec;
 }
@@ -118,31 +118,31 @@ impl<T, A> Key<T, A> {
 }
 
 impl<T, A: Copy> Key<T, A> {
-    /// Other words people write for it.
+    /// Sets other names that users may try for this key.
     pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
 
-    /// Its name in older recipes, which keep working.
+    /// Sets the key's former name, which is still accepted.
     pub(crate) const fn formerly(mut self, name: &'static str) -> Self {
         self.spec.formerly = Some(name);
         self
     }
 
-    /// Nodes cannot have it, and why.
+    /// Forbids the key in node sections, for the given reason.
     pub(crate) const fn never_of_nodes(mut self, why: &'static str) -> Self {
         self.spec.nodes = Nodes::Never(why);
         self
     }
 
-    /// Nodes add to it with this key of theirs.
+    /// Names the node key that adds to this one.
     pub(crate) const fn added_to_by(mut self, key: &'static str) -> Self {
         self.spec.nodes = Nodes::Add(key);
         self
     }
 
-    /// What holds when a node leaves it out, where that is not simply the cluster's.
+    /// Describes the default for nodes, if it is not simply the cluster's value.
     pub(crate) const fn in_nodes(mut self, words: &'static str) -> Self {
         self.spec.nodes = Nodes::OverrideOr(words);
         self
@@ -150,7 +150,7 @@ impl<T, A: Copy> Key<T, A> {
 }
 
 impl<T> Key<T, Required> {
-    /// A key that must be there.
+    /// Declares a required key.
     pub(crate) const fn required(
         name: &'static str,
         form: &'static dyn Form<T>,
@@ -159,7 +159,7 @@ impl<T> Key<T, Required> {
         Self::new(name, form, DefaultSpec::Mistake, Required, doc)
     }
 
-    /// A key with a default, as TOML.
+    /// Declares a key with a default, given as TOML.
     pub(crate) const fn default(
         name: &'static str,
         form: &'static dyn Form<T>,
@@ -171,7 +171,7 @@ impl<T> Key<T, Required> {
 }
 
 impl<T> Key<T, Optional> {
-    /// A key that may be left out; what holds then, in words.
+    /// Declares an optional key. `holds` describes the behavior if it is omitted.
     pub(crate) const fn optional(
         name: &'static str,
         form: &'static dyn Form<T>,
@@ -183,7 +183,7 @@ impl<T> Key<T, Optional> {
 }
 
 impl<T, W: RecipeWord> Key<T, DefaultPerWord<W>> {
-    /// A key whose default depends on another key.
+    /// Declares a key whose default depends on another key.
     pub(crate) const fn by(
         name: &'static str,
         form: &'static dyn Form<T>,
@@ -195,7 +195,7 @@ impl<T, W: RecipeWord> Key<T, DefaultPerWord<W>> {
 }
 
 impl<T, W: RecipeWord> Key<T, OptionalDefaultPerWord<W>> {
-    /// A key that has a default with some words of another key.
+    /// Declares a key that has a default only for some values of another key.
     pub(crate) const fn by_if(
         name: &'static str,
         form: &'static dyn Form<T>,
@@ -212,13 +212,13 @@ pub(crate) struct TableKey {
     pub(crate) section: &'static Section,
 }
 
-/// A key whose value is any number of sections; at least one where it must be there.
+/// A key whose value is an array of sections. If the key is required, the array must not be empty.
 pub(crate) struct TablesKey {
     pub(crate) spec: KeySpec,
     pub(crate) section: &'static Section,
 }
 
-/// A key whose value is a section of etcd's own options.
+/// A key whose value is a section of native etcd options.
 pub(crate) struct OptionsKey {
     pub(crate) spec: KeySpec,
 }
@@ -243,7 +243,7 @@ impl KeyDeclaration for OptionsKey {
 
 pub(crate) struct One(pub(crate) &'static Section);
 
-/// Any number of sections.
+/// An array of sections.
 pub(crate) struct Many(pub(crate) &'static Section);
 
 impl HasShape for One {
@@ -283,7 +283,7 @@ const fn spec(
 }
 
 impl TableKey {
-    /// A section; `absent` is what holds without it.
+    /// Declares a section. `absent` applies if it is omitted.
     pub(crate) const fn new(
         name: &'static str,
         one: &'static One,
@@ -296,13 +296,13 @@ impl TableKey {
         }
     }
 
-    /// Other words people write for it.
+    /// Sets other names that users may try for this key.
     pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
 
-    /// How it is switched off, if not in the section itself.
+    /// Explains how to disable the section, if that is done outside it.
     pub(crate) const fn off(mut self, instead: &'static str) -> Self {
         self.spec.off = Some(instead);
         self
@@ -310,7 +310,7 @@ impl TableKey {
 }
 
 impl TablesKey {
-    /// Sections; `absent` is what holds without any.
+    /// Declares an array of sections. `absent` applies if there are none.
     pub(crate) const fn new(
         name: &'static str,
         many: &'static Many,
@@ -323,13 +323,13 @@ impl TablesKey {
         }
     }
 
-    /// Other words people write for it.
+    /// Sets other names that users may try for this key.
     pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
 
-    /// Nodes cannot have it, and why.
+    /// Forbids the key in node sections, for the given reason.
     pub(crate) const fn never_of_nodes(mut self, why: &'static str) -> Self {
         self.spec.nodes = Nodes::Never(why);
         self
@@ -337,7 +337,7 @@ impl TablesKey {
 }
 
 impl OptionsKey {
-    /// A section of etcd's options.
+    /// Declares a section of etcd options.
     pub(crate) const fn new(
         name: &'static str,
         form: &'static EtcdOptions,
@@ -349,7 +349,7 @@ impl OptionsKey {
         }
     }
 
-    /// Other words people write for it.
+    /// Sets other names that users may try for this key.
     pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self

@@ -1,4 +1,4 @@
-//! One table of the file, read against its section of the language.
+//! Validates one TOML table against its section of the language.
 
 use super::found::{Located, OptionalValue};
 use super::key::{At, Key, KeyDeclaration, OptionsKey, Required, TableKey, TablesKey};
@@ -11,26 +11,26 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// Names with what is behind them.
+/// A table's keys and their values.
 pub(crate) type TableEntries<'a> = Vec<(Spanned<String>, &'a Spanned<DeValue<'a>>)>;
 
-/// A table of the file, read against its section.
+/// A TOML table paired with the definition of its section.
 pub(crate) struct Table<'a> {
     checker: &'a Checker,
-    /// The whole language, to find where a key belongs.
+    /// The root section, used to suggest where a misplaced key belongs.
     language: &'static Section,
     section: &'static Section,
     entries: Option<&'a DeTable<'a>>,
     span: Range<usize>,
-    /// Whether it is a repeated section, or in one: no other file adds to it.
+    /// Whether this is a repeated section or is nested in one. Other files cannot add to those.
     repeated: bool,
-    /// Keys that an unknown word was probably meant to be: not missing as well.
+    /// Keys that were probably misspelled. They are not also reported as missing.
     meant: Vec<&'static str>,
-    /// How the section is switched off, if a key elsewhere does that.
+    /// Hint for disabling the section, if a key elsewhere does that.
     off: Option<&'static str>,
 }
 
-/// Words with which people switch a section on or off.
+/// Key names that users may try in order to enable or disable a section.
 const SWITCHES: [&str; 6] = ["enabled", "enable", "disabled", "disable", "active", "on"];
 
 impl<'a> Table<'a> {
@@ -53,7 +53,7 @@ impl<'a> Table<'a> {
         .checked()
     }
 
-    /// The same, after complaints about words that are not keys.
+    /// Reports unknown keys and returns the table.
     fn checked(mut self) -> Self {
         for key in self.entries.into_iter().flat_map(|entries| entries.keys()) {
             if self.section.key(key.get_ref()).is_none() {
@@ -84,7 +84,7 @@ impl<'a> Table<'a> {
         .checked()
     }
 
-    /// The same of a repeated section.
+    /// Like `inner`, for one element of a repeated section.
     fn one_of_many(
         &self,
         section: &'static Section,
@@ -97,7 +97,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Complains about a word that is not a key; returns the key it was probably meant to be.
+    /// Reports an unknown key and returns the key that was probably intended.
     fn unknown(&self, word: &str, span: Range<usize>) -> Option<&'static str> {
         let place = match self.section.name {
             "" => "a recipe".to_owned(),
@@ -154,12 +154,12 @@ impl<'a> Table<'a> {
         self.span.clone()
     }
 
-    /// Reports something that is wrong with the whole table.
+    /// Reports an error about the table as a whole.
     pub(crate) fn refuse(&self, message: &str) -> Reported {
         self.checker.report(mistake(self.span(), message))
     }
 
-    /// Reports what is written at `span` and was already written at `first`.
+    /// Reports the item at `span` as a duplicate of the one at `first`.
     pub(crate) fn repeated(
         &self,
         message: String,
@@ -172,12 +172,12 @@ impl<'a> Table<'a> {
             .report(wrong.also(first, "first here").help(help))
     }
 
-    /// The key as errors name it: `network.dns`.
+    /// Returns the dotted key shown in errors, such as `network.dns`.
     pub(crate) fn path(&self, key: &'static dyn KeyDeclaration) -> String {
         self.path_of(key.spec())
     }
 
-    /// The same of a key by what is declared of it.
+    /// Like `path`, but takes a key spec.
     pub(crate) fn path_of(&self, key: &KeySpec) -> String {
         match self.section.name {
             "" => key.name.to_owned(),
@@ -190,24 +190,24 @@ impl<'a> Table<'a> {
         entries.get(key.name)
     }
 
-    /// Where a key's value stands, if it is written.
+    /// Returns the span of a key's value, if the key is set.
     pub(crate) fn written_at(&self, key: &'static dyn KeyDeclaration) -> Option<Range<usize>> {
         self.written(key.spec()).map(Spanned::span)
     }
 
-    /// Whether the section is in the file.
+    /// Whether the section is present in the file.
     pub(crate) fn is_written(&self) -> bool {
         self.entries.is_some()
     }
 
-    /// The keys that are written, each with the place of its value.
+    /// Returns the keys that are set, each with the span of its value.
     pub(crate) fn written_keys(&self) -> impl Iterator<Item = (&'static KeySpec, Range<usize>)> {
         let keys = self.section.keys();
         keys.filter_map(|key| Some((key.spec, self.written(key.spec)?.span())))
     }
 
-    /// Whether a written value is what its absence means too.
-    pub(crate) fn says_default(&self, key: &KeySpec) -> bool {
+    /// Whether the key is explicitly set to its default.
+    pub(crate) fn is_set_to_default(&self, key: &KeySpec) -> bool {
         let (Some(written), DefaultSpec::Default(text)) = (self.written(key), key.absent) else {
             return false;
         };
@@ -228,7 +228,7 @@ impl<'a> Table<'a> {
         key.form.read(&at, value)
     }
 
-    /// Complains about a value that is not a section.
+    /// Reports a value that is not a section.
     fn wrong_type(
         &self,
         key: &'static KeySpec,
@@ -244,7 +244,7 @@ impl<'a> Table<'a> {
         at.wrong_type(expected, value)
     }
 
-    /// A key's value, if it is written.
+    /// Returns a key's value, if the key is set.
     pub(crate) fn given<T, A>(&self, key: &'static Key<T, A>) -> OptionalValue<T> {
         match self.written(&key.spec) {
             None => Ok(None),
@@ -252,7 +252,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// The value of a key that must be there or has a default.
+    /// Returns the value of a key that is required or has a default.
     pub(crate) fn get<T>(&self, key: &'static Key<T, Required>) -> Result<Located<T>, Reported> {
         if let Some(found) = self.given(key)? {
             return Ok(found);
@@ -263,8 +263,8 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// What a section of the cluster's says of a key, its default included; of a node's section,
-    /// which inherits from the cluster's, only what is written.
+    /// Returns a key's value. A cluster section falls back to the default; a node section does not,
+    /// because it inherits from the cluster.
     pub(crate) fn stated<T>(&self, key: &'static Key<T, Required>) -> OptionalValue<T> {
         match self.section.overrides {
             Some(_) => self.given(key),
@@ -272,7 +272,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// The values of a key that is an array.
+    /// Returns the elements of an array-valued key.
     pub(crate) fn list<T>(
         &self,
         key: &'static Key<Vec<Located<T>>, Required>,
@@ -280,7 +280,7 @@ impl<'a> Table<'a> {
         Ok(self.get(key)?.value)
     }
 
-    /// What a key that is left out has with this word of the key that decides it.
+    /// Returns the default of `key` when the key that it depends on is set to `word`.
     pub(crate) fn default_by<T, W: RecipeWord>(
         &self,
         key: &'static Key<T, DefaultPerWord<W>>,
@@ -289,7 +289,7 @@ impl<'a> Table<'a> {
         self.default(key, (key.default.0)(word))
     }
 
-    /// The same of a key that has a default with some words only.
+    /// Like `default_by`, for a key that has a default only for some values.
     pub(crate) fn default_if<T, W: RecipeWord>(
         &self,
         key: &'static Key<T, OptionalDefaultPerWord<W>>,
@@ -311,7 +311,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Whether another word stands for the key, which was complained about.
+    /// Whether a misspelling of this key has already been reported.
     pub(crate) fn is_misspelt(&self, key: &'static dyn KeyDeclaration) -> bool {
         self.meant.contains(&key.spec().name)
     }
@@ -340,7 +340,7 @@ impl<'a> Table<'a> {
         };
         let message = format!("`{}` is missing", self.path_of(key));
         let section = self.section.name;
-        // What a file leaves out for the recipes that extend it is theirs to say.
+        // A key omitted by a base file must be set by the recipe that extends it.
         let extended = self.checker.extended_at(self.span.start);
         if let (false, Some(extends)) = (self.repeated, extended) {
             return self.checker.report(
@@ -359,7 +359,7 @@ impl<'a> Table<'a> {
         self.checker.report(missing.help(example))
     }
 
-    /// A section: without entries when it was left out and may be.
+    /// Returns a subsection, which is empty if it is optional and omitted.
     pub(crate) fn section(&self, key: &'static TableKey) -> Result<Table<'a>, Reported> {
         match self.written(&key.spec) {
             Some(value) => match value.get_ref() {
@@ -374,7 +374,8 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// The sections of a kind: at least one, unless they may be left out.
+    /// Returns the elements of a repeated section. There is at least one unless the section is
+    /// optional.
     pub(crate) fn sections(&self, key: &'static TablesKey) -> Result<Vec<Table<'a>>, Reported> {
         let needed = matches!(key.spec.absent, DefaultSpec::Mistake);
         let Some(value) = self.written(&key.spec) else {
@@ -406,8 +407,8 @@ impl<'a> Table<'a> {
         opened.into_iter().collect()
     }
 
-    /// The names in a section of etcd's options with what they are set to, in its order;
-    /// nothing when it was left out.
+    /// Returns the entries of an etcd options section in source order, or an empty list if it is
+    /// omitted.
     pub(crate) fn options(&self, key: &'static OptionsKey) -> Result<TableEntries<'a>, Reported> {
         let Some(value) = self.written(&key.spec) else {
             return Ok(Vec::new());
@@ -427,7 +428,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// Whether two values say the same, wherever they are written.
+/// Whether two values are equal, ignoring spans.
 fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
     match (one, other) {
         (DeValue::Array(one), DeValue::Array(other)) => {
@@ -446,7 +447,8 @@ fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
     }
 }
 
-/// The section that has a key of that name: the nodes' counterpart of `here`, or else the first from the top.
+/// Finds a section that has the key `word`, preferring the node counterpart of `here`, then the
+/// first match from the root.
 fn elsewhere(
     language: &'static Section,
     here: &'static Section,

@@ -1,4 +1,4 @@
-//! Tables of cron (crontab(5)), as Debian's cron reads those of the system.
+//! System crontabs (crontab(5)), as parsed by Debian's cron.
 
 use super::ContentProblem;
 use crate::values::FileMode;
@@ -11,7 +11,7 @@ const MONTHS: [&str; 12] = [
 ];
 const DAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// A field: what it is called, its first and last value, and names for the values.
+/// Each field's name, minimum, maximum and value names.
 const FIELDS: [(&str, u32, u32, &[&str]); 5] = [
     ("minute", 0, 59, &[]),
     ("hour", 0, 23, &[]),
@@ -128,7 +128,7 @@ fn is_field(word: &str, first: u32, last: u32, names: &[&str]) -> bool {
     })
 }
 
-/// Checks a program in /etc/cron.daily or the like.
+/// Checks a program in /etc/cron.daily or a similar directory.
 pub(super) fn check_script(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if !mode.is_executable() {
         return Err(ContentProblem::whole(

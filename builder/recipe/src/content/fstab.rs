@@ -2,8 +2,8 @@
 
 use super::ContentProblem;
 
-/// What the initramfs mounts, and a node cannot do without.
-const OWN: [&str; 9] = [
+/// Essential mount points, which the initramfs mounts.
+const INITRAMFS_MOUNTS: [&str; 9] = [
     "/", "/var", "/boot", "/proc", "/sys", "/dev", "/run", "/etc", "/usr",
 ];
 
@@ -23,7 +23,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
         if *kind != "swap" && !place.starts_with('/') && *place != "none" {
             return refuse(format!("{place:?} is not a directory from / on"));
         }
-        if OWN.contains(place) {
+        if INITRAMFS_MOUNTS.contains(place) {
             return Err(ContentProblem::line(
                 number,
                 format!("{place} is mounted by the initramfs"),

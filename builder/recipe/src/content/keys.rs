@@ -1,5 +1,5 @@
-//! Private keys: OpenSSH refuses those that others could read or that are not whole. Other programs may read
-//! them all the same.
+//! Private keys. OpenSSH rejects keys that are truncated or readable by other users; other programs
+//! may still accept them.
 
 use super::ContentProblem;
 use crate::values::FileMode;
@@ -13,18 +13,18 @@ fn has_key(content: &[u8]) -> bool {
     lines.any(is_key)
 }
 
-fn is_of_ssh(path: &TreePath) -> bool {
+fn is_ssh_path(path: &TreePath) -> bool {
     path.is_within("etc/ssh") || path.ancestors().any(|dir| dir.name() == ".ssh")
 }
 
-/// Whether a file is a private key that every user of the node could read, and that [`super::check`] accepts.
+/// Whether a file is a world-readable private key that [`super::check`] accepts.
 #[must_use]
 pub fn is_open_key(path: &TreePath, mode: FileMode, content: &[u8]) -> bool {
-    mode.bits() & 0o007 != 0 && !is_of_ssh(path) && has_key(content)
+    mode.bits() & 0o007 != 0 && !is_ssh_path(path) && has_key(content)
 }
 
 pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), ContentProblem> {
-    if !is_of_ssh(path) || !has_key(content) {
+    if !is_ssh_path(path) || !has_key(content) {
         return Ok(());
     }
     if mode.bits() & 0o077 != 0 {

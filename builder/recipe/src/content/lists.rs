@@ -1,10 +1,10 @@
-//! Lists of systemd's smaller programs: kernel settings, modules, files and accounts that are made at
-//! boot.
+//! Line-based configuration for systemd's helper programs: kernel settings, modules, and the files
+//! and accounts created at boot.
 
 use super::ContentProblem;
 use crate::values::{AccountName, ModuleName, SysctlName};
 
-/// The lines that mean something, with their numbers.
+/// Returns the lines that are not blank or comments, with their line numbers.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let lines = text
@@ -14,7 +14,7 @@ fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';']))
 }
 
-/// sysctl.d(5).
+/// Checks sysctl.d(5) syntax.
 pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
     for (number, line) in lines(text) {
         let example = "for example `vm.swappiness = 10`";
@@ -43,7 +43,7 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
     Ok(())
 }
 
-/// modules-load.d(5).
+/// Checks modules-load.d(5) syntax.
 pub(super) fn check_modules(text: &str) -> Result<(), ContentProblem> {
     for (number, line) in lines(text) {
         if let Some((name, options)) = line.split_once([' ', '\t']) {
@@ -65,7 +65,7 @@ pub(super) fn check_modules(text: &str) -> Result<(), ContentProblem> {
     Ok(())
 }
 
-/// modprobe.d(5).
+/// Checks modprobe.d(5) syntax.
 pub(super) fn check_modprobe(text: &str) -> Result<(), ContentProblem> {
     const COMMANDS: [&str; 7] = [
         "alias",
@@ -91,7 +91,7 @@ pub(super) fn check_modprobe(text: &str) -> Result<(), ContentProblem> {
     Ok(())
 }
 
-/// Fields between blanks; quotes hold one together.
+/// Splits a line on whitespace, keeping quoted fields together.
 fn fields(line: &str) -> Vec<String> {
     let mut fields = Vec::new();
     let mut rest = line.trim_start();
@@ -110,7 +110,7 @@ fn fields(line: &str) -> Vec<String> {
     fields
 }
 
-/// tmpfiles.d(5).
+/// Checks tmpfiles.d(5) syntax.
 pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
     const TYPES: &str = "fwdDevqQpLcbCxXrRzZtThHaA";
     let example = "for example `d /run/app 0755 app app -`";
@@ -139,7 +139,7 @@ pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
     Ok(())
 }
 
-/// sysusers.d(5).
+/// Checks sysusers.d(5) syntax.
 pub(super) fn check_sysusers(text: &str) -> Result<(), ContentProblem> {
     let example = "for example `u app - \"My application\" /var/lib/app`";
     for (number, line) in lines(text) {

@@ -1,9 +1,9 @@
-//! Settings of logrotate(8).
+//! logrotate(8) configuration.
 
 use super::ContentProblem;
 use crate::values::FileMode;
 
-/// Everything that a line may begin with (logrotate 3.22).
+/// All directives of logrotate 3.22.
 const WORDS: &str = "addextension allowhardlink compress compresscmd compressext compressoptions copy \
 copytruncate create createolddir daily dateext dateformat datehourago dateyesterday delaycompress \
 endscript extension firstaction hourly ifempty ignoreduplicates include lastaction mail mailfirst \

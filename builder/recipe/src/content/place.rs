@@ -1,10 +1,10 @@
-//! Names of files that the program which reads their directory skips.
+//! Detects files that would be skipped because of their name.
 
 use super::ContentProblem;
 use imgbuild_base::TreePath;
 
-/// Directories and the ends of the names that are read there.
-const ENDS: [(&str, &[&str]); 22] = [
+/// Directories and the file name suffixes that are read from them.
+const SUFFIXES: [(&str, &[&str]); 22] = [
     ("etc/sysctl.d", &[".conf"]),
     ("usr/lib/sysctl.d", &[".conf"]),
     ("etc/modules-load.d", &[".conf"]),
@@ -32,8 +32,8 @@ const ENDS: [(&str, &[&str]); 22] = [
     ("etc/ld.so.conf.d", &[".conf"]),
 ];
 
-/// Directories where letters, digits, `-` and `_` alone make a name (run-parts(8)).
-const PLAIN: [&str; 5] = [
+/// Directories where names may contain only letters, digits, `-` and `_` (run-parts(8)).
+const RUN_PARTS_DIRS: [&str; 5] = [
     "etc/cron.d",
     "etc/cron.hourly",
     "etc/cron.daily",
@@ -41,16 +41,16 @@ const PLAIN: [&str; 5] = [
     "etc/cron.monthly",
 ];
 
-/// The ends that the directory's reader expects, if the name has none of them.
-fn unmet_ends(dir: &str, name: &str) -> Option<&'static [&'static str]> {
-    let (_, ends) = ENDS.iter().find(|(of, _)| *of == dir)?;
+/// Returns the suffixes expected in `dir`, if `name` has none of them.
+fn missing_suffixes(dir: &str, name: &str) -> Option<&'static [&'static str]> {
+    let (_, ends) = SUFFIXES.iter().find(|(of, _)| *of == dir)?;
     (!ends.iter().any(|end| name.ends_with(end))).then_some(ends)
 }
 
-/// Whether cron skips a file of this name in its directories.
+/// Whether `dir` is a cron directory in which cron would skip `name`.
 fn is_skipped_by_cron(dir: &str, name: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-    PLAIN.contains(&dir) && !name.bytes().all(plain)
+    RUN_PARTS_DIRS.contains(&dir) && !name.bytes().all(plain)
 }
 
 /// Whether the program that reads the directory skips this file, for example a README.
@@ -59,7 +59,7 @@ pub(super) fn is_skipped(path: &TreePath) -> bool {
         return false;
     };
     let (dir, name) = (dir.as_str(), path.name());
-    unmet_ends(dir, name).is_some() || is_skipped_by_cron(dir, name)
+    missing_suffixes(dir, name).is_some() || is_skipped_by_cron(dir, name)
 }
 
 pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
@@ -67,11 +67,11 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
         return Ok(());
     };
     let (dir, name) = (dir.as_str(), path.name());
-    // These are for people; no program is expected to read them.
+    // These files are meant for humans, so no program needs to read them.
     if name.starts_with('.') || name.starts_with("README") {
         return Ok(());
     }
-    if let Some(ends) = unmet_ends(dir, name) {
+    if let Some(ends) = missing_suffixes(dir, name) {
         return Err(ContentProblem::whole(
             format!("a file called {name:?} is not read there"),
             format!(

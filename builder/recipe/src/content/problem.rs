@@ -1,17 +1,17 @@
 use imgbuild_systemd::UnitTextError;
 use std::fmt;
 
-/// What is wrong with a file of a node.
+/// A problem with a node file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContentProblem {
-    /// The line, counted from 1; none where it is about the whole file.
+    /// The 1-based line number, or `None` if the problem affects the whole file.
     pub line: Option<usize>,
     pub problem: String,
     pub instead: String,
 }
 
 impl ContentProblem {
-    /// About the whole file.
+    /// Creates a problem that affects the whole file.
     pub(super) fn whole(problem: impl Into<String>, instead: impl Into<String>) -> Self {
         Self {
             line: None,
@@ -20,7 +20,7 @@ impl ContentProblem {
         }
     }
 
-    /// About a line, counted from 1.
+    /// Creates a problem on a 1-based line.
     pub(super) fn line(
         line: usize,
         problem: impl Into<String>,

@@ -1,17 +1,17 @@
-//! Programs: the kernel runs what begins with `#!`, up to the end of that line as it is.
+//! Executables. The kernel takes the rest of a `#!` line verbatim.
 
 use super::ContentProblem;
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
 
-/// Where programs are that people call by name.
+/// Directories of programs that are run by name.
 const PROGRAMS: [&str; 4] = ["usr/local/bin", "usr/local/sbin", "usr/bin", "usr/sbin"];
 
-const MARK: &[u8] = "\u{feff}".as_bytes();
+const BOM: &[u8] = "\u{feff}".as_bytes();
 
 pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), ContentProblem> {
     if content
-        .strip_prefix(MARK)
+        .strip_prefix(BOM)
         .is_some_and(|rest| rest.starts_with(b"#!"))
     {
         return Err(ContentProblem::whole(

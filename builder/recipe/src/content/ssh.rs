@@ -1,9 +1,9 @@
-//! Settings of sshd: with one that it does not know it does not start.
+//! sshd configuration. sshd does not start if a setting is unknown.
 
 use super::ContentProblem;
 use crate::error::nearest;
 
-/// What `sshd -T` of OpenSSH 10.0 prints, and what it leaves out where nothing is set.
+/// The settings printed by `sshd -T` in OpenSSH 10.0, plus those that it omits when unset.
 const SETTINGS: &str = "AcceptEnv AddressFamily AllowAgentForwarding AllowGroups AllowStreamLocalForwarding \
 AllowTcpForwarding AllowUsers AuthenticationMethods AuthorizedKeysCommand AuthorizedKeysCommandUser \
 AuthorizedKeysFile AuthorizedPrincipalsCommand AuthorizedPrincipalsCommandUser AuthorizedPrincipalsFile \

@@ -1,4 +1,4 @@
-//! Rules of sudo (sudoers(5)), as far as their form is certain.
+//! sudo rules (sudoers(5)). Only definite syntax errors are reported.
 
 use super::ContentProblem;
 use crate::values::FileMode;
@@ -69,7 +69,7 @@ fn problem(line: &str) -> Option<String> {
         return Some(format!("{line:?} gives no rights: an = is missing"));
     };
     let rights = rights.split(" #").next().unwrap_or_default();
-    // Behind the users in parentheses: tags with a colon, then commands.
+    // The parenthesized users are followed by tags, each ending in a colon, and then commands.
     let commands = rights
         .rsplit_once(')')
         .map_or(rights, |(_, commands)| commands);

@@ -1,16 +1,14 @@
-//! The properties of one of etcd's options.
+//! Properties of an etcd option.
 
 use crate::values::EtcdVersion;
 use std::fmt;
 
-/// A series of etcd releases that share their options.
+/// A series of etcd releases with the same options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Series {
-    /// 3.5, Debian trixie's too.
+    /// 3.5, which Debian trixie also ships.
     V3_5,
-    /// 3.6.
     V3_6,
-    /// 3.7.
     V3_7,
 }
 
@@ -18,7 +16,7 @@ impl Series {
     /// Every series that etcd's maintainers still support, oldest first.
     pub const ALL: [Self; 3] = [Self::V3_5, Self::V3_6, Self::V3_7];
 
-    /// The one a version belongs to.
+    /// Returns the series that `version` belongs to.
     #[must_use]
     pub fn of(version: EtcdVersion) -> Option<Self> {
         Self::ALL
@@ -26,7 +24,7 @@ impl Series {
             .find(|series| series.numbers() == (version.major, version.minor))
     }
 
-    /// Major and minor number.
+    /// Returns the major and minor version.
     #[must_use]
     pub const fn numbers(self) -> (u16, u16) {
         match self {
@@ -50,41 +48,41 @@ pub struct EtcdOption {
     pub name: &'static str,
     pub kind: OptionKind,
     pub series: &'static [Series],
-    /// How the configuration file spells it.
+    /// The option's key in the configuration file.
     pub place: ConfigFileKey,
     pub keeper: OptionOwner,
 }
 
-/// What an option's value looks like.
+/// The type of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionKind {
     Flag,
-    /// A length of time as Go writes it: `300ms`, `1h30m`.
+    /// A duration in Go syntax: `300ms`, `1h30m`.
     Duration,
-    /// A whole number from 0 to this.
+    /// An integer from 0 to the given maximum.
     Number(u64),
     Text,
     /// The absolute path of a file on the node.
     Path,
     Choice(&'static [&'static str]),
-    /// Texts, written as a sequence in the configuration file.
+    /// Strings, written as a sequence in the configuration file.
     List,
-    /// Texts, separated by commas in the configuration file too.
+    /// Strings, comma-separated even in the configuration file.
     Joined,
-    /// `Name=true` or `Name=false`, any number of them, separated by commas.
+    /// A comma-separated list of `Name=true` or `Name=false`.
     Gates,
 }
 
-/// Where the configuration file has an option.
+/// The location of an option in the configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigFileKey {
-    /// At the top, under the flag's name.
+    /// At the top level, under the flag's name.
     Top,
-    /// At the top, under another name.
+    /// At the top level, under a different name.
     Named(&'static str),
-    /// In a section, under its own name.
+    /// In the given section, under the given name.
     In(&'static str, &'static str),
-    /// Nowhere: only as a flag or a variable.
+    /// Available only as a flag or environment variable.
     Nowhere,
 }
 
@@ -92,20 +90,20 @@ pub enum ConfigFileKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionOwner {
     Recipe,
-    /// The recipe does, with its own key.
+    /// Set through a dedicated recipe key.
     Key(&'static str),
-    /// Set by imgbuild, or forbidden; with the reason.
+    /// Set by imgbuild or forbidden, for the given reason.
     Builder(&'static str),
 }
 
 impl EtcdOption {
-    /// Whether releases of `series` have it.
+    /// Whether `series` supports this option.
     #[must_use]
     pub fn is_in(&self, series: Series) -> bool {
         self.series.contains(&series)
     }
 
-    /// The series that have it, for people: `3.6, 3.7`.
+    /// Formats the supporting series for display: `3.6, 3.7`.
     #[must_use]
     pub fn series_text(&self) -> String {
         let names: Vec<String> = self.series.iter().map(ToString::to_string).collect();

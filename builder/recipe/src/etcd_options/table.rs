@@ -1,5 +1,5 @@
-//! The table of options, one a line: name, kind, series; where they differ from the usual,
-//! its place in the configuration file and who sets it.
+//! The option table. Each line has a name, kind and series, followed by the configuration file key
+//! and the owner if they are not the default.
 
 use super::option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
 
@@ -11,10 +11,10 @@ const FROM_6: &[Series] = &[Series::V3_6, Series::V3_7];
 
 const FLAG: OptionKind = OptionKind::Flag;
 const DURATION: OptionKind = OptionKind::Duration;
-/// Go's int, which has 32 bits on 32-bit machines.
+/// Go's `int`, which is 32 bits wide on 32-bit machines.
 const INT: OptionKind = OptionKind::Number(0x7fff_ffff);
 const UINT: OptionKind = OptionKind::Number(0xffff_ffff);
-/// 64 bits, as far as TOML's integers reach.
+/// A 64-bit integer, limited to the range of TOML integers.
 const INT64: OptionKind = OptionKind::Number(0x7fff_ffff_ffff_ffff);
 const TEXT: OptionKind = OptionKind::Text;
 const PATH: OptionKind = OptionKind::Path;
@@ -70,7 +70,7 @@ macro_rules! given {
 
 macro_rules! options {
     ($($name:literal $kind:expr, $series:ident $(, $place:expr)? $(=> $keeper:expr)?;)*) => {
-        /// Every option of every series, by name.
+        /// All options of all series, sorted by name.
         pub const ALL: &[EtcdOption] = &[$(EtcdOption {
             name: $name,
             kind: $kind,

@@ -1,29 +1,28 @@
 use super::option::OptionKind;
 use serde::Serialize;
 
-/// The value of one of etcd's options.
+/// The value of an etcd option.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum OptionValue {
     Flag(bool),
     Number(u64),
-    /// Text of printable ASCII characters.
+    /// A printable ASCII string.
     Text(String),
-    /// A length of time: as written, and in nanoseconds, as the configuration file wants it.
+    /// A duration, both as written and in nanoseconds, which the configuration file requires.
     Duration {
         #[serde(rename = "duration")]
         text: String,
-        /// The same in nanoseconds.
         #[serde(skip)]
         nanoseconds: u64,
     },
     List(Vec<String>),
 }
 
-/// Why a value is not what its option takes.
+/// The reason that a value is invalid for its option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueMistake {
-    /// What was expected, for under the line.
+    /// The expected value, used as the span label.
     pub expected: String,
     pub help: String,
 }
@@ -36,7 +35,7 @@ fn expected(what: impl Into<String>, help: impl Into<String>) -> ValueMistake {
 }
 
 impl OptionKind {
-    /// What its values look like, with an article.
+    /// Describes the accepted values, as a noun phrase with an article.
     #[must_use]
     pub fn describe(self) -> String {
         match self {
@@ -54,7 +53,7 @@ impl OptionKind {
         }
     }
 
-    /// An example of a value, as TOML.
+    /// Returns an example value, as TOML.
     #[must_use]
     pub const fn example(self) -> &'static str {
         match self {
@@ -73,10 +72,10 @@ impl OptionKind {
         expected(self.describe(), format!("for example {}", self.example()))
     }
 
-    /// A value written as true or false.
+    /// Validates a boolean value.
     ///
     /// # Errors
-    /// [`ValueMistake`] when the option takes something else.
+    /// Returns [`ValueMistake`] if the option has a different type.
     pub fn flag(self, value: bool) -> Result<OptionValue, ValueMistake> {
         match self {
             Self::Flag => Ok(OptionValue::Flag(value)),
@@ -84,10 +83,10 @@ impl OptionKind {
         }
     }
 
-    /// A value written as a whole number.
+    /// Validates an integer value.
     ///
     /// # Errors
-    /// [`ValueMistake`] when it is too large or the option takes something else.
+    /// Returns [`ValueMistake`] if the value is too large or the option has a different type.
     pub fn number(self, value: Option<u64>) -> Result<OptionValue, ValueMistake> {
         match (self, value) {
             (Self::Number(most), Some(value)) if value <= most => Ok(OptionValue::Number(value)),
@@ -95,10 +94,10 @@ impl OptionKind {
         }
     }
 
-    /// A value written as text.
+    /// Validates a string value.
     ///
     /// # Errors
-    /// [`ValueMistake`] when it has another form or the option takes something else.
+    /// Returns [`ValueMistake`] if the value is malformed or the option has a different type.
     pub fn text(self, value: &str) -> Result<OptionValue, ValueMistake> {
         match self {
             Self::Text if printable(value) => Ok(OptionValue::Text(value.to_owned())),
@@ -145,10 +144,10 @@ impl OptionKind {
         }
     }
 
-    /// A value written as an array of texts.
+    /// Validates an array of strings.
     ///
     /// # Errors
-    /// [`ValueMistake`] when one of them has another form or the option takes something else.
+    /// Returns [`ValueMistake`] if an element is malformed or the option has a different type.
     pub fn list(self, values: &[&str]) -> Result<OptionValue, ValueMistake> {
         let whole = |text: &&str| !text.is_empty() && printable(text) && !text.contains(',');
         match self {
@@ -181,9 +180,9 @@ fn is_gate(text: &str) -> bool {
     })
 }
 
-/// A length of time as Go's `time.ParseDuration` reads it, in nanoseconds; `None` when it is
-/// none, negative, or more than Go can hold (292 years). At most nine digits behind the point
-/// count.
+/// Parses a duration into nanoseconds like Go's `time.ParseDuration`. Returns `None` if it is
+/// malformed, negative, or too large for Go (292 years). At most nine fractional digits are
+/// accepted.
 pub(crate) fn nanoseconds(text: &str) -> Option<u64> {
     const UNITS: [(&str, u64); 6] = [
         ("ns", 1),
@@ -219,7 +218,8 @@ pub(crate) fn nanoseconds(text: &str) -> Option<u64> {
         if !part.is_empty() {
             let digits = u32::try_from(part.len()).ok()?;
             let fraction = part.parse::<u64>().ok()?.checked_mul(*scale);
-            // Nine digits of an hour overflow 64 bits: nobody writes that.
+            // Nine fractional digits of an hour overflow 64 bits, but that does not occur in
+            // practice.
             total = total.checked_add(fraction? / 10_u64.pow(digits))?;
         }
         rest = after;
@@ -233,7 +233,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn lengths_of_time() {
+    fn parses_durations() {
         for (text, expected) in [
             ("0", Some(0)),
             ("0s", Some(0)),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_takes_its_own() {
+    fn each_kind_accepts_only_its_own_type() {
         assert_eq!(OptionKind::Flag.flag(true), Ok(OptionValue::Flag(true)));
         assert!(OptionKind::Flag.number(Some(1)).is_err());
         let help = |kind: OptionKind, text: &str| kind.text(text).unwrap_err().help;
@@ -287,7 +287,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_length_of_time_panics(text in "[0-9.hmsnu -]{0,30}") {
+        fn duration_parsing_never_panics(text in "[0-9.hmsnu -]{0,30}") {
             let _ = nanoseconds(&text);
         }
     }

@@ -1,33 +1,33 @@
-//! The texts of a recipe and of the files that it extends.
+//! The source text of a recipe and the files that it extends.
 //!
-//! They lie one behind the other, so that one number is a place in any of them: a mistake can be
-//! about two files, and each is underlined in its own.
+//! The texts are laid out consecutively, so a single offset identifies a position in any of them.
+//! An error can therefore involve two files and underline a span in each.
 
 use serde::Serialize;
 use std::cell::OnceCell;
 use std::fmt;
 
-/// How many files a recipe may extend, one through the other.
+/// Maximum depth of an `extends` chain.
 pub(crate) const DEPTH: usize = 8;
 
-/// A recipe's text, and behind it those of the files that it extends.
+/// A recipe's text, followed by those of the files that it extends.
 #[derive(Default)]
 pub(crate) struct ExtendsChain([OnceCell<ChainFile>; DEPTH + 1]);
 
 pub(crate) struct ChainFile {
     pub(crate) name: String,
     start: usize,
-    /// The text behind as many blanks as there is before it: what is parsed has its place.
+    /// The text, preceded by `start` spaces so that the parser's spans are offsets in the chain.
     padded: String,
 }
 
 impl ChainFile {
-    /// The text as it is parsed.
+    /// Returns the padded text for the parser.
     pub(crate) fn padded(&self) -> &str {
         &self.padded
     }
 
-    /// The text as it is written.
+    /// Returns the text without padding.
     pub(crate) fn text(&self) -> &str {
         self.padded.get(self.start..).unwrap_or_default()
     }
@@ -38,7 +38,7 @@ impl ChainFile {
 }
 
 impl ExtendsChain {
-    /// Adds the next file; there is no place for more than [`DEPTH`] behind the recipe.
+    /// Appends a file. Returns `None` if [`DEPTH`] files already follow the recipe.
     pub(crate) fn add(&self, name: &str, text: &str) -> Option<&ChainFile> {
         let mut start = 0;
         for place in &self.0 {
@@ -57,7 +57,7 @@ impl ExtendsChain {
         None
     }
 
-    /// The files, the recipe first.
+    /// Returns the files, starting with the recipe.
     pub(crate) fn files(&self) -> impl DoubleEndedIterator<Item = &ChainFile> {
         self.0.iter().filter_map(OnceCell::get)
     }
@@ -67,12 +67,12 @@ impl ExtendsChain {
         self.files().count() > 1
     }
 
-    /// The file that has this place.
+    /// Returns the file that contains offset `at`.
     pub(crate) fn file_at(&self, at: usize) -> Option<&ChainFile> {
         self.files().rfind(|file| file.start <= at)
     }
 
-    /// The same as people look for it.
+    /// Converts an offset to a file name and line number.
     pub(crate) fn place(&self, at: usize) -> Option<SourceLocation> {
         let file = self.file_at(at)?;
         let before = file.padded.as_bytes().get(file.start..at)?;
@@ -83,12 +83,12 @@ impl ExtendsChain {
     }
 }
 
-/// Where something is written.
+/// A position in a source file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SourceLocation {
-    /// The file, as errors call it.
+    /// The file name shown in errors.
     pub file: String,
-    /// The line, counted from 1.
+    /// The 1-based line number.
     pub line: usize,
 }
 

@@ -1,8 +1,8 @@
-//! The recipes that are part of the program.
+//! Recipes embedded in the binary.
 
 use crate::find::source::{RecipeOrigin, RecipeSource};
 
-/// A recipe that is part of the program.
+/// A recipe embedded in the binary.
 #[derive(Debug)]
 pub struct Builtin {
     pub name: &'static str,
@@ -11,7 +11,7 @@ pub struct Builtin {
 }
 
 impl Builtin {
-    /// As a recipe that was found.
+    /// Converts this to a [`RecipeSource`].
     #[must_use]
     pub fn source(&self) -> RecipeSource {
         RecipeSource {
@@ -37,7 +37,7 @@ macro_rules! builtin {
     };
 }
 
-/// All of them, in the order of their names.
+/// All built-in recipes, sorted by name.
 pub static ALL: [Builtin; 13] = [
     builtin!("backup-4node"),
     builtin!("debian-3node"),

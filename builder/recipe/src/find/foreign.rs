@@ -1,5 +1,5 @@
-//! Files of other tools that are given instead of a recipe or of a CA's PEM file: what they are, and what
-//! to do with them. They are only recognised, never read as what they are.
+//! Detects other tools' files that are passed in place of a recipe or a CA's PEM file, and suggests
+//! what to do instead. The files are only identified, never fully parsed.
 
 use std::net::IpAddr;
 use toml::Table;
@@ -7,19 +7,19 @@ use toml::Table;
 /// A file that another tool reads or writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Foreign {
-    /// What it is: "an Ansible inventory".
+    /// Description of the file, such as "an Ansible inventory".
     pub what: &'static str,
-    /// What to do instead of giving it as a recipe.
+    /// Suggested alternative to passing the file as a recipe.
     pub advice: String,
 }
 
-/// Where such a file has a certificate and its key.
+/// Describes how to extract the certificate and key from a non-PEM file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PemInside {
     pub what: &'static str,
-    /// The shell's words before the file's name that print the certificate, and those behind it.
+    /// Shell command that prints the certificate, as the parts before and after the file name.
     pub certificate: (&'static str, &'static str),
-    /// The same of the key.
+    /// Shell command that prints the key, split like `certificate`.
     pub key: (&'static str, &'static str),
 }
 
@@ -39,7 +39,7 @@ const SECRET_AS_JSON: PemInside = PemInside {
     ..SECRET
 };
 
-/// Recognises a file that has a certificate and its key in it, but is not PEM itself.
+/// Detects a non-PEM file that contains a certificate and its key.
 #[must_use]
 pub fn with_pem_inside(text: &str) -> Option<PemInside> {
     let is_json = text.trim_start().starts_with('{');
@@ -51,7 +51,7 @@ pub fn with_pem_inside(text: &str) -> Option<PemInside> {
     }
 }
 
-/// Recognises a text that is not a recipe. `known` are the names at the top of recipes.
+/// Identifies a file that is not a recipe. `known` lists the top-level recipe keys.
 pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     let foreign = |what, advice: &str| {
         let advice = advice.to_owned();
@@ -74,7 +74,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     {
         return None;
     }
-    // What a recipe brings to its nodes may look like anything.
+    // Files embedded in a recipe can resemble any format.
     let is_header = |line: &str| line.starts_with("[[") || ["[cluster]", "[image]"].contains(&line);
     if text.lines().map(str::trim).any(is_header) {
         return None;
@@ -162,7 +162,7 @@ fn is_word(text: &str) -> bool {
     !text.is_empty() && text.chars().all(plain)
 }
 
-/// The value of a name at any depth, as YAML, JSON or a shell's variables have it, if it is on one line.
+/// Finds the single-line value of `name` at any depth in YAML, JSON or shell variable syntax.
 fn value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     value_in(text.split(['\n', '{', ',']), name)
 }
@@ -186,14 +186,14 @@ fn value_in<'t>(parts: impl IntoIterator<Item = &'t str>, name: &str) -> Option<
     })
 }
 
-/// The options of `imgbuild init` for these nodes.
+/// Formats these nodes as `imgbuild init` options.
 fn nodes(all: &[(&str, IpAddr)]) -> String {
     let all = all.iter();
     all.map(|(name, address)| format!(" --node {name}={address}"))
         .collect()
 }
 
-/// The members in `--initial-cluster`: names with the addresses of URLs.
+/// Parses `--initial-cluster` into member names and the IP addresses in their URLs.
 fn members_of(text: &str) -> Vec<(&str, IpAddr)> {
     let members = text.split(',').filter_map(|member| {
         let (name, url) = member.trim().split_once('=')?;
@@ -204,8 +204,8 @@ fn members_of(text: &str) -> Vec<(&str, IpAddr)> {
     members.collect()
 }
 
-/// Whether it is an inventory: the way in which Ansible reaches hosts, or groups with hosts alone on their
-/// lines.
+/// Whether `text` looks like an Ansible inventory: it has `ansible_` variables, or groups with one
+/// bare host per line.
 fn is_inventory(text: &str) -> bool {
     if text.contains("ansible_") {
         return true;
@@ -215,7 +215,7 @@ fn is_inventory(text: &str) -> bool {
     has_groups && !text.contains(" = ") && lines().any(is_word)
 }
 
-/// Hosts with their addresses, each on a line (INI) or on the line of its name and one below (YAML).
+/// Extracts hosts and their addresses. The address is on the host's line (INI) or below it (YAML).
 fn hosts_of(text: &str) -> Vec<(&str, IpAddr)> {
     const HOST: &str = "ansible_host";
     let mut hosts: Vec<(&str, IpAddr)> = Vec::new();
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_other_tools_are_recognised() {
+    fn recognises_files_of_other_tools() {
         for (text, expected) in [
             (
                 "name: 'etcd-1'\ndata-dir: /var/lib/etcd\n",
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn recipes_with_mistakes_are_recipes() {
+    fn invalid_recipes_are_not_treated_as_foreign() {
         for text in [
             "",
             "# nothing yet\n",
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn their_nodes_are_taken_over() {
+    fn advice_lists_the_nodes_from_the_file() {
         let advice = |text: &str| recognise(text, &KNOWN).unwrap().advice;
         let nodes = "`imgbuild init --node a=10.0.0.10 --node b=10.0.0.11`";
         for text in [

@@ -1,4 +1,4 @@
-//! Reads how recipe files refer to each other, without validating them.
+//! Reads the references between recipe files, without validating the files.
 
 use crate::extend::source_files::DEPTH;
 use crate::extend::tidy;
@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use toml::Table;
 
-/// Those of some files that others of them extend and that have no nodes: they are not clusters.
+/// Returns the base files among `files`: those that are extended by another and have no nodes. They
+/// do not describe clusters.
 #[must_use]
 pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeSet<PathBuf> {
     let mut extended = BTreeSet::new();
@@ -26,7 +27,8 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
     bases.map(Path::to_owned).collect()
 }
 
-/// The name of the cluster that a file describes; nothing when it has no nodes, or is not a recipe.
+/// Returns the name of the cluster that a file describes, or `None` if it has no nodes or is not a
+/// recipe.
 pub(crate) fn cluster_name(path: &Path) -> Option<String> {
     let (mut name, mut has_nodes) = (None, false);
     let mut next = Some(path.to_owned());
@@ -44,7 +46,7 @@ pub(crate) fn cluster_name(path: &Path) -> Option<String> {
     name.filter(|_| has_nodes)
 }
 
-/// The file that this one extends.
+/// Returns the file that `path` extends.
 fn extended_by(path: &Path, table: &Table) -> Option<PathBuf> {
     let other = table.get("extends")?.as_str()?;
     Some(tidy(&path.with_file_name("").join(other)))
@@ -55,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_base_is_extended_and_has_no_nodes() {
+    fn bases_are_extended_files_without_nodes() {
         let files = [
             (
                 "f/a.toml",

@@ -1,23 +1,22 @@
-//! A recipe's text and where it is from.
+//! A recipe's text and origin.
 
 use std::path::PathBuf;
 
-/// A recipe that was found, not yet read.
+/// A recipe that has been found but not yet parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecipeSource {
-    /// Its name: the file's name without `.toml`.
+    /// The file name without `.toml`.
     pub name: String,
     pub origin: RecipeOrigin,
     pub text: String,
 }
 
-/// Where a recipe is from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecipeOrigin {
     File(PathBuf),
-    /// Built into the program.
+    /// Embedded in the binary.
     Builtin {
-        /// Its lock, also built in.
+        /// The embedded lock file.
         lock: &'static str,
     },
 }

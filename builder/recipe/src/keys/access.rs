@@ -1,4 +1,4 @@
-//! `[access]` and `[node.access]`.
+//! Keys of `[access]` and `[node.access]`.
 
 use super::forms::{HASH, SSH_KEY};
 use super::words::ConsoleKind;
@@ -6,7 +6,6 @@ use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::language::Section;
 use crate::values::{PasswordHash, SshKey};
 
-/// `[access]`
 pub(crate) static ACCESS: Section = Section {
     name: "access",
     doc: "Access to the nodes. Logging in is impossible unless the recipe allows it.",
@@ -19,7 +18,6 @@ pub(crate) static ACCESS: Section = Section {
     ],
 };
 
-/// `[node.access]`
 pub(crate) static NODE_ACCESS: Section = Section {
     name: "node.access",
     doc: "Access to this node, where it differs.",

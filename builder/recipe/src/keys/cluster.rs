@@ -1,4 +1,4 @@
-//! `[cluster]`.
+//! Keys of `[cluster]`.
 
 use super::forms::{HOST, TOKEN as TOKEN_FORM};
 use crate::checker::{Flag, Key, Optional, Required};
@@ -6,7 +6,6 @@ use crate::language::Section;
 use crate::values::ClusterToken;
 use imgbuild_base::ClusterName;
 
-/// `[cluster]`
 pub(crate) static CLUSTER: Section = Section {
     name: "cluster",
     doc: "The cluster's identity.",

@@ -1,4 +1,4 @@
-//! `[etcd]` and `[node.etcd]`.
+//! Keys of `[etcd]` and `[node.etcd]`.
 
 pub(crate) mod role;
 pub(crate) mod user;
@@ -21,11 +21,10 @@ use crate::values::{
 };
 use imgbuild_base::{Arch, ByteSize};
 
-/// What to write instead of `etcd = false`, `enabled = false` and the like in other places.
+/// Hint for a misplaced `etcd = false`, `enabled = false` or similar.
 pub(crate) const WITHOUT: &str = "for a recipe without etcd, set `etcd = false` in [cluster]; for a node that \
                                   only uses the cluster, set `member = false`";
 
-/// `[etcd]`
 pub(crate) static ETCD: Section = Section {
     name: "etcd",
     doc: "etcd's version and settings.",
@@ -59,7 +58,6 @@ pub(crate) static ETCD: Section = Section {
     ],
 };
 
-/// `[node.etcd]`
 pub(crate) static NODE_ETCD: Section = Section {
     name: "node.etcd",
     doc: "etcd on this node, where it differs. If the node sets its own `source`, `run` or `config`, \
@@ -204,7 +202,7 @@ pub(crate) static METRICS: Key<Listen, Required> = Key::default(
 )
 .aka(&["listen_metrics_urls", "metrics_listen"]);
 
-/// Keys of addresses to listen on.
+/// A key whose value is a list of listen addresses.
 pub(crate) type ListenerKeys = Key<Vec<Located<ListenAddress>>, Required>;
 
 pub(crate) static CLIENT_LISTENERS: ListenerKeys = Key::default(
@@ -276,8 +274,8 @@ pub(crate) static ENVIRONMENT: Key<Vec<Pair<VariableName, VariableValue>>, Optio
     )
     .aka(&["env"]);
 
-/// Why nodes have no users of their own.
-const ONE_LIST: &str = "users and roles are part of the data, which all members have";
+/// The reason that users and roles cannot be set per node.
+const USERS_ARE_SHARED: &str = "users and roles are part of the data, which all members have";
 
 pub(crate) static ROLE: TablesKey = TablesKey::new(
     "role",
@@ -285,7 +283,7 @@ pub(crate) static ROLE: TablesKey = TablesKey::new(
     DefaultSpec::Depends("none"),
     "etcd's roles: permissions for keys.",
 )
-.never_of_nodes(ONE_LIST)
+.never_of_nodes(USERS_ARE_SHARED)
 .aka(&["roles"]);
 
 pub(crate) static USER: TablesKey = TablesKey::new(
@@ -294,5 +292,5 @@ pub(crate) static USER: TablesKey = TablesKey::new(
     DefaultSpec::Depends("none: every client certificate has full access"),
     "etcd's users and their roles.",
 )
-.never_of_nodes(ONE_LIST)
+.never_of_nodes(USERS_ARE_SHARED)
 .aka(&["users"]);

@@ -1,4 +1,4 @@
-//! `[[file]]` and `[[node.file]]`.
+//! Keys of `[[file]]` and `[[node.file]]`.
 
 use super::forms::{
     ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, MODE as MODE_FORM, SOURCE as SOURCE_FORM,
@@ -8,7 +8,6 @@ use crate::keys::texts::FilePath;
 use crate::language::{KeySpec, Section};
 use crate::values::{AccountName, FileMode, FileText, SourcePath};
 
-/// `[[file]]`
 pub(crate) static FILE: Section = Section {
     name: "file",
     doc: "A file on all nodes, from either `content` or `source`. It is part of the node's layer, so \
@@ -18,7 +17,6 @@ pub(crate) static FILE: Section = Section {
     own: KEYS,
 };
 
-/// `[[node.file]]`
 pub(crate) static NODE_FILE: Section = Section {
     name: "node.file",
     doc: "A file on this node. It replaces the cluster's file at the same path.",

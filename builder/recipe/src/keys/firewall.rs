@@ -1,4 +1,4 @@
-//! `[firewall]` and `[node.firewall]`.
+//! Keys of `[firewall]` and `[node.firewall]`.
 
 use super::forms::{NET, PORT};
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
@@ -6,7 +6,6 @@ use crate::keys::texts::Subnet;
 use crate::language::Section;
 use crate::values::OpenPort;
 
-/// `[firewall]`
 pub(crate) static FIREWALL: Section = Section {
     name: "firewall",
     doc: "The nodes' firewall. Off by default: etcd requires certificates either way.",
@@ -20,7 +19,6 @@ pub(crate) static FIREWALL: Section = Section {
     ],
 };
 
-/// `[node.firewall]`
 pub(crate) static NODE_FIREWALL: Section = Section {
     name: "node.firewall",
     doc: "This node's firewall, where it differs.",

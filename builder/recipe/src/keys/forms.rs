@@ -1,4 +1,4 @@
-//! The forms of values that several keys have in common.
+//! Value forms shared by several keys.
 
 use crate::checker::Between;
 use crate::keys::suggest;
@@ -388,12 +388,12 @@ pub(super) static SYSCTL: Pairs = Pairs {
     example: "vm.swappiness = 10",
 };
 
-/// Whether strings of this form are paths on the machine that builds, from the directory of the
-/// file that has them.
-pub(crate) fn is_of_this_machine(form: &TextForm) -> bool {
+/// Whether strings of this form are paths on the build host, relative to the file that contains
+/// them.
+pub(crate) fn is_host_path(form: &TextForm) -> bool {
     let all = [&BESIDE, &SOURCE, &LOCAL_FILE, &DEB];
     all.into_iter().any(|one| std::ptr::eq(one, form))
 }
 
-/// Days for which a certificate is valid.
+/// Certificate validity in days.
 pub(super) static DAYS: Between = Between(1, 18_250);

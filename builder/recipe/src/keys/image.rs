@@ -1,4 +1,4 @@
-//! `[image]` and `[node.image]`.
+//! Keys of `[image]` and `[node.image]`.
 
 use super::forms::{
     BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR, PACKAGE,
@@ -15,7 +15,6 @@ use crate::values::{
 };
 use imgbuild_base::{Arch, ByteSize};
 
-/// `[image]`
 pub(crate) static IMAGE: Section = Section {
     name: "image",
     doc: "The content of the images.",
@@ -46,7 +45,6 @@ pub(crate) static IMAGE: Section = Section {
     ],
 };
 
-/// `[node.image]`
 pub(crate) static NODE_IMAGE: Section = Section {
     name: "node.image",
     doc: "This node's image, where it differs.",

@@ -1,11 +1,10 @@
-//! `[kernel]` and `[node.kernel]`.
+//! Keys of `[kernel]` and `[node.kernel]`.
 
 use super::forms::{KERNEL_ARG, MODULE, SYSCTL as SYSCTL_FORM};
 use crate::checker::{Key, ListOf, Located, Pair, Required};
 use crate::language::Section;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
 
-/// `[kernel]`
 pub(crate) static KERNEL: Section = Section {
     name: "kernel",
     doc: "Kernel parameters, modules and sysctl settings.",
@@ -13,7 +12,6 @@ pub(crate) static KERNEL: Section = Section {
     own: &[&ARGS.spec, &MODULES.spec, &BLACKLIST.spec, &SYSCTL.spec],
 };
 
-/// `[node.kernel]`
 pub(crate) static NODE_KERNEL: Section = Section {
     name: "node.kernel",
     doc: "This node's kernel parameters, modules and sysctl settings, where they differ. A list \

@@ -1,4 +1,4 @@
-//! `[network]` and `[node.network]`.
+//! Keys of `[network]` and `[node.network]`.
 
 pub(crate) mod bundle;
 pub(crate) mod extra;
@@ -18,7 +18,6 @@ use crate::keys::texts::{Ip, Subnet};
 use crate::language::{DefaultSpec, Section};
 use crate::values::{DomainName, HostsEntry, InterfaceName, San};
 
-/// `[network]`
 pub(crate) static NETWORK: Section = Section {
     name: "network",
     doc: "The network between the nodes.",
@@ -45,7 +44,6 @@ pub(crate) static NETWORK: Section = Section {
     ],
 };
 
-/// `[node.network]`
 pub(crate) static NODE_NETWORK: Section = Section {
     name: "node.network",
     doc: "This node's network, where it differs. These keys replace the cluster's; an empty array \

@@ -1,4 +1,4 @@
-//! `[[node]]`.
+//! Keys of `[[node]]`.
 
 use super::access::NODE_ACCESS;
 use super::etcd::NODE_ETCD;
@@ -19,7 +19,6 @@ use crate::language::{DefaultSpec, Section};
 use crate::values::{CheckCommand, PackageName, San};
 use imgbuild_base::{HostName, NodeName};
 
-/// `[[node]]`
 pub(crate) static NODE: Section = Section {
     name: "node",
     doc: "A node. Its own sections override the cluster's settings.",

@@ -1,4 +1,4 @@
-//! `[[package]]` and `[[node.package]]`.
+//! Keys of `[[package]]` and `[[node.package]]`.
 
 use super::forms::{DEB, PACKAGE as PACKAGE_FORM, REPOSITORY as REPOSITORY_FORM};
 use super::words::{PackageSuite, Script};
@@ -6,7 +6,6 @@ use crate::checker::{Key, OneOf, Optional, Required};
 use crate::language::{KeySpec, Section};
 use crate::values::{DebPath, PackageName, RepositoryName};
 
-/// `[[package]]`
 pub(crate) static PACKAGE: Section = Section {
     name: "package",
     doc: "Settings for a Debian package in the images. To install a package, add it to \
@@ -15,7 +14,6 @@ pub(crate) static PACKAGE: Section = Section {
     own: KEYS,
 };
 
-/// `[[node.package]]`
 pub(crate) static NODE_PACKAGE: Section = Section {
     name: "node.package",
     doc: "Settings for a Debian package on this node. They replace the cluster's section for the \

@@ -1,4 +1,4 @@
-//! `[pki]` and `[node.pki]`.
+//! Keys of `[pki]` and `[node.pki]`.
 
 pub(crate) mod client;
 pub(crate) mod files;
@@ -14,7 +14,6 @@ use crate::language::{DefaultPerWord, DefaultSpec, Section};
 use crate::resolved::KeyKind;
 use crate::values::{BesidePath, San};
 
-/// `[pki]`
 pub(crate) static PKI: Section = Section {
     name: "pki",
     doc: "The certificates. The CA's key is never on a node.",
@@ -36,7 +35,6 @@ pub(crate) static PKI: Section = Section {
     ],
 };
 
-/// `[node.pki]`
 pub(crate) static NODE_PKI: Section = Section {
     name: "node.pki",
     doc: "This node's certificates, where they differ. The cluster's CA signs them all. Nodes with \
@@ -46,7 +44,7 @@ pub(crate) static NODE_PKI: Section = Section {
     own: &[&APISERVER_CLIENT.spec, &NODE_FILES.spec],
 };
 
-/// Why nodes have no CA of their own.
+/// The reason that the CA cannot be set per node.
 const ONE_CA: &str = "members trust each other because one CA signs for all of them";
 
 pub(crate) static LAYOUT: Key<LayoutKind, Required> = Key::default(

@@ -1,4 +1,4 @@
-//! `[[repository]]`.
+//! Keys of `[[repository]]`.
 
 use super::forms::{COMPONENT, REPOSITORY as NAME_FORM, SIGNING_KEY, SITE, SUITE as SUITE_FORM};
 use crate::checker::{Key, ListOf, Located, Required};
@@ -7,7 +7,6 @@ use crate::values::{
     MirrorUrl, RepositoryComponent, RepositoryName, RepositorySuite, SigningKeyPath,
 };
 
-/// `[[repository]]`
 pub(crate) static REPOSITORY: Section = Section {
     name: "repository",
     doc: "A signed apt repository of another maker than Debian. Packages that Debian has, too, come from \

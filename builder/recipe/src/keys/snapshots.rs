@@ -1,4 +1,4 @@
-//! `[snapshots]`.
+//! Keys of `[snapshots]`.
 
 use super::forms::{BUCKET, PATH, REGION as REGION_FORM, SOURCE};
 use crate::checker::{Between, Key, OneOf, Required};
@@ -9,7 +9,6 @@ use crate::values::{DirectoryUrl, Region, SourcePath};
 
 const SAME_DATA: &str = "all members have the same data; each node keeps its own copies";
 
-/// `[snapshots]`
 pub(crate) static SNAPSHOTS: Section = Section {
     name: "snapshots",
     doc: "Automatic snapshots on the nodes, for `imgbuild restore`. They are on the same disks as \

@@ -1,5 +1,5 @@
-//! Suggestions for invalid values ("did you mean …?"). A guess is only shown;
-//! each is checked by the value's own constructor before it is.
+//! Suggestions for invalid values ("did you mean …?"). A suggestion is only displayed, never
+//! applied, and is first validated by the value's constructor.
 
 use imgbuild_base::{ByteSize, HostName};
 use ipnet::IpNet;
@@ -15,11 +15,11 @@ pub(crate) fn nothing(_: &str) -> Option<String> {
     None
 }
 
-fn if_right<T: std::str::FromStr>(guess: String) -> Option<String> {
+fn if_valid<T: std::str::FromStr>(guess: String) -> Option<String> {
     guess.parse::<T>().ok().map(|_| guess)
 }
 
-/// Lower case, hyphens for underscores and blanks.
+/// Lowercases `text` and replaces underscores and spaces with hyphens.
 fn host_letters(text: &str) -> String {
     text.trim()
         .to_ascii_lowercase()
@@ -28,31 +28,31 @@ fn host_letters(text: &str) -> String {
         .to_owned()
 }
 
-/// A host name: the first label, in lower case, hyphens for underscores.
+/// Suggests a host name: the first label in lowercase, with underscores replaced by hyphens.
 pub(crate) fn host(text: &str) -> Option<String> {
     let first = text.split('.').next().unwrap_or_default();
-    if_right::<HostName>(host_letters(first))
+    if_valid::<HostName>(host_letters(first))
 }
 
-/// The same with dots.
+/// Like `host`, but keeps all labels.
 pub(crate) fn host_dots(text: &str) -> Option<String> {
     let bare = text.strip_prefix("https://").unwrap_or(text);
     let bare = bare.strip_prefix("*.").unwrap_or(bare);
     let bare = bare.split(['/', ':']).next().unwrap_or_default();
-    if_right::<San>(host_letters(bare))
+    if_valid::<San>(host_letters(bare))
 }
 
-/// All keys that begin so.
+/// Suggests a pattern that matches all keys with this prefix.
 pub(crate) fn keys(text: &str) -> Option<String> {
-    if_right::<KeyPattern>(format!("{}*", text.trim_end_matches('*')))
+    if_valid::<KeyPattern>(format!("{}*", text.trim_end_matches('*')))
 }
 
-/// A package name in lower case.
+/// Suggests the package name in lowercase.
 pub(crate) fn package(text: &str) -> Option<String> {
-    if_right::<PackageName>(text.trim().to_ascii_lowercase())
+    if_valid::<PackageName>(text.trim().to_ascii_lowercase())
 }
 
-/// A time zone with capitals, or the place that an abbreviation or an older name stands for.
+/// Suggests a capitalized time zone, or the zone that an abbreviation or legacy name refers to.
 pub(crate) fn time_zone(text: &str) -> Option<String> {
     let known = match text.trim().to_ascii_uppercase().as_str() {
         "GMT" | "Z" | "ZULU" | "UTC" | "UTC+0" => "UTC",
@@ -76,10 +76,10 @@ pub(crate) fn time_zone(text: &str) -> Option<String> {
         words.collect::<Vec<_>>().join("_")
     });
     let spelt = parts.collect::<Vec<_>>().join("/");
-    if_right::<TimeZone>(known.to_owned()).or_else(|| if_right::<TimeZone>(spelt))
+    if_valid::<TimeZone>(known.to_owned()).or_else(|| if_valid::<TimeZone>(spelt))
 }
 
-/// A size with one of the known units: `384 MB`, `384mib`, `1.5G`.
+/// Suggests a size with a supported unit, for input such as `384 MB`, `384mib` or `1.5G`.
 pub(crate) fn size(text: &str) -> Option<String> {
     let text: String = text.split_whitespace().collect();
     let end = text.find(|c: char| c.is_ascii_alphabetic());
@@ -92,23 +92,23 @@ pub(crate) fn size(text: &str) -> Option<String> {
         (Some(_), _) => return None,
         (None, unit) => format!("{number}{}", unit.map(String::from).unwrap_or_default()),
     };
-    if_right::<ByteSize>(guess)
+    if_valid::<ByteSize>(guess)
 }
 
-/// A version without its `v`, or with a patch number.
+/// Strips a version's leading `v`, or adds a missing patch number.
 pub(crate) fn version(text: &str) -> Option<String> {
     let bare = text.trim().trim_start_matches('v');
-    if_right::<EtcdVersion>(bare.to_owned())
-        .or_else(|| if_right::<EtcdVersion>(format!("{bare}.0")))
+    if_valid::<EtcdVersion>(bare.to_owned())
+        .or_else(|| if_valid::<EtcdVersion>(format!("{bare}.0")))
 }
 
-/// A path with its leading slash.
+/// Adds a missing leading slash.
 pub(crate) fn path(text: &str) -> Option<String> {
     let fine = !text.is_empty() && !text.contains("..") && !text.contains(char::is_whitespace);
     (fine && !text.starts_with('/')).then(|| format!("/{text}"))
 }
 
-/// An address and port without what stands around them in a URL.
+/// Extracts the address and port from a URL.
 pub(crate) fn address_port(text: &str) -> Option<String> {
     let bare = text.split_once("://").map_or(text, |(_, rest)| rest);
     let bare = bare.trim_end_matches('/').replace("localhost", "127.0.0.1");
@@ -116,24 +116,24 @@ pub(crate) fn address_port(text: &str) -> Option<String> {
         Some(port) => format!("0.0.0.0:{port}"),
         None => bare,
     };
-    if_right::<ListenAddress>(bare)
+    if_valid::<ListenAddress>(bare)
 }
 
-/// A URL with https and without a path.
+/// Suggests an https URL without a path.
 pub(crate) fn https(text: &str) -> Option<String> {
     let bare = text.split_once("://").map_or(text, |(_, rest)| rest);
     let bare = bare.split('/').next().unwrap_or_default();
-    if_right::<UrlPattern>(format!("https://{bare}"))
-        .or_else(|| if_right::<UrlPattern>(format!("https://{bare}:2379")))
+    if_valid::<UrlPattern>(format!("https://{bare}"))
+        .or_else(|| if_valid::<UrlPattern>(format!("https://{bare}:2379")))
 }
 
-/// A path without what leads out of its directory.
+/// Strips the leading `/` and `..` that would make a path escape its directory.
 pub(crate) fn file(text: &str) -> Option<String> {
     let bare = text.trim_start_matches(['/', '.']);
     (!bare.contains("..") && !bare.is_empty() && !bare.contains(' ')).then(|| bare.to_owned())
 }
 
-/// An address without prefix length, port or leading zeros.
+/// Strips the prefix length, port and leading zeros from an address.
 pub(crate) fn ip(text: &str) -> Option<String> {
     let bare = text.trim().split('/').next().unwrap_or_default();
     let bare = bare.trim_matches(['[', ']']);
@@ -143,10 +143,10 @@ pub(crate) fn ip(text: &str) -> Option<String> {
     };
     let without_port = bare.split(':').next().unwrap_or_default();
     let unpadded: Vec<String> = without_port.split('.').map(plain).collect();
-    if_right::<IpAddr>(bare.to_owned()).or_else(|| if_right::<IpAddr>(unpadded.join(".")))
+    if_valid::<IpAddr>(bare.to_owned()).or_else(|| if_valid::<IpAddr>(unpadded.join(".")))
 }
 
-/// A subnet: the network of an address with prefix length; a bare address with /24.
+/// Suggests the subnet that contains an address, assuming /24 if there is no prefix length.
 pub(crate) fn subnet(text: &str) -> Option<String> {
     let net = text
         .trim()
@@ -156,7 +156,7 @@ pub(crate) fn subnet(text: &str) -> Option<String> {
     Some(net.trunc().to_string())
 }
 
-/// A network that a firewall names: bits behind the prefix cleared, one host for a bare address.
+/// Suggests a firewall network by clearing the host bits. A bare address becomes a single host.
 pub(crate) fn network(text: &str) -> Option<String> {
     let text = text.trim();
     let net = match text.parse::<IpNet>() {
@@ -166,24 +166,24 @@ pub(crate) fn network(text: &str) -> Option<String> {
     Some(net.trunc().to_string())
 }
 
-/// A network card's address with colons.
+/// Suggests a colon-separated MAC address.
 pub(crate) fn mac(text: &str) -> Option<String> {
     let digits: Vec<char> = text.chars().filter(char::is_ascii_hexdigit).collect();
     let pairs: Vec<String> = digits.chunks(2).map(|pair| pair.iter().collect()).collect();
-    if_right::<MacAddress>(pairs.join(":").to_ascii_lowercase())
+    if_valid::<MacAddress>(pairs.join(":").to_ascii_lowercase())
 }
 
-/// A port with its protocol: `9100`, `9100/tcp`.
+/// Suggests `protocol/port` for input such as `9100` or `9100/tcp`.
 pub(crate) fn port(text: &str) -> Option<String> {
     let lower = text.trim().to_ascii_lowercase();
     let turned = match lower.split_once('/') {
         Some((port, protocol)) => format!("{protocol}/{port}"),
         None => format!("tcp/{lower}"),
     };
-    if_right::<OpenPort>(turned).or_else(|| if_right::<OpenPort>(lower))
+    if_valid::<OpenPort>(turned).or_else(|| if_valid::<OpenPort>(lower))
 }
 
-/// Two letters as capitals.
+/// Suggests an uppercase two-letter country code.
 pub(crate) fn country(text: &str) -> Option<String> {
     let code = match text.trim().to_ascii_uppercase().as_str() {
         "UK" | "EN" | "ENG" => "GB".to_owned(),
@@ -192,47 +192,47 @@ pub(crate) fn country(text: &str) -> Option<String> {
         "EL" => "GR".to_owned(),
         code => code.to_owned(),
     };
-    if_right::<Country>(code)
+    if_valid::<Country>(code)
 }
 
-/// A variable's name without what shells put around it.
+/// Strips the shell's `$` and braces from a variable name.
 pub(crate) fn environment(text: &str) -> Option<String> {
     let bare = text.trim().trim_start_matches('$');
-    if_right::<EnvName>(bare.trim_matches(['{', '}']).replace('-', "_"))
+    if_valid::<EnvName>(bare.trim_matches(['{', '}']).replace('-', "_"))
 }
 
-/// A file's mode without Rust's and Python's mark for octal numbers, or from the decimal number
-/// that Python and Ansible print for it.
+/// Suggests a file mode by stripping the `0o` prefix of Rust and Python, or by converting the
+/// decimal value that Python and Ansible print.
 pub(crate) fn mode(text: &str) -> Option<String> {
     let bare = text.trim().trim_start_matches("0o");
     let decimal = || bare.parse::<u16>().ok().map(|bits| format!("{bits:04o}"));
-    let decimal = || decimal().and_then(if_right::<FileMode>);
-    if_right::<FileMode>(bare.to_owned()).or_else(decimal)
+    let decimal = || decimal().and_then(if_valid::<FileMode>);
+    if_valid::<FileMode>(bare.to_owned()).or_else(decimal)
 }
 
-/// A file next to the recipe: what remains without a leading slash.
+/// Strips the leading slash, making the path relative to the recipe.
 pub(crate) fn source(text: &str) -> Option<String> {
-    if_right::<SourcePath>(text.trim_start_matches('/').to_owned())
+    if_valid::<SourcePath>(text.trim_start_matches('/').to_owned())
 }
 
-/// A repository: lower case, hyphens for blanks.
+/// Suggests a lowercase repository name, with spaces replaced by hyphens.
 pub(crate) fn repository(text: &str) -> Option<String> {
-    if_right::<RepositoryName>(host_letters(text))
+    if_valid::<RepositoryName>(host_letters(text))
 }
 
-/// The address in a line of /etc/apt/sources.list.
+/// Extracts the URL from an /etc/apt/sources.list line.
 pub(crate) fn site(text: &str) -> Option<String> {
     let mut words = text.split_whitespace();
     let address = words.find(|word| word.starts_with("http"))?;
-    if_right::<MirrorUrl>(address.to_owned())
+    if_valid::<MirrorUrl>(address.to_owned())
 }
 
-/// A key: the file's name without the directory that apt reads it from.
+/// Strips apt's keyring directory from a signing key path.
 pub(crate) fn key_file(text: &str) -> Option<String> {
-    if_right::<SigningKeyPath>(text.rsplit('/').next()?.to_owned())
+    if_valid::<SigningKeyPath>(text.rsplit('/').next()?.to_owned())
 }
 
-/// A unit: without a type it is one of the well-known targets, or a service.
+/// Adds a missing unit suffix: `.target` for well-known targets, otherwise `.service`.
 pub(crate) fn unit(text: &str) -> Option<String> {
     const TARGETS: [&str; 6] = [
         "basic",
@@ -248,23 +248,23 @@ pub(crate) fn unit(text: &str) -> Option<String> {
     } else {
         "service"
     };
-    if_right::<UnitName>(format!("{bare}.{kind}")).filter(|_| !bare.contains('.'))
+    if_valid::<UnitName>(format!("{bare}.{kind}")).filter(|_| !bare.contains('.'))
 }
 
-/// A drop-in without its `.conf`.
+/// Strips `.conf` from a drop-in name.
 pub(crate) fn drop_in(text: &str) -> Option<String> {
     let bare = text.trim().trim_end_matches(".conf");
-    if_right::<DropInName>(bare.replace(['.', ' '], "-"))
+    if_valid::<DropInName>(bare.replace(['.', ' '], "-"))
 }
 
-/// A line of config.txt without blanks around it.
+/// Trims whitespace around a config.txt line.
 pub(crate) fn config_line(text: &str) -> Option<String> {
-    if_right::<ConfigLine>(text.trim().to_owned())
+    if_valid::<ConfigLine>(text.trim().to_owned())
 }
 
-/// A module without directory and suffix.
+/// Strips the directory and extension from a module name.
 pub(crate) fn module(text: &str) -> Option<String> {
     let file = text.trim().rsplit('/').next().unwrap_or_default();
     let bare = file.split(".ko").next().unwrap_or_default();
-    if_right::<ModuleName>(bare.to_owned())
+    if_valid::<ModuleName>(bare.to_owned())
 }

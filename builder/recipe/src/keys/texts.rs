@@ -1,4 +1,4 @@
-//! Forms of strings that only the reader needs: what they hold is a plain type elsewhere.
+//! String newtypes used only for parsing. Other code uses the plain inner types.
 
 use crate::resolved::DiskSize;
 use crate::values::{ValueError, ip_address, is_mapped, wrong};
@@ -23,7 +23,7 @@ impl FromStr for Ip {
     }
 }
 
-/// A network and its prefix length; bits behind the prefix are the reader's to complain about.
+/// A network and its prefix length. The caller must reject set host bits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Subnet(pub(crate) IpNet);
 
@@ -78,8 +78,8 @@ impl FromStr for DiskSizeText {
     }
 }
 
-/// A path on the node: absolute, of visible ASCII characters that mean nothing special in
-/// units, shell scripts and YAML.
+/// An absolute path on the node, limited to printable ASCII characters that have no special meaning
+/// in units, shell scripts or YAML.
 #[derive(Clone, Debug)]
 pub(crate) struct AbsolutePath(TreePath);
 
@@ -93,8 +93,8 @@ impl AbsolutePath {
     }
 }
 
-/// Where a file of the user's is on the node: absolute, of visible ASCII characters that no
-/// program has to quote.
+/// The absolute path of a user-supplied file on the node, limited to printable ASCII characters
+/// that never need quoting.
 #[derive(Clone, Debug)]
 pub(crate) struct FilePath(pub(crate) TreePath);
 

@@ -1,4 +1,4 @@
-//! `[[unit]]` and `[[node.unit]]`.
+//! Keys of `[[unit]]` and `[[node.unit]]`.
 
 use super::forms::{
     CONTENT as CONTENT_FORM, DROP_IN as DROP_IN_FORM, SOURCE as SOURCE_FORM, UNIT as UNIT_FORM,
@@ -7,7 +7,6 @@ use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::language::{KeySpec, Section};
 use crate::values::{DropInName, FileText, SourcePath, UnitName};
 
-/// `[[unit]]`
 pub(crate) static UNIT: Section = Section {
     name: "unit",
     doc: "A systemd unit on all nodes. `content` or `source` creates the unit; together with \
@@ -17,7 +16,6 @@ pub(crate) static UNIT: Section = Section {
     own: KEYS,
 };
 
-/// `[[node.unit]]`
 pub(crate) static NODE_UNIT: Section = Section {
     name: "node.unit",
     doc: "A systemd unit on this node. It replaces the cluster's section with the same name and \

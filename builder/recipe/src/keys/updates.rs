@@ -1,4 +1,4 @@
-//! `[updates]`.
+//! Keys of `[updates]`.
 
 use super::forms::{COMMAND, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
 use crate::checker::{Key, ListOf, Located, Required};
@@ -7,7 +7,6 @@ use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
 
 const ONE_RULE: &str = "nodes restart one at a time, so they must all use the same settings";
 
-/// `[updates]`
 pub(crate) static UPDATES: Section = Section {
     name: "updates",
     doc: "Automatic updates: nodes install the kernel, the base system and etcd from the newest \

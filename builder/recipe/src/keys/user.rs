@@ -1,4 +1,4 @@
-//! `[[user]]`.
+//! Keys of `[[user]]`.
 
 use super::forms::{ACCOUNT, HASH, PATH, SSH_KEY};
 use crate::checker::{Between, Key, ListOf, Located, Optional, Required};
@@ -6,7 +6,6 @@ use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::values::{AccountName, PasswordHash, SshKey};
 
-/// `[[user]]`
 pub(crate) static USER: Section = Section {
     name: "user",
     doc: "A user on all nodes, for people who log in or for services. Users of etcd are \

@@ -1,4 +1,4 @@
-//! The words of keys that are a choice, with what they mean.
+//! The keywords that choice keys accept, with their descriptions.
 
 use super::etcd::WITHOUT;
 use crate::language::{OFF, RecipeWord};
@@ -8,7 +8,7 @@ use crate::resolved::{
 };
 use imgbuild_base::Arch;
 
-/// A choice that is only in the language; what is read becomes part of something else.
+/// Defines a keyword enum that exists only for parsing; its values are converted to other types.
 macro_rules! words_only {
     ($(#[$doc:meta])* $name:ident { $($variant:ident = $word:literal: $about:literal,)+ }) => {
         $(#[$doc])*
@@ -35,7 +35,7 @@ macro_rules! words_only {
     };
 }
 
-/// What the words of a type mean.
+/// Implements `RecipeWord` for an existing type, with a description of each keyword.
 macro_rules! words {
     ($name:ty, $word:ident { $($variant:ident: $about:literal,)+ }) => {
         impl RecipeWord for $name {
@@ -74,7 +74,7 @@ words!(
 );
 
 words_only! {
-    /// Whose keys sign what a machine starts.
+    /// The owner of the keys that sign the boot chain.
     SecureBootKind {
         Debian = "debian": "Debian's signed loader and kernel, which start with stock firmware keys; \
             initramfs and layers are not verified",
@@ -84,7 +84,7 @@ words_only! {
 }
 
 words_only! {
-    /// What the console offers.
+    /// The level of access on the console.
     ConsoleKind {
         Log = "log": "messages only, no login",
         Shell = "shell": "a root shell without a password",
@@ -93,7 +93,7 @@ words_only! {
 }
 
 words_only! {
-    /// Where a node's address comes from.
+    /// The source of a node's address.
     AddressMode {
         Static = "static": "static addresses",
         Dhcp = "dhcp": "a DHCP server assigns the address from the recipe (by a reservation), the \
@@ -102,21 +102,21 @@ words_only! {
 }
 
 words_only! {
-    /// What becomes of a package's maintainer scripts.
+    /// The handling of a package's maintainer scripts.
     Script {
         Skip = "skip": "skip all of them",
     }
 }
 
 words_only! {
-    /// Where single packages can be taken from, beside the image's suite.
+    /// Suites other than the image's from which individual packages can be installed.
     PackageSuite {
         Backports = "trixie-backports": "newer versions, made for Debian 13",
     }
 }
 
 words_only! {
-    /// Which certificate files there are.
+    /// The set of certificate files on a node.
     LayoutKind {
         Kubeadm = "kubeadm":
             "separate server, peer, healthcheck-client and apiserver-etcd-client",

@@ -1,12 +1,12 @@
-//! Keys that got a better name: recipes may keep the old one.
+//! Renamed keys. Recipes can keep using the old names.
 
 use crate::language::{Section, Shape};
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// Gives the keys of a document their names of today. Where both are set, the old one stays, and is
-/// reported as an unknown key.
+/// Replaces old key names in a document with the current ones. If both are set, the old key is left
+/// in place and reported as unknown.
 pub(crate) fn replace(table: &mut DeTable<'_>, section: &'static Section) {
     for key in section.keys() {
         let name = key.spec.name;

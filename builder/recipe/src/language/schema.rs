@@ -1,4 +1,4 @@
-//! The JSON Schema and the reference, both written from [`crate::language`].
+//! Generates the JSON Schema and the reference from [`crate::language`].
 
 use crate::etcd_options::{self, OptionKind, OptionOwner};
 use crate::keys::{EXTENDS, RECIPE};
@@ -6,12 +6,12 @@ use crate::language::{DefaultSpec, EtcdOptions, MapSection, Nodes, Section, Sect
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
-/// A JSON Schema (draft 2020-12) of a recipe, for editors that know TOML. It knows every key,
-/// type, word and pattern; what holds between keys only the reader checks.
+/// Returns the JSON Schema (draft 2020-12) for recipes, for use in TOML-aware editors. It covers
+/// every key, type, keyword and pattern, but not constraints between keys.
 #[must_use]
 pub fn schema() -> Value {
     let mut schema = section_schema(&RECIPE, Needs::Elsewhere);
-    // A recipe that extends another may leave to it what must be there.
+    // A recipe that extends another can inherit required keys from it.
     schema["if"] = json!({ "required": [EXTENDS.spec.name] });
     schema["else"] = needs(&RECIPE);
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
@@ -19,15 +19,16 @@ pub fn schema() -> Value {
     schema
 }
 
-/// Where the schema of a section says which keys must be there.
+/// The place where a section's required keys are listed in the schema.
 #[derive(Clone, Copy)]
 enum Needs {
     Here,
-    /// In [`needs`]: the file may not have the whole section.
+    /// In [`needs`], because one file may contain only part of the section.
     Elsewhere,
 }
 
-/// What must be there, in the sections of a whole recipe that may be spread over several files.
+/// Returns the schema of required keys for a complete recipe, whose sections may span several
+/// files.
 fn needs(section: &'static Section) -> Value {
     let inner = section.keys().filter_map(|key| match key.shape() {
         Shape::Table(inner) => Some((key.spec.name.to_owned(), needs(inner))),
@@ -115,7 +116,7 @@ fn shape_schema(shape: &Shape, needs: Needs) -> Value {
             "additionalProperties": false,
         }),
         Shape::EtcdOptions(options) => options_schema(options),
-        // Tables too: that is how a dotted name without quotes reads.
+        // Allow tables too, because an unquoted dotted name parses as one.
         Shape::Pairs(pairs) => json!({
             "type": "object",
             "propertyNames": { "pattern": pairs.pattern },
@@ -124,7 +125,8 @@ fn shape_schema(shape: &Shape, needs: Needs) -> Value {
     }
 }
 
-/// etcd's options that a recipe may set; which release has which only the reader checks.
+/// Returns the schema of the etcd options that a recipe may set. Only the parser checks which
+/// release supports each.
 fn options_schema(options: &EtcdOptions) -> Value {
     let properties: serde_json::Map<String, Value> = etcd_options::free(None)
         .map(|option| {
@@ -162,24 +164,24 @@ fn options_schema(options: &EtcdOptions) -> Value {
     })
 }
 
-/// A default of the language (a TOML value) as JSON.
+/// Converts a default value from TOML to JSON.
 fn default_json(text: &str) -> Option<Value> {
     let table: toml::Table = format!("value = {text}").parse().ok()?;
     serde_json::to_value(table.get("value")?).ok()
 }
 
-/// The recipe's reference in Markdown: a table of keys for each section.
+/// Returns the recipe reference in Markdown, with a table of keys for each section.
 #[must_use]
 pub fn reference() -> String {
     let mut text = format!("# Recipe reference\n\n{}\n", RECIPE.doc);
     section_reference(&mut text, &RECIPE);
-    alone_reference(&mut text);
+    cluster_only_reference(&mut text);
     text
 }
 
-/// The keys that nodes cannot set for themselves, and why; and those that they add to.
-fn alone_reference(text: &mut String) {
-    // Writing to a string cannot fail.
+/// Writes the table of keys that nodes cannot override, with reasons, and of keys that they add to.
+fn cluster_only_reference(text: &mut String) {
+    // Writing to a `String` cannot fail.
     let _ = writeln!(
         text,
         "\n## What nodes cannot set for themselves\n\nA node may override every other key of the \
@@ -200,7 +202,7 @@ fn alone_reference(text: &mut String) {
 }
 
 fn section_reference(text: &mut String, section: &'static Section) {
-    // Writing to a string cannot fail.
+    // Writing to a `String` cannot fail.
     let _ = writeln!(
         text,
         "\n| key | type | when left out | meaning |\n|---|---|---|---|"
@@ -242,7 +244,7 @@ fn section_reference(text: &mut String, section: &'static Section) {
     }
 }
 
-/// A section whose keys are chosen by the user, or etcd's options.
+/// Writes the heading for a section of user-defined keys or etcd options.
 fn inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &str) {
     let name = key.spec.name;
     let doc = match key.absent {
@@ -266,7 +268,7 @@ fn map_reference(text: &mut String, section: &Section, key: &SectionKey, map: &M
     );
 }
 
-/// The options that a recipe may set, and those it may not with the key to use instead.
+/// Writes the options that a recipe may set, then the others with the key to use instead.
 fn options_reference(
     text: &mut String,
     section: &Section,
@@ -274,7 +276,7 @@ fn options_reference(
     options: &EtcdOptions,
 ) {
     inner_header(text, section, key, options.doc);
-    // The table is there once, with the cluster's section.
+    // The table appears only once, under the cluster section.
     if matches!(key.absent, DefaultSpec::Inherited(_)) {
         return;
     }

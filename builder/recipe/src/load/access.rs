@@ -1,4 +1,4 @@
-//! `[access]` and `[node.access]`.
+//! Reads `[access]` and `[node.access]`.
 
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::access as keys;
@@ -10,7 +10,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Access, Reported> {
     read_node(table, Ok(&Access::default()))
 }
 
-/// A node's: the cluster's where it says nothing.
+/// Reads a node's access settings, falling back to the cluster's.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&Access, Reported>,

@@ -1,4 +1,4 @@
-//! `[[user]]`: accounts on all nodes.
+//! Reads `[[user]]`, the accounts on all nodes.
 
 use super::paths::not_hidden;
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
@@ -7,7 +7,7 @@ use crate::resolved::Account;
 use crate::values::AccountName;
 use imgbuild_base::TreePath;
 
-/// Users that every node has, and where their settings are.
+/// Users that exist on every node, each with a hint for the error message.
 const OWNED: [(&str, &str); 2] = [
     (
         "root",
@@ -16,13 +16,13 @@ const OWNED: [(&str, &str); 2] = [
     ("etcd", "etcd runs as this user: choose another name"),
 ];
 
-/// The number of the first user whose section has none (login.defs(5), UID_MIN).
-const FIRST: u32 = 1000;
+/// The default UID of the first user (`UID_MIN` in login.defs(5)).
+const FIRST_UID: u32 = 1000;
 
-/// Where home directories are, unless the recipe says otherwise.
+/// The default parent of home directories.
 const HOMES: &str = "var/home";
 
-/// What earlier sections have, and where.
+/// Names and UIDs used by earlier sections, with their spans.
 #[derive(Default)]
 struct EarlierAccounts {
     names: Vec<Located<AccountName>>,
@@ -32,7 +32,7 @@ struct EarlierAccounts {
 pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Account>, Reported> {
     let mut seen = EarlierAccounts::default();
     let mut accounts = Vec::new();
-    for (table, usual) in tables.iter().zip(FIRST..) {
+    for (table, usual) in tables.iter().zip(FIRST_UID..) {
         accounts.push(read_one(table, usual, &mut seen));
     }
     accounts.into_iter().collect()
@@ -132,7 +132,7 @@ fn check_uid(
     Ok(uid.value)
 }
 
-/// Only /var outlives a reboot, and not all of it.
+/// Checks that a home directory survives a reboot. Only parts of /var do.
 fn check_home(
     table: &Table<'_>,
     found: &Located<crate::keys::texts::AbsolutePath>,

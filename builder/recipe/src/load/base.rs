@@ -1,5 +1,5 @@
-//! What base layers are made of: the keys of `[image]` that are about packages, `[[package]]`,
-//! and what nodes say of the same.
+//! Reads the settings for base layers: the package-related keys of `[image]`, `[[package]]`, and
+//! their per-node overrides.
 
 use super::repositories::check_known;
 use crate::checker::{KeyDeclaration, Located, Pair, Reported, Table, mistake};
@@ -12,15 +12,15 @@ use crate::values::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The sections `[[package]]` of the cluster or of a node.
+/// The `[[package]]` sections of the cluster or of a node.
 #[derive(Clone, Copy)]
 pub(super) struct PackageSections<'a> {
     pub(super) sections: &'a [Table<'a>],
-    /// The repositories that they may name.
+    /// The repositories that they may refer to.
     pub(super) repositories: &'a [Repository],
 }
 
-/// The cluster's: `image` is `[image]`.
+/// Reads the cluster's base settings. `image` is the `[image]` table.
 pub(super) fn read(
     image: &Table<'_>,
     about: PackageSections<'_>,
@@ -43,7 +43,7 @@ pub(super) fn read(
     over(&without, image, about, board)
 }
 
-/// A node's: the cluster's, with what the node's sections say.
+/// Applies a node's overrides to the cluster's base settings.
 pub(super) fn read_node(
     image: &Table<'_>,
     about: PackageSections<'_>,
@@ -116,9 +116,9 @@ fn over(
     Ok(base)
 }
 
-/// Has tzdata's scripts set the zone, as they do on every Debian.
+/// Preseeds tzdata so that its scripts set the time zone, as on any Debian system.
 fn set_timezone(base: &mut BaseSpec, zone: TimeZone) -> Result<(), ValueError> {
-    // Without a word, there is neither the package nor another time.
+    // UTC is the default and does not need the package.
     if zone.is_utc() && base.timezone.is_none() {
         return Ok(());
     }
@@ -139,7 +139,7 @@ fn set_timezone(base: &mut BaseSpec, zone: TimeZone) -> Result<(), ValueError> {
     Ok(())
 }
 
-/// The zone is set in one way only.
+/// Rejects debconf answers for tzdata when `timezone` is also set.
 fn check_answers(
     image: &Table<'_>,
     zone: &Located<TimeZone>,
@@ -168,7 +168,7 @@ fn check_answers(
     ))
 }
 
-/// An image has one kernel, which is not a further package.
+/// Rejects kernel packages in a package list, because an image has exactly one kernel.
 pub(super) fn check_packages(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
@@ -193,7 +193,7 @@ pub(super) fn check_packages(
     ))
 }
 
-/// The cloud flavour is for PCs and servers only.
+/// Rejects the cloud kernel on a Raspberry Pi. It runs only on PCs and servers.
 fn check_kernel(
     image: &Table<'_>,
     board: Board,
@@ -215,7 +215,7 @@ fn check_kernel(
     }
 }
 
-/// What a section says about a package.
+/// The settings from one `[[package]]` section.
 struct PackageSettings {
     name: Located<PackageName>,
     source: Option<SourcePath>,
@@ -236,8 +236,8 @@ fn read_about(about: PackageSections<'_>) -> Result<Vec<PackageSettings>, Report
     all.map(|()| seen)
 }
 
-/// A package is from one place.
-fn check_places(table: &Table<'_>) -> Result<(), Reported> {
+/// Rejects a package that has more than one origin.
+fn check_single_origin(table: &Table<'_>) -> Result<(), Reported> {
     let all: [(&'static dyn KeyDeclaration, &str); 3] = [
         (&keys::SOURCE, "from this file"),
         (&keys::REPOSITORY, "from this repository"),
@@ -271,7 +271,7 @@ fn read_one(
     let script = table.given(&keys::SCRIPT);
     let suite = table.given(&keys::SUITE);
     let (source, repository, suite) = (source?, repository?, suite?);
-    check_places(table)?;
+    check_single_origin(table)?;
     if let Some(found) = &repository {
         check_known(table, &keys::REPOSITORY, found, repositories)?;
     }

@@ -1,11 +1,11 @@
-//! `image.config_txt` and `node.image.config_txt`.
+//! Reads `image.config_txt` and `node.image.config_txt`.
 
 use crate::checker::{Reported, Table, mistake};
 use crate::keys::image as keys;
 use crate::resolved::Board;
 use crate::values::ConfigLine;
 
-/// Settings that the builder makes, and how a recipe has its say there.
+/// Settings managed by imgbuild, each with a hint about what to use instead.
 const OWNED: [(&[&str], &str); 4] = [
     (
         &["kernel", "initramfs", "ramfsfile", "ramfsaddr", "os_prefix"],
@@ -22,7 +22,7 @@ const OWNED: [(&[&str], &str); 4] = [
     ),
 ];
 
-/// What a section says of it, if anything.
+/// Returns the section's config.txt lines, if it sets any.
 pub(super) fn read(table: &Table<'_>, board: Board) -> Result<Option<Vec<ConfigLine>>, Reported> {
     let Some(lines) = table.given(&keys::CONFIG_TXT)? else {
         return Ok(None);

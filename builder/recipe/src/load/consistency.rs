@@ -1,9 +1,9 @@
-//! What the values of a recipe mean for each other, once each is right by itself: nothing that
-//! could never work is left to be found on a running node.
+//! Cross-checks recipe values that are individually valid, so that impossible configurations fail
+//! here instead of on a running node.
 //!
-//! These checks run on the resolved recipe, so that what a node inherits is judged too. They
-//! report mistakes where the value is written, in the node's section or in the cluster's, and
-//! return warnings of what could be meant.
+//! The checks run on the resolved recipe and therefore cover inherited values too. They report
+//! errors where the value is set, in the node's or the cluster's section, and return warnings for
+//! settings that may be intentional.
 
 mod advertised;
 mod certificates;
@@ -34,7 +34,7 @@ use crate::resolved::{Recipe, Warning};
 use one_node::{Document, OneMember, OneNode};
 use std::cell::RefCell;
 
-/// Checks the whole recipe, and returns what the user should know.
+/// Checks the whole recipe and returns its warnings.
 pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, Reported> {
     let document = Document {
         recipe,
@@ -74,7 +74,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         device_trees::check(&one, &mut warnings);
         idle_units::check(&one, &mut warnings);
     }
-    warnings.extend(time::check_pace(recipe));
+    warnings.extend(time::check_raft_timing(recipe));
     rights::check(root, recipe, &mut warnings);
     Ok(warnings)
 }

@@ -1,24 +1,24 @@
-//! Sections that one key switches on.
+//! Checks for sections that are enabled by a single key.
 
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 
-/// A section that is off.
+/// Describes a section that is disabled.
 pub(super) struct DisabledSection {
-    /// The key that switches it on.
+    /// The key that enables it.
     pub(super) by: &'static dyn KeyDeclaration,
-    /// Why the others have no effect, as the end of a sentence.
+    /// The reason that the other keys have no effect, as a sentence ending.
     pub(super) why: &'static str,
-    /// With what alone they have one.
+    /// Span label that names the condition under which they take effect.
     pub(super) only: &'static str,
-    /// Keys that have an effect all the same.
+    /// Keys that take effect even when the section is disabled.
     pub(super) except: &'static [&'static dyn KeyDeclaration],
-    /// A value that switches it on, as TOML.
+    /// A value that enables it, as TOML.
     pub(super) on: &'static str,
 }
 
 impl DisabledSection {
-    /// Refuses the other keys of the section: they do nothing, which cannot be intended. The
-    /// one exception is a key that says what its default says.
+    /// Rejects the section's other keys, since they would have no effect. Keys set to their default
+    /// value are allowed.
     pub(super) fn check(&self, table: &Table<'_>) -> Result<(), Reported> {
         let Self {
             by,
@@ -32,7 +32,7 @@ impl DisabledSection {
         for (key, span) in table.written_keys() {
             let mut excepted = except.iter();
             let is_excepted = excepted.any(|other| other.spec().name == key.name);
-            if key.name == by.spec().name || is_excepted || table.says_default(key) {
+            if key.name == by.spec().name || is_excepted || table.is_set_to_default(key) {
                 continue;
             }
             let message = format!("`{}` has no effect: {why}", table.path_of(key));

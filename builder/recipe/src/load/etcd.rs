@@ -1,4 +1,4 @@
-//! `[etcd]` and `[node.etcd]`: where etcd comes from and where its files are.
+//! Reads etcd's source and file locations from `[etcd]` and `[node.etcd]`.
 
 use super::paths::{below_var, persistent_path};
 use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
@@ -9,7 +9,7 @@ use crate::resolved::{ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, RunMode};
 use crate::values::EtcdVersion;
 use imgbuild_base::{Arch, TreePath};
 
-/// The keys as written; those of a node over the cluster's, those of the cluster over defaults.
+/// The unresolved keys. Node values override cluster values, which override the defaults.
 #[derive(Clone)]
 pub(super) struct EtcdKeys {
     source: OptionalValue<EtcdSourceKind>,
@@ -24,7 +24,7 @@ pub(super) struct EtcdKeys {
 }
 
 impl EtcdKeys {
-    /// Those of `[etcd]` or of a node.
+    /// Reads the keys from `[etcd]` or `[node.etcd]`.
     pub(super) fn of(table: &Table<'_>) -> Self {
         let path = |key: &'static dyn KeyDeclaration,
                     given: OptionalValue<AbsolutePath>,
@@ -49,7 +49,8 @@ impl EtcdKeys {
         }
     }
 
-    /// These, and what they leave out as in `cluster`, unless these rule that out.
+    /// Fills in omitted keys from `cluster`, except for those that conflict with the node's
+    /// settings.
     pub(super) fn over(self, table: &Table<'_>, cluster: &Self) -> Self {
         let source = own_or(self.source.clone(), &cluster.source);
         let run = own_or(self.run.clone(), &cluster.run);
@@ -62,7 +63,7 @@ impl EtcdKeys {
         if let (true, Ok(None), Ok(Some(shared))) =
             (is_debian(&source), &self.version, &mut version)
         {
-            // It is the others'.
+            // The version was set for the other nodes, not this one.
             shared.written = false;
         }
         Self {
@@ -78,12 +79,12 @@ impl EtcdKeys {
         }
     }
 
-    /// What they come to; `arch` is that of the machine, if it is known.
+    /// Resolves the keys to their final values. `arch` is the machine's architecture, if known.
     pub(super) fn settle(&self, table: &Table<'_>, arch: Option<Arch>) -> Result<Etcd, Reported> {
         let debian = is_debian(&self.source);
         let source = self.source.clone().and_then(|source| match source {
             Some(found) => released(table, found, arch),
-            // Without an architecture the rest is checked as for one that allows everything.
+            // If the architecture is unknown, assume one that supports everything.
             None => {
                 let usual = table.default_by(&keys::SOURCE, arch.unwrap_or(Arch::Amd64));
                 Ok(usual?.value)
@@ -150,14 +151,14 @@ impl EtcdKeys {
     }
 }
 
-/// Looks at a path of the key.
+/// Validates the path given for a key.
 type PathCheck = fn(
     &Table<'_>,
     &'static dyn KeyDeclaration,
     &Located<AbsolutePath>,
 ) -> Result<Located<TreePath>, Reported>;
 
-/// What is written, else what is inherited, unless that is ruled out.
+/// Returns `own`, falling back to `inherited` unless `ruled_out` is true.
 fn or_unless<T: Clone>(
     ruled_out: bool,
     own: OptionalValue<T>,
@@ -177,7 +178,7 @@ fn is_debian(source: &OptionalValue<EtcdSourceKind>) -> bool {
     value(source) == Some(EtcdSourceKind::Debian)
 }
 
-/// The way of configuring that these two come to.
+/// Returns the effective configuration style for `config` and `run`.
 fn style(
     table: &Table<'_>,
     config: &OptionalValue<ConfigStyle>,
@@ -187,7 +188,7 @@ fn style(
     value(config).or_else(usual)
 }
 
-/// Upstream does not release for every architecture.
+/// Rejects `source = "release"` on architectures that have no upstream binaries.
 fn released(
     table: &Table<'_>,
     source: Located<EtcdSourceKind>,
@@ -276,7 +277,8 @@ fn log_dir(
     ))
 }
 
-/// Debian's programs need Debian's libraries, which a container's image has not got.
+/// Rejects Debian's etcd in a static pod: it needs Debian's libraries, which the container image
+/// lacks.
 fn standalone(
     table: &Table<'_>,
     run: &Located<RunMode>,
@@ -298,7 +300,7 @@ fn standalone(
     ))
 }
 
-/// What a manifest has no place for cannot be asked of a static pod.
+/// Resolves the configuration style. A static pod's manifest supports only flags.
 fn config_style(
     table: &Table<'_>,
     config: Option<Located<ConfigStyle>>,

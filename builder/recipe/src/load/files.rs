@@ -1,4 +1,4 @@
-//! `[[file]]` and `[[node.file]]`.
+//! Reads `[[file]]` and `[[node.file]]`.
 
 use super::paths::not_hidden;
 use crate::checker::{Located, Reported, Table, mistake};
@@ -9,11 +9,11 @@ use crate::resolved::{ContentSource, UserFile};
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
 
-/// Directories that are links into /usr (Debian's merged /usr): a file below one of these
-/// would hide the link and all that is behind it.
+/// Directories that are symlinks into /usr (Debian's merged /usr). A file below one of them would
+/// shadow the link and everything under it.
 const MERGED: [&str; 6] = ["bin", "sbin", "lib", "lib32", "lib64", "libx32"];
 
-/// What the builder itself writes, and how a recipe has its say there.
+/// Paths managed by imgbuild, each with a hint about how to configure it instead.
 const OWNED: [(&str, &str); 14] = [
     (
         "etc/passwd",
@@ -43,13 +43,13 @@ const OWNED: [(&str, &str); 14] = [
     ("root/.ssh/authorized_keys", "keys are `access.ssh_keys`"),
 ];
 
-/// What of the builder's a path is or lies in, and how a recipe has its say there.
+/// Returns the managed path that equals or contains `path`, with its hint.
 pub(super) fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
     let mut all = OWNED.iter();
     all.find(|(owned, _)| path.is_within(owned)).copied()
 }
 
-/// The files of sections, no two with the same path.
+/// Reads the file sections, rejecting duplicate paths.
 pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UserFile>, Reported> {
     let mut seen: Vec<Located<TreePath>> = Vec::new();
     let mut files = Vec::new();
@@ -89,7 +89,7 @@ fn read_one(
     let path = path.map_err(|&reported| reported);
     let (path, content, mut mode) = (path?, content?, mode?);
     if !mode.written && path.value.is_within("etc/sudoers.d") {
-        mode.value = FileMode::OF_SUDOERS;
+        mode.value = FileMode::SUDOERS;
     }
     check_content(table, path, mode.value, &content)?;
     Ok(UserFile {
@@ -102,7 +102,7 @@ fn read_one(
     })
 }
 
-/// The text of the recipe itself; that of a file is checked when building.
+/// Checks inline content. Content from a source file is checked at build time.
 fn check_content(
     table: &Table<'_>,
     path: &Located<TreePath>,
@@ -113,7 +113,7 @@ fn check_content(
         return Ok(());
     };
     content::check(&path.value, mode, text.as_bytes()).map_err(|why| {
-        // What is about no line is about the name or the permissions.
+        // A problem without a line number concerns the name or the permissions.
         let (span, key) = match why.line {
             Some(_) => (&found.span, table.path(&keys::CONTENT)),
             None => (&path.span, table.path(&keys::PATH)),
@@ -124,7 +124,7 @@ fn check_content(
     })
 }
 
-/// `content` or `source`, not both.
+/// Reads `content` or `source`, which are mutually exclusive.
 pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Located<ContentSource>>, Reported> {
     let text = table.given(&keys::CONTENT);
     let source = table.given(&keys::SOURCE);

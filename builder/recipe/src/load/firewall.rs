@@ -1,4 +1,4 @@
-//! `[firewall]` and `[node.firewall]`.
+//! Reads `[firewall]` and `[node.firewall]`.
 
 use super::disabled_section::DisabledSection;
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
@@ -8,7 +8,7 @@ use crate::resolved::Firewall;
 use crate::values::OpenPort;
 use ipnet::IpNet;
 
-/// What nodes inherit of `[firewall]`.
+/// The `[firewall]` settings that nodes inherit.
 pub(super) struct ClusterFirewall {
     enabled: bool,
     firewall: Firewall,
@@ -30,7 +30,7 @@ pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterF
     Ok(ClusterFirewall {
         enabled,
         firewall: Firewall {
-            // A subnet with a mistake was reported: nothing is built then.
+            // An invalid subnet has already been reported, so nothing will be built.
             clients: clients?.unwrap_or_else(|| subnet.into_iter().copied().collect()),
             peers: peers?,
             ssh: ssh?,

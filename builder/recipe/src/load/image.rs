@@ -1,4 +1,4 @@
-//! `[image]` and `[node.image]`.
+//! Reads `[image]` and `[node.image]`.
 
 mod own;
 mod secure_boot;
@@ -13,10 +13,10 @@ use imgbuild_base::{Arch, ByteSize};
 use own::BoardAndArch;
 use std::collections::BTreeSet;
 
-/// The usual size of a virtual machine's disk with all kernel modules.
+/// The default disk size for a virtual machine with all kernel modules.
 const WITH_ALL_MODULES: ByteSize = ByteSize::mib(512);
 
-/// `[image]`: what is the same for all nodes, and what they inherit.
+/// The `[image]` settings, both those common to all nodes and those that nodes can override.
 pub(super) struct ClusterImage {
     pub(super) image: ImageSpec,
     own: own::ImageKeys,
@@ -58,7 +58,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
             secure_boot: secure_boot?,
         })
     });
-    // Every node's is settled again with its own; errors that concern all are reported here.
+    // Each node resolves these again with its overrides. Errors common to all nodes are reported
+    // here.
     let shared = match &machine {
         Ok(machine) => own.settle(table, machine),
         Err(reported) => {
@@ -92,9 +93,9 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     })
 }
 
-/// All kernel modules take space twice, as a later generation has them as well: without a `size` a virtual
-/// machine's disk is larger then.
-pub(super) fn make_room(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Recipe) {
+/// Enlarges VM disks that have all kernel modules and no explicit `size`. The modules take twice
+/// their space, because a later generation includes them too.
+pub(super) fn enlarge_default_disks(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Recipe) {
     let is_sized = |table: Result<Table<'_>, Reported>| {
         table.is_ok_and(|table| table.written_at(&keys::SIZE).is_some())
     };
@@ -109,7 +110,7 @@ pub(super) fn make_room(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Reci
     }
 }
 
-/// A node's image: what it says, else as `[image]`.
+/// Reads a node's image settings, falling back to `[image]`.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterImage, Reported>,
@@ -147,7 +148,7 @@ fn exists(
     ))
 }
 
-/// Each format once, in order; without any there would be nothing to build.
+/// Validates, sorts and deduplicates the formats. At least one is required.
 fn check_formats(
     table: &Table<'_>,
     board: &Located<Board>,
@@ -191,7 +192,7 @@ fn check_formats(
     Ok(set.into_iter().collect())
 }
 
-/// Those without which the board's images cannot be made.
+/// Returns the archive components that the board's images require.
 fn usual_components(
     table: &Table<'_>,
     board: Board,

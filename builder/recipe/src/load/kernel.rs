@@ -1,4 +1,4 @@
-//! `[kernel]` and `[node.kernel]`.
+//! Reads `[kernel]` and `[node.kernel]`.
 
 use crate::checker::{Located, Pair, Reported, Table, mistake};
 use crate::error::nearest;
@@ -7,7 +7,7 @@ use crate::resolved::KernelSettings;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
 use std::collections::BTreeMap;
 
-/// Parameters that the builder owns, and why.
+/// Parameters managed by imgbuild, each with the reason.
 const OWNED: [(&[&str], &str); 5] = [
     (
         &[
@@ -36,7 +36,7 @@ const OWNED: [(&[&str], &str); 5] = [
     (&["--"], "the kernel would ignore everything after it"),
 ];
 
-/// What the initramfs understands (overlays/initramfs/init).
+/// Parameters that the initramfs supports (overlays/initramfs/init).
 const INITRAMFS: [&str; 5] = [
     "imgbuild.boot",
     "imgbuild.state",
@@ -45,15 +45,16 @@ const INITRAMFS: [&str; 5] = [
     "imgbuild.shell",
 ];
 
-/// What stands behind the common beginning of these words.
+/// Strips the prefix up to the first dot, such as `imgbuild.`.
 fn bare(word: &str) -> &str {
     word.split_once('.').map_or(word, |(_, bare)| bare)
 }
 
-/// Room for a recipe's words: 32-bit ARM's line holds 1024 bytes (COMMAND_LINE_SIZE).
-const ROOM: usize = 768;
+/// Bytes available for a recipe's parameters. The command line on 32-bit ARM is limited to 1024
+/// bytes (COMMAND_LINE_SIZE).
+const MAX_ARGS_LEN: usize = 768;
 
-/// What a section gives, as written.
+/// The unresolved keys of one section.
 struct KernelKeys {
     args: Option<Vec<Located<KernelArg>>>,
     modules: Option<Vec<Located<ModuleName>>>,
@@ -81,7 +82,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<KernelSettings, Reported> {
     read_node(table, Ok(&KernelSettings::default()))
 }
 
-/// A node's: the cluster's where it says nothing.
+/// Reads a node's kernel settings, falling back to the cluster's.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&KernelSettings, Reported>,
@@ -154,14 +155,14 @@ fn check_args(
         .iter()
         .map(|arg| arg.value.as_str().len() + 1)
         .sum();
-    if length > ROOM {
+    if length > MAX_ARGS_LEN {
         wrong = Some(
             table.checker().report(
                 mistake(
                     all.span.clone(),
                     format!("`{path}`: {length} bytes are too long"),
                 )
-                .label(format!("expected at most {ROOM} bytes in all"))
+                .label(format!("expected at most {MAX_ARGS_LEN} bytes in all"))
                 .help("the kernel truncates a longer command line"),
             ),
         );
@@ -203,7 +204,7 @@ fn check_sysctl(
     wrong.map_or(Ok(found), Err)
 }
 
-/// No module is both loaded and never loaded; what this section says of it is underlined.
+/// Rejects a module that is both loaded and blacklisted, pointing at its entry in this section.
 fn check_blacklist(
     table: &Table<'_>,
     given: &KernelKeys,

@@ -1,4 +1,4 @@
-//! Where etcd listens, and the URLs it advertises.
+//! Reads etcd's listen addresses and advertised URLs.
 
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::etcd as keys;
@@ -7,11 +7,11 @@ use crate::values::{AdvertisedUrl, ListenAddress, UrlPattern};
 use imgbuild_base::{HostName, NodeName};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// The ports that etcd's usual listeners have.
+/// The ports of etcd's default listeners.
 const CLIENT: u16 = 2379;
 const PEER: u16 = 2380;
 
-/// The listeners a table adds; what it leaves out is as `inherited`.
+/// Reads a table's additional listeners, falling back to `inherited`.
 pub(super) fn read(
     table: &Table<'_>,
     inherited: Option<&Listeners>,
@@ -53,7 +53,7 @@ pub(super) fn read(
     })
 }
 
-/// Complains about a listener of the cluster's where a node's own plain one is.
+/// Reports an inherited listener that conflicts with the node's plain HTTP listener.
 fn check_plain<'a>(
     table: &Table<'_>,
     plain: bool,
@@ -73,7 +73,7 @@ fn check_plain<'a>(
     ))
 }
 
-/// Complains about an address that is taken.
+/// Reports a listen address that is already in use.
 fn check(
     table: &Table<'_>,
     key: &'static keys::ListenerKeys,
@@ -112,7 +112,7 @@ fn check(
     Err(table.checker().report(wrong))
 }
 
-/// A node's identity.
+/// The node-specific values that are substituted into URL patterns.
 #[derive(Clone, Copy)]
 pub(super) struct Identity<'a> {
     pub(super) name: &'a NodeName,
@@ -120,13 +120,13 @@ pub(super) struct Identity<'a> {
     pub(super) address: IpAddr,
 }
 
-/// URLs to be filled in for each node; `None` is the node's address.
+/// URL patterns to expand for each node. `None` means the node's address.
 pub(super) struct Patterns {
     client: Option<Located<Vec<Located<UrlPattern>>>>,
     peer: Option<Located<Vec<Located<UrlPattern>>>>,
 }
 
-/// The URLs a table says.
+/// Reads a table's advertised URL patterns.
 pub(super) fn read_patterns(table: &Table<'_>) -> Result<Patterns, Reported> {
     let client = table.given(&keys::ADVERTISE_CLIENT);
     let peer = table.given(&keys::ADVERTISE_PEER);
@@ -137,7 +137,7 @@ pub(super) fn read_patterns(table: &Table<'_>) -> Result<Patterns, Reported> {
 }
 
 impl Patterns {
-    /// These, or those of `cluster` where there are none.
+    /// Falls back to `cluster` for patterns that are not set.
     pub(super) fn or(self, cluster: &Self) -> Self {
         Self {
             client: self.client.or_else(|| cluster.client.clone()),
@@ -145,7 +145,7 @@ impl Patterns {
         }
     }
 
-    /// The URLs of one node.
+    /// Expands the patterns for one node.
     pub(super) fn fill(
         &self,
         table: &Table<'_>,

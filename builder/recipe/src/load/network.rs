@@ -1,4 +1,4 @@
-//! `[network]` and `[node.network]`: how the nodes are connected.
+//! Reads `[network]` and `[node.network]`.
 
 mod bundle;
 mod extra;
@@ -24,27 +24,27 @@ use reach::{is_link_local, is_on_link};
 use std::net::IpAddr;
 use std::ops::Range;
 
-/// What nodes inherit of `[network]`.
+/// The `[network]` settings that nodes inherit.
 pub(super) struct ClusterNetwork {
     network: Network,
     gateway: Option<Range<usize>>,
 }
 
-/// What the sections of networks are read against; not what had mistakes.
+/// Context for validating network sections. A field is `None` if its value was invalid.
 #[derive(Clone, Copy)]
 pub(super) struct NetworkContext<'a> {
     pub(super) subnet: Option<&'a IpNet>,
     pub(super) board: Option<Board>,
 }
 
-/// A node's network, and where what is compared with other nodes' was written.
+/// A node's network, with the spans of the values that are compared across nodes.
 pub(super) struct NodeNetwork {
     pub(super) network: Network,
     pub(super) gateway: Option<Range<usize>>,
     pub(super) mac: Option<Located<MacAddress>>,
 }
 
-/// The wired interface that a recipe means when it names none.
+/// The default wired interface.
 const WIRED: &str = "eth0";
 
 fn values<T>(found: Vec<Located<T>>) -> Vec<T> {
@@ -179,8 +179,8 @@ pub(super) fn read_node(
     let mac = mac?;
     let wifi = wifi?;
     let interface = match interface? {
-        // A wireless network of the node's own moves it there, as the cluster's would.
-        None if wifi.is_some() && follows_radio(shared) => {
+        // If the node has its own Wi-Fi, use that interface, as with the cluster's Wi-Fi.
+        None if wifi.is_some() && follows_wifi(shared) => {
             own_interface(table, None, wifi.as_ref())?
         }
         None => shared.interface.clone(),
@@ -215,7 +215,7 @@ pub(super) fn read_node(
     bundle::check(table, &network)?;
     match table.written_at(&keys::NODE_WIFI) {
         Some(_) => wifi::check_used(table, &network)?,
-        // A node that the cluster's radio has no interface for is a wired one.
+        // A node that does not use the cluster's Wi-Fi interface is wired.
         None => network.wifi = network.wifi.take().filter(|it| wifi::uses(&network, it)),
     }
     wifi::check_found_by_name(table, &network, mac.as_ref())?;
@@ -227,13 +227,13 @@ pub(super) fn read_node(
     })
 }
 
-/// Whether the cluster's address is on the wireless interface, or would be if there was one.
-fn follows_radio(cluster: &Network) -> bool {
+/// Whether the cluster's address is on the wireless interface, or would be if there were one.
+fn follows_wifi(cluster: &Network) -> bool {
     let wireless = |wifi: &crate::resolved::Wifi| wifi.interface == cluster.interface;
     cluster.wifi.as_ref().is_none_or(wireless)
 }
 
-/// The interface that was named, or else the wireless one, or else the first wired one.
+/// Returns the named interface, falling back to the wireless one and then the first wired one.
 fn own_interface(
     table: &Table<'_>,
     named: Option<Located<InterfaceName>>,
@@ -326,8 +326,7 @@ fn check_gateway(
     Ok(gateway)
 }
 
-/// No line of `/etc/hosts` may lead a name elsewhere that the builder gives to a node or to
-/// the machine itself.
+/// Rejects `/etc/hosts` entries for a node's name or `localhost`, which imgbuild already defines.
 pub(super) fn check_hosts(table: &Table<'_>, names: &[&HostName]) {
     let Ok(Some(hosts)) = table.given(&keys::HOSTS) else {
         return;

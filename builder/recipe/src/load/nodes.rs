@@ -1,4 +1,4 @@
-//! `[[node]]`: names and addresses, and what must hold between them.
+//! Reads `[[node]]` sections and checks their names and addresses for conflicts.
 
 use super::etcd;
 use super::firewall;
@@ -21,7 +21,7 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 use std::ops::Range;
 
-/// What nodes inherit; not what had mistakes.
+/// Cluster settings that nodes inherit. Invalid ones are `Err` or `None`.
 pub(super) struct Inherited<'a> {
     pub(super) context: NetworkContext<'a>,
     pub(super) image: Result<&'a ClusterImage, Reported>,
@@ -34,12 +34,12 @@ pub(super) struct Inherited<'a> {
     pub(super) pki: Result<&'a ClusterPki, Reported>,
     pub(super) sans: &'a [Located<San>],
     pub(super) checks: &'a [CheckCommand],
-    /// Whether the cluster has members.
+    /// Whether the cluster runs etcd.
     pub(super) has_etcd: bool,
     pub(super) system: &'a ClusterSystem,
 }
 
-/// A node's identity, kept for the comparison with later nodes.
+/// A node's identity, kept for detecting duplicates in later nodes.
 struct KnownNode {
     name: Option<Located<NodeName>>,
     hostname: Option<Located<HostName>>,
@@ -99,8 +99,8 @@ pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<N
     Ok(nodes)
 }
 
-/// etcd is upgraded one minor release at a time: members that are further apart do not talk to
-/// each other (etcd's upgrade guides).
+/// Rejects members that are more than one minor release apart. They cannot form a cluster, as etcd
+/// is upgraded one minor release at a time (see etcd's upgrade guides).
 fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
     let place = |node: &Node| {
         let series = node.member()?.etcd.series()?;
@@ -128,7 +128,7 @@ fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
     ))
 }
 
-/// What a node says it is.
+/// A node's declared name, host name and address.
 struct NodeNames<'a> {
     name: Result<&'a Located<NodeName>, Reported>,
     hostname: Result<&'a Option<Located<HostName>>, Reported>,
@@ -174,7 +174,7 @@ fn read_node(
             let written = etcd::EtcdKeys::of(own);
             written.over(own, shared.etcd?).settle(own, shared.arch)
         });
-    // What others inherit of it need not fit them.
+    // Skip tuning for non-members, since the inherited values may not be valid for them.
     let has_tuning = !matches!(is_member, Ok(false));
     let tuning = has_tuning.then(|| {
         let (own, defaults) = (etcd_table?, shared.defaults?.with(etcd.as_ref().ok()));
@@ -217,14 +217,14 @@ fn read_node(
         }
         let full_name = full_name(table, hostname, network.domain.as_ref())?;
         let written = shared.sans.iter().chain(&own_sans).map(|san| &san.value);
-        // Clients check the certificate for the advertised name.
+        // Clients verify the certificate against the advertised name.
         let told = tuning.iter().flat_map(|(_, advertised)| {
             let all = advertised.client.iter().chain(&advertised.peer);
             all.map(AdvertisedUrl::host)
         });
         let mut extra_sans: Vec<San> = Vec::new();
         for san in full_name.iter().chain(written).chain(told) {
-            // Clients' certificates have no names.
+            // Client certificates have no SANs.
             if is_member && !extra_sans.contains(san) {
                 extra_sans.push(san.clone());
             }
@@ -264,7 +264,7 @@ fn read_node(
     (node(), mac)
 }
 
-/// The host's name with its domain, by which its certificates are to be valid too.
+/// Returns the fully qualified host name, which the node's certificates must also cover.
 fn full_name(
     table: &Table<'_>,
     name: &HostName,
@@ -276,7 +276,7 @@ fn full_name(
         .map_err(|why| table.refuse(&format!("{why}")))
 }
 
-/// Two nodes with one network card are one node.
+/// Rejects a MAC address that another node already uses.
 fn check_mac(table: &Table<'_>, mac: &Located<MacAddress>, seen: &[KnownNode]) {
     let first = seen
         .iter()
@@ -305,11 +305,11 @@ fn check_name(
                 .help("for example \"controller-0\""),
         ));
     }
-    check_called(table, &keys::NAME, name.value.host(), &name.span, seen);
+    check_name_unique(table, &keys::NAME, name.value.host(), &name.span, seen);
     Ok(name)
 }
 
-/// The same for a host name, if there is one.
+/// Like `check_name`, for the optional host name.
 fn check_hostname(
     table: &Table<'_>,
     given: Option<Located<HostName>>,
@@ -325,12 +325,13 @@ fn check_hostname(
                 .help("for example \"rack-7\"; left out, it is the node's name"),
         ));
     }
-    check_called(table, &keys::HOSTNAME, &found.value, &found.span, seen);
+    check_name_unique(table, &keys::HOSTNAME, &found.value, &found.span, seen);
     Ok(Some(found))
 }
 
-/// No other node may be called so, by its name or its host name: either leads to its address.
-fn check_called(
+/// Rejects a name that another node uses as its name or host name, since both resolve to that
+/// node's address.
+fn check_name_unique(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     name: &HostName,

@@ -1,4 +1,4 @@
-//! `[etcd.options]` and `[etcd.environment]`, of the cluster and of a node.
+//! Reads `[etcd.options]` and `[etcd.environment]` for the cluster or a node.
 
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::error::nearest;
@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use toml::Spanned;
 use toml::de::DeValue;
 
-/// What decides which options there are; `None` where `[etcd]` has its own mistakes.
+/// The settings that determine which options are available. Fields are `None` if `[etcd]` is
+/// invalid.
 #[derive(Clone, Copy)]
 pub(super) struct OptionsVersion {
     series: Option<Series>,
@@ -28,7 +29,7 @@ impl OptionsVersion {
     }
 }
 
-/// The options a table says, over those it `inherits`.
+/// Reads a table's options and merges them over `inherits`.
 pub(super) fn read(
     table: &Table<'_>,
     version: OptionsVersion,
@@ -48,7 +49,7 @@ pub(super) fn read(
     Ok(options)
 }
 
-/// The option of that name, if this etcd has it and the recipe may set it.
+/// Looks up an option, and rejects it unless this etcd supports it and recipes may set it.
 fn known(
     table: &Table<'_>,
     version: OptionsVersion,
@@ -100,7 +101,7 @@ fn known(
     Err(table.checker().report(wrong))
 }
 
-/// Complains about options of the cluster's that a node's own etcd does not have.
+/// Reports cluster options that a node's etcd does not support.
 pub(super) fn check_inherited(
     table: &Table<'_>,
     version: OptionsVersion,
@@ -149,7 +150,7 @@ fn instead(option: &EtcdOption) -> String {
     }
 }
 
-/// What an option is called in a series in which it was renamed: `experimental-` came and went.
+/// Returns an option's name in `series`, if it differs by the `experimental-` prefix.
 fn nearest_in(word: &str, series: Series) -> Option<&'static str> {
     let bare = word.strip_prefix("experimental-").unwrap_or(word);
     etcd_options::free(Some(series))
@@ -194,7 +195,7 @@ fn read_value(
     })
 }
 
-/// A value of a type that no option has.
+/// Returns the error for a value of a type that no option accepts.
 fn other(option: &EtcdOption) -> ValueMistake {
     ValueMistake {
         expected: option.kind.describe(),
@@ -202,7 +203,7 @@ fn other(option: &EtcdOption) -> ValueMistake {
     }
 }
 
-/// The variables a table says, over those it `inherits`.
+/// Reads a table's environment variables and merges them over `inherits`.
 pub(super) fn read_environment(
     table: &Table<'_>,
     inherits: BTreeMap<VariableName, VariableValue>,

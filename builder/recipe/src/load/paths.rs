@@ -1,11 +1,11 @@
-//! Paths on the node.
+//! Validates paths on the node.
 
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::texts::AbsolutePath;
 use imgbuild_base::TreePath;
 use std::ops::Range;
 
-/// A path whose files come from a layer: not where another file system is mounted over it.
+/// Validates a path whose files come from a layer: it must not be hidden by another mount.
 pub(super) fn persistent_path(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
@@ -14,7 +14,7 @@ pub(super) fn persistent_path(
     not_hidden(table, key, found.value.tree_path(), &found.span)
 }
 
-/// The same for any path that is underlined at `span`.
+/// Like `persistent_path`, for any path. Errors point at `span`.
 pub(super) fn not_hidden(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
@@ -69,11 +69,11 @@ pub(super) fn below_var(
     ))
 }
 
-/// Why a directory below /var cannot be etcd's all the same, and what to write under the line.
+/// Returns a reason and a span label if a directory below /var is unsuitable for etcd.
 fn misplaced(path: &TreePath) -> Option<(&'static str, &'static str)> {
-    /// Links of Debian's base-files to what is empty after every reboot.
+    /// Symlinks from Debian's base-files to directories that are cleared on reboot.
     const LINKS: [&str; 2] = ["var/run", "var/lock"];
-    /// Others' directories: etcd makes its own private, and its owner is etcd.
+    /// Directories of other programs. etcd would own its directory and make it private.
     const OTHERS: [&str; 10] = [
         "var/backups",
         "var/cache/apt",

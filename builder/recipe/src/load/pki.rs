@@ -1,4 +1,4 @@
-//! `[pki]`, its clients and servers, and `[node.pki]`.
+//! Reads `[pki]`, its clients and servers, and `[node.pki]`.
 
 mod clients;
 mod days;
@@ -13,7 +13,7 @@ use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
 use days::check_days;
 use paths::PkiPaths;
 
-/// `[pki]`: what is the same for all nodes, and what they inherit.
+/// The `[pki]` settings, both those common to all nodes and those that nodes can override.
 pub(super) struct ClusterPki {
     pub(super) pki: Pki,
     places: PkiPaths,
@@ -26,7 +26,7 @@ pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Repo
     let layout = settled.as_ref().ok().map(|(layout, _)| layout);
     let common_name = match layout {
         _ if !has_etcd => "cluster-ca",
-        // The names that the walkthroughs of either layout give theirs.
+        // The CA names used in each layout's walkthrough.
         Some(PkiLayout::Shared { .. }) => "Kubernetes",
         Some(PkiLayout::Kubeadm { .. }) | None => "etcd-ca",
     };
@@ -34,7 +34,7 @@ pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Repo
     let authority = read_authority(table, common_name, leaves);
     let days = table.get(&keys::LEAF_DAYS);
     let generation = table.get(&keys::GENERATION);
-    let most = most_days(&authority);
+    let most = ca_validity_days(&authority);
     if let Ok(days) = &days {
         check_days(table, &keys::LEAF_DAYS, days, most);
     }
@@ -122,15 +122,15 @@ fn read_authority(
     })
 }
 
-/// How long the authority's certificate holds, where the recipe decides that.
-fn most_days(authority: &Result<PkiAuthority, Reported>) -> Option<u32> {
+/// Returns the CA certificate's validity in days, if the recipe determines it.
+fn ca_validity_days(authority: &Result<PkiAuthority, Reported>) -> Option<u32> {
     match authority {
         Ok(PkiAuthority::Derived { days, .. }) => Some(*days),
         Ok(PkiAuthority::Own { .. }) | Err(_) => None,
     }
 }
 
-/// A node's certificates: what it says, else as `[pki]`.
+/// Reads a node's certificate settings, falling back to `[pki]`.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterPki, Reported>,

@@ -1,4 +1,4 @@
-//! `[[repository]]`: apt repositories of others than Debian.
+//! Reads `[[repository]]`: third-party apt repositories.
 
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::repository as keys;
@@ -51,7 +51,7 @@ fn read_one(
     })
 }
 
-/// Without a key, a man in the middle decides what is installed.
+/// Reports a missing signing key. Without one, a man in the middle could choose what is installed.
 fn unsigned(table: &Table<'_>) -> Reported {
     let path = table.path(&keys::SIGNED_BY);
     let message = format!("`{path}` is missing: anything from that server would be installed");
@@ -84,7 +84,7 @@ fn check_name(
     Ok(name.value)
 }
 
-/// The repository that a package is from must be one of the recipe's.
+/// Checks that a package's repository is defined in the recipe.
 pub(super) fn check_known(
     table: &Table<'_>,
     key: &'static dyn crate::checker::KeyDeclaration,

@@ -1,4 +1,4 @@
-//! `[[etcd.role]]` and `[[etcd.user]]`.
+//! Reads `[[etcd.role]]` and `[[etcd.user]]`.
 
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::error::{nearest, one_of};
@@ -7,7 +7,8 @@ use crate::resolved::{EtcdAccess, EtcdUser, Permission, ROOT, Role};
 use crate::values::RoleName;
 use std::collections::BTreeMap;
 
-/// What the sections of `[etcd]` say; nothing without a user, since etcd then has no authentication.
+/// Reads etcd's roles and users. Returns `None` if there are no users, since authentication is then
+/// disabled.
 pub(super) fn read(table: &Table<'_>) -> Result<Option<EtcdAccess>, Reported> {
     let roles = table.sections(&keys::ROLE);
     let roles = roles.and_then(|tables| read_roles(&tables));
@@ -65,7 +66,7 @@ fn read_role(
     Ok(Role { name, keys })
 }
 
-/// `roles` are those that there are, if that is known.
+/// Reads the users and checks their roles against `roles`, if available.
 fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<EtcdUser>, Reported> {
     let mut names = SectionNames::new(
         &user::NAME,
@@ -111,7 +112,7 @@ fn check_role(table: &Table<'_>, role: &Located<RoleName>, roles: &[Role]) {
     table.checker().report(wrong.help(help));
 }
 
-/// The names of sections of a kind, of which `root` is etcd's own.
+/// Tracks the names of roles or users. etcd reserves `root`.
 struct SectionNames {
     key: &'static dyn KeyDeclaration,
     root: &'static str,
@@ -133,7 +134,7 @@ impl SectionNames {
         }
     }
 
-    /// Complains about one that cannot be given, or was given before.
+    /// Records a name, reporting it if it is reserved or a duplicate.
     fn add(&mut self, table: &Table<'_>, name: Located<String>) {
         let complain = |why: &str| {
             let message = format!("`{}`: {} {why}", table.path(self.key), name.value);

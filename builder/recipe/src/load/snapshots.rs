@@ -1,4 +1,4 @@
-//! `[snapshots]`.
+//! Reads `[snapshots]`.
 
 use super::disabled_section::DisabledSection;
 use super::paths::below_var;
@@ -6,7 +6,7 @@ use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::snapshots as keys;
 use crate::resolved::{Period, Snapshots, Upload};
 
-/// What nodes do; nothing when it is never done.
+/// Returns the snapshot settings, or `None` if snapshots are disabled.
 pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
     let every = table.get(&keys::EVERY);
     let keep = table.get(&keys::KEEP);
@@ -25,7 +25,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
     }))
 }
 
-/// Where copies go besides.
+/// Reads the settings for uploading snapshots to object storage.
 fn upload(table: &Table<'_>) -> Result<Option<Upload>, Reported> {
     let url = table.given(&keys::URL);
     let region = table.get(&keys::REGION);

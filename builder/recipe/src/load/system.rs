@@ -1,5 +1,5 @@
-//! What nodes have beyond the base: read once for the cluster, and again with what each node
-//! says for itself.
+//! Reads the system configuration of nodes, once for the cluster and then with each node's
+//! overrides.
 
 use super::image::ClusterImage;
 use super::{access, accounts, base, config_txt, files, kernel, repositories, units};
@@ -11,7 +11,7 @@ use crate::resolved::{
 };
 use crate::values::ConfigLine;
 
-/// What all nodes inherit; not what had mistakes.
+/// Settings that all nodes inherit. Invalid ones are `Err`.
 pub(super) struct ClusterSystem {
     repositories: Result<Vec<Repository>, Reported>,
     base: Result<(BaseSpec, Board), Reported>,
@@ -24,7 +24,7 @@ pub(super) struct ClusterSystem {
 }
 
 impl ClusterSystem {
-    /// The cluster's own; `image` is the section `[image]` and what it says.
+    /// Reads the cluster's settings. `image` is the `[image]` table and its parsed values.
     pub(super) fn read(
         root: &Table<'_>,
         image: Result<(&Table<'_>, &ClusterImage), Reported>,
@@ -65,12 +65,12 @@ impl ClusterSystem {
         }
     }
 
-    /// The repositories of others that packages can come from.
+    /// Returns the third-party package repositories.
     pub(super) fn repositories(&self) -> Result<&[Repository], Reported> {
         inherited(&self.repositories).map(Vec::as_slice)
     }
 
-    /// A node's: the cluster's, with what the node's sections say.
+    /// Applies a node's overrides to the cluster's settings.
     pub(super) fn node(
         &self,
         table: &Table<'_>,
@@ -127,7 +127,8 @@ fn inherited<T>(found: &Result<T, Reported>) -> Result<&T, Reported> {
     found.as_ref().map_err(|&reported| reported)
 }
 
-/// The cluster's things with the node's own: one that is `same` takes the other's place.
+/// Merges a node's items into the cluster's. A node item replaces any cluster item that `same`
+/// matches.
 fn over<T: Clone>(cluster: &[T], own: Vec<T>, same: impl Fn(&T, &T) -> bool) -> Vec<T> {
     let kept = cluster
         .iter()

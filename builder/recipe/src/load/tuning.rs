@@ -1,4 +1,4 @@
-//! `[etcd]` and `[node.etcd]`: tuning.
+//! Reads the tuning keys of `[etcd]` and `[node.etcd]`.
 
 use super::listeners::{self, Identity, Patterns};
 use super::options;
@@ -9,7 +9,7 @@ use crate::resolved::{Advertised, Board, Etcd, Tuning};
 use imgbuild_base::{Arch, ByteSize};
 use std::collections::BTreeMap;
 
-/// What tuning is when neither the node nor the cluster says, and what it must fit.
+/// Tuning defaults, and the constraints that tuning must satisfy.
 pub(super) struct Defaults {
     heartbeat_ms: u32,
     quota: ByteSize,
@@ -19,7 +19,7 @@ pub(super) struct Defaults {
 }
 
 impl Defaults {
-    /// Those of `[etcd]`. Where the machine is not known, they are those of a virtual one.
+    /// Returns the defaults for `[etcd]`, assuming a virtual machine if the board is unknown.
     pub(super) fn of(
         table: &Table<'_>,
         board: Option<Board>,
@@ -37,7 +37,7 @@ impl Defaults {
         })
     }
 
-    /// The same for a node that runs this etcd.
+    /// Returns the defaults for a node that runs `etcd`.
     pub(super) fn with(&self, etcd: Option<&Etcd>) -> Self {
         Self {
             etcd: options::OptionsVersion::of(etcd),
@@ -47,7 +47,7 @@ impl Defaults {
     }
 }
 
-/// What nodes inherit of `[etcd]`.
+/// The `[etcd]` settings that nodes inherit.
 pub(super) struct ClusterTuning {
     tuning: Tuning,
     advertised: Patterns,
@@ -60,7 +60,7 @@ pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuni
     let metrics = table
         .get(&keys::METRICS)
         .and_then(|found| check_metrics(table, found));
-    let pace = read_pace(table, None, defaults.heartbeat_ms);
+    let pace = read_raft_timing(table, None, defaults.heartbeat_ms);
     let quota = read_quota(table, defaults.quota, defaults.arch);
     let listeners = listeners::read(table, None, defaults.plain_local_listener);
     let advertised = listeners::read_patterns(table);
@@ -84,7 +84,7 @@ pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuni
     Ok(ClusterTuning { tuning, advertised })
 }
 
-/// A node's tuning: what it says, else the cluster's.
+/// Reads a node's tuning, falling back to the cluster's.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterTuning, Reported>,
@@ -109,7 +109,7 @@ pub(super) fn read_node(
     let metrics = table
         .given(&keys::METRICS)
         .and_then(|found| found.map(|found| check_metrics(table, found)).transpose());
-    let pace = read_pace(
+    let pace = read_raft_timing(
         table,
         inherited.ok(),
         inherited.map_or(defaults.heartbeat_ms, |tuning| tuning.heartbeat_ms),
@@ -138,7 +138,7 @@ pub(super) fn read_node(
     Ok((tuning, advertised))
 }
 
-/// The metrics' usual place is not one of the others.
+/// Checks that the `metrics` address does not conflict with another listener.
 fn check_metrics_listeners(table: &Table<'_>, tuning: &Tuning) -> Result<(), Reported> {
     let Some(metrics) = tuning.metrics else {
         return Ok(());
@@ -161,8 +161,8 @@ fn check_metrics_listeners(table: &Table<'_>, tuning: &Tuning) -> Result<(), Rep
     }
 }
 
-/// Heartbeat and election time. The default election time is ten heartbeats.
-fn read_pace(
+/// Reads the heartbeat interval and the election timeout, which defaults to ten heartbeats.
+fn read_raft_timing(
     table: &Table<'_>,
     cluster: Option<&Tuning>,
     default_heartbeat: u32,

@@ -1,4 +1,4 @@
-//! `[[unit]]` and `[[node.unit]]`.
+//! Reads `[[unit]]` and `[[node.unit]]`.
 
 use super::files::read_content;
 use crate::checker::{Located, Reported, Table, mistake};
@@ -8,7 +8,7 @@ use crate::values::{DropInName, UnitName};
 use imgbuild_systemd::{Install, UnitFile, check};
 use std::ops::Range;
 
-/// Units that the builder writes and the node cannot do without.
+/// Essential units that imgbuild writes.
 const OWNED: [&str; 5] = [
     "etcd.service",
     "var.mount",
@@ -20,7 +20,7 @@ const OWNED: [&str; 5] = [
 const EXAMPLE: &str = "for example \"\"\"\\n[Unit]\\nDescription=What it is\\n[Service]\\n\
                        ExecStart=/usr/bin/true\\n[Install]\\nWantedBy=multi-user.target\\n\"\"\"";
 
-/// Whether one takes the other's place on a node.
+/// Whether two entries refer to the same unit or drop-in, so that one replaces the other.
 pub(super) fn same(one: &UnitChange, other: &UnitChange) -> bool {
     one.name == other.name && drop_in(one) == drop_in(other)
 }
@@ -32,7 +32,7 @@ fn drop_in(unit: &UnitChange) -> Option<&DropInName> {
     }
 }
 
-/// The units of sections, no two the same.
+/// Reads the unit sections, rejecting duplicates.
 pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UnitChange>, Reported> {
     let mut seen: Vec<(UnitChange, Range<usize>)> = Vec::new();
     let read: Vec<Result<(), Reported>> = tables
@@ -60,7 +60,7 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UnitChange>, Reported> {
     Ok(seen.into_iter().map(|(unit, _)| unit).collect())
 }
 
-/// The keys of a section, as written.
+/// The unresolved keys of one section.
 struct UnitKeys {
     name: Located<UnitName>,
     content: Option<Located<ContentSource>>,
@@ -185,7 +185,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
     }
 }
 
-/// The text of the recipe itself; that of a file is checked when building.
+/// Checks inline content. Content from a source file is checked at build time.
 fn check_text(
     table: &Table<'_>,
     name: &UnitName,

@@ -1,4 +1,4 @@
-//! `[updates]`.
+//! Reads `[updates]`.
 
 use super::disabled_section::DisabledSection;
 use crate::checker::{Reported, Table, mistake};
@@ -6,8 +6,8 @@ use crate::keys::updates as keys;
 use crate::resolved::UpdateSettings;
 use crate::values::CheckCommand;
 
-/// How nodes update themselves, nothing where they do not; and what must succeed on a node before it keeps
-/// another system, however it has got it.
+/// Returns the automatic update settings (`None` if disabled) and the checks that must pass before
+/// a node keeps a new system, however it was installed.
 pub(super) fn read(
     table: &Table<'_>,
 ) -> Result<(Option<UpdateSettings>, Vec<CheckCommand>), Reported> {

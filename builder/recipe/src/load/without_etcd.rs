@@ -1,9 +1,9 @@
-//! What has no effect in a recipe without etcd, and on nodes that only use the cluster.
+//! Rejects keys that have no effect in a recipe without etcd or on a non-member node.
 
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::{self, cluster, etcd, firewall, node, pki, updates};
 
-/// Why a key has no effect.
+/// The reason that a key has no effect.
 #[derive(Clone, Copy)]
 enum NoEffectReason {
     /// `cluster.etcd` is false.
@@ -13,7 +13,7 @@ enum NoEffectReason {
 }
 
 impl NoEffectReason {
-    /// Refuses those of a section's keys that are written.
+    /// Reports each of `keys` that is set in `table`.
     fn refuse(
         self,
         table: &Table<'_>,
@@ -35,13 +35,13 @@ impl NoEffectReason {
     }
 }
 
-/// What only a member's firewall has rules for.
+/// Firewall keys that apply only to members.
 const FIREWALL: [&dyn KeyDeclaration; 2] = [&firewall::CLIENTS, &firewall::PEERS];
 
-/// The settings of `[node.etcd]` that say which client programs a node has.
+/// The `[node.etcd]` keys that select a node's client binaries.
 const PROGRAMS: [&dyn KeyDeclaration; 3] = [&etcd::SOURCE, &etcd::VERSION, &etcd::BIN_DIR];
 
-/// Refuses what needs etcd in a recipe without it.
+/// Rejects settings that need etcd in a recipe without it.
 pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
     let updates = root.section(&keys::UPDATES)?;
     let url = updates.written_at(&updates::URL).map(|span| {
@@ -64,7 +64,7 @@ pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
     all.into_iter().collect()
 }
 
-/// Whether a node is a member. Refuses settings that only members have, if it is not.
+/// Whether a node is a member. If it is not, rejects member-only settings.
 pub(super) fn is_member(table: &Table<'_>, has_etcd: bool) -> Result<bool, Reported> {
     let given = table.given(&node::MEMBER)?;
     let reason = match given {
@@ -87,7 +87,7 @@ pub(super) fn is_member(table: &Table<'_>, has_etcd: bool) -> Result<bool, Repor
     result.map(|()| false)
 }
 
-/// Refuses settings of etcd for a node that has only its client programs.
+/// Rejects etcd settings on a node that has only the client binaries.
 fn check_settings(own: &Table<'_>) -> Result<(), Reported> {
     let mut result = Ok(());
     for (key, span) in own.written_keys() {

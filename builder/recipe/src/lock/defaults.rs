@@ -8,26 +8,26 @@ use std::collections::BTreeMap;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 
-/// The defaults that a lock was made with, by the dotted names of keys, as TOML. They replace
-/// today's; see [`crate::lock::former_defaults`].
+/// The defaults that a lock was created with, as TOML values by dotted key. They replace the
+/// current defaults; see [`crate::lock::former_defaults`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LockedDefaults(BTreeMap<&'static str, String>);
 
-/// The part of a lock's file that is read here; the whole file is the engine's.
+/// The part of the lock file needed here. The engine defines the full format.
 #[derive(Deserialize)]
 struct LockFile {
     inputs: LockInputs,
 }
 
-/// What a lock's text was made for. One that cannot be read decides nothing: the code that needs it reports
-/// what is wrong.
+/// Parses the inputs from a lock file. An invalid lock is ignored here and reported by the code
+/// that needs it.
 pub(crate) fn inputs(lock: &str) -> Option<LockInputs> {
     let file: LockFile = toml::from_str(lock).ok()?;
     Some(file.inputs)
 }
 
 impl LockedDefaults {
-    /// Those of the keys that a recipe with this lock leaves out.
+    /// Returns the locked defaults for the keys that `recipe` omits.
     pub(crate) fn of(recipe: &DeTable<'_>, lock: &LockInputs) -> Self {
         let board = lock.get("image.board");
         let board = Board::ALL
@@ -43,7 +43,7 @@ impl LockedDefaults {
         Self(decided.collect())
     }
 
-    /// The default of a key, if the lock decides it.
+    /// Returns the default for `key`, if the lock pins one.
     pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(String::as_str)
     }
@@ -53,7 +53,7 @@ impl LockedDefaults {
     }
 }
 
-/// The value that nodes had which say nothing of the key either.
+/// Returns the locked value for nodes that do not set the key.
 fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInputs) -> String {
     let before = (former.value)(board);
     let shared = lock.get(former.key);
@@ -78,12 +78,12 @@ fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInput
     match (locked.unwrap_or(before), before) {
         ("yes", _) => "true".to_owned(),
         ("no", "yes" | "no") => "false".to_owned(),
-        // Of a node that has what others do not, locks say `no`.
+        // Locks record `no` for a node that lacks a setting that others have.
         ("no", text) | (text, _) => Value::from(text).to_string(),
     }
 }
 
-/// A value by its dotted name.
+/// Looks up a value by dotted key.
 fn find<'t>(table: &'t DeTable<'_>, key: &str) -> Option<&'t DeValue<'t>> {
     let (section, name) = key.split_once('.')?;
     let section = table.get(section)?.get_ref().as_table()?;

@@ -1,27 +1,27 @@
-//! The defaults of released versions: what a lock means that does not mention a key.
+//! The defaults of released versions, which apply when a lock does not record a key.
 //!
-//! **Where a recipe is silent, its lock decides.** A default may get better, but a recipe that was
-//! locked before still builds what it did; `imgbuild lock` brings today's defaults. To change the
-//! default of a key that decides what an image is made of:
-//! 1. Give the key a row in [`FORMER`] with its default so far, or, for a new key, with what images
-//!    had without it.
-//! 2. See that [`crate::LockInputs`] records the key through [`recorded`], which leaves out what is
-//!    in the row.
-//! 3. Change the default in `keys/`. Recipes with older locks have the row's value from then on.
+//! **A key that the recipe omits takes its value from the lock.** Defaults can improve over time,
+//! but an already locked recipe keeps building the same images until `imgbuild lock` adopts the
+//! current defaults. To change the default of a key that affects image contents:
+//! 1. Add a row to [`FORMER`] with the key's previous default or, for a new key, the value that
+//!    matches the previous behavior.
+//! 2. Make sure that [`crate::LockInputs`] records the key through [`recorded`], which omits the
+//!    value in that row.
+//! 3. Change the default in `keys/`. Recipes with older locks then get the row's value.
 
 use crate::resolved::Board;
 
-/// A key whose default has changed, or will.
+/// A key whose default has changed or will change.
 pub(crate) struct Former {
-    /// The key, by its dotted name. Nodes may have it too, in their section of the same name.
+    /// The dotted key. Nodes may also set it in their section of the same name.
     pub(crate) key: &'static str,
-    /// What a lock means that does not mention it, in the words of locks: `yes`, `no`, or a text.
+    /// The value implied by a lock that omits the key, in lock notation: `yes`, `no` or a string.
     pub(crate) value: fn(Board) -> &'static str,
-    /// Whether locks mention it once if any node has it, and not for each node.
+    /// Whether locks record the key once if any node has it, rather than per node.
     pub(crate) of_any_node: bool,
 }
 
-/// The only list of such keys.
+/// The authoritative list of keys with former defaults.
 pub(crate) static FORMER: [Former; 4] = [
     Former::new("image.essential", |_| "no"),
     Former::new("image.kernel", |board| match board {
@@ -45,7 +45,7 @@ impl Former {
     }
 }
 
-/// What a lock says of a key that has this value: nothing where silence means the same.
+/// Returns the lock entry for `key` and `value`, or `None` if omitting it implies the same value.
 pub(crate) fn recorded(key: &str, value: String, board: Board) -> Option<(String, String)> {
     let former = FORMER.iter().find(|former| former.key == key);
     let is_former = former.is_some_and(|former| (former.value)(board) == value);

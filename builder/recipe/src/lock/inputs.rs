@@ -6,14 +6,13 @@ use imgbuild_base::{Digest, Hasher};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a lock was made for: the recipe's keys that decide which packages, which etcd and
-/// which firmware there are, as text. A lock keeps it, so that a recipe that changed since is
-/// noticed and the key can be named.
+/// The recipe keys that determine the packages, etcd and firmware, with their values as text. A
+/// lock stores them so that later changes to the recipe can be detected and reported by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LockInputs(BTreeMap<String, String>);
 
-/// A key that is not what the lock was made for.
+/// A key whose value differs between the recipe and the lock.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{key} is {} in the recipe and {} in the lock",
@@ -22,9 +21,9 @@ pub struct LockInputs(BTreeMap<String, String>);
 )]
 pub struct InputDifference {
     pub key: String,
-    /// What the recipe says, if anything.
+    /// The value in the recipe, if any.
     pub recipe: Option<String>,
-    /// What the lock was made for, if anything.
+    /// The value in the lock, if any.
     pub lock: Option<String>,
 }
 
@@ -36,7 +35,7 @@ fn shown(value: &Option<String>) -> String {
 }
 
 impl LockInputs {
-    /// Those of a recipe.
+    /// Extracts the lock inputs from a recipe.
     #[must_use]
     pub fn of(recipe: &Recipe) -> Self {
         let image = &recipe.image;
@@ -61,7 +60,7 @@ impl LockInputs {
         .collect();
         let modules = image.kernel_modules.as_str().to_owned();
         inputs.extend(recorded("image.kernel_modules", modules, image.board));
-        // What few recipes have is not in the locks of the others.
+        // Rarely used settings are recorded only when enabled.
         if recipe.any_login() {
             inputs.insert("access.login".to_owned(), "yes".to_owned());
         }
@@ -91,7 +90,7 @@ impl LockInputs {
                 inputs.insert(format!("node.{}.packages", node.name), own);
             }
         }
-        // Where nodes have different etcds, that of the first is the cluster's here.
+        // If nodes use different etcd builds, record the first node's as the cluster's.
         let sources = recipe.etcd_sources();
         let mut etcd = |of: &str, source: &EtcdSource| {
             inputs.insert(format!("{of}etcd.source"), source.as_str().to_owned());
@@ -111,7 +110,7 @@ impl LockInputs {
             let run = RunMode::StaticPod.as_str().to_owned();
             inputs.insert("etcd.run".to_owned(), run);
         }
-        // Only what is there, so that locks from before these keys stay valid.
+        // Record these only when enabled, so that locks that predate them stay valid.
         let wishes = [
             ("network.wifi", recipe.has_wifi()),
             ("firewall.enabled", recipe.has_firewall()),
@@ -128,7 +127,7 @@ impl LockInputs {
         if image.secure_boot.is_own() {
             inputs.insert("image.secure_boot".to_owned(), "own".to_owned());
         }
-        let encrypt = recipe.most_encryption();
+        let encrypt = recipe.max_encryption();
         if encrypt.is_on() {
             inputs.insert("image.encrypt".to_owned(), encrypt.as_str().to_owned());
         }
@@ -139,8 +138,9 @@ impl LockInputs {
         Self(inputs)
     }
 
-    /// What of a base layer decides which packages it has, next to their names. What images had
-    /// before there were these keys is left out, so that their locks stay valid.
+    /// Returns the base layer settings that affect package selection, other than the package names.
+    /// Values that match the behavior before these keys existed are omitted, so that older locks
+    /// stay valid.
     #[must_use]
     pub fn of_base(base: &BaseSpec, board: Board) -> Self {
         let essential = if base.essential { "yes" } else { "no" };
@@ -167,19 +167,18 @@ impl LockInputs {
         Self(keys)
     }
 
-    /// The value of a key, if it is mentioned.
+    /// Returns the value of `key`, if it is recorded.
     pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(String::as_str)
     }
 
-    /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Digest of the keys in their order, each followed by its value, in the encoding of
-    /// [`Hasher::field`]. Changing what goes in invalidates every lock.
+    /// Hashes the keys in sorted order, each followed by its value, encoded with [`Hasher::field`].
+    /// Changing the hashed data invalidates every lock.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
@@ -189,7 +188,7 @@ impl LockInputs {
         hasher.finish()
     }
 
-    /// How `self`, of a recipe, differs from what a lock was made for, by key.
+    /// Returns the keys whose values differ between `self` (from a recipe) and `locked`.
     #[must_use]
     pub fn differences(&self, locked: &Self) -> Vec<InputDifference> {
         let mut keys: Vec<&String> = self.0.keys().chain(locked.0.keys()).collect();
@@ -205,7 +204,7 @@ impl LockInputs {
             .collect()
     }
 
-    /// Keys and values in the order of the keys.
+    /// Iterates over the keys and values, sorted by key.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0
             .iter()

@@ -1,40 +1,40 @@
-//! Ways into a node.
+//! Node access settings.
 
 use crate::values::{PasswordHash, SshKey};
 use serde::Serialize;
 
-/// Ways into a node.
+/// The ways to access a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Access {
     /// The ssh server, if there is one.
     pub ssh: Option<Ssh>,
-    /// Whether the node can be changed while it runs, through the ssh server.
+    /// Whether the running node accepts deploys over ssh.
     pub deploy: bool,
     pub console: ConsoleAccess,
 }
 
-/// An ssh server that takes keys only.
+/// An ssh server that accepts only key authentication.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Ssh {
-    /// root's authorized keys; none where the server is there for deploys only.
+    /// root's authorized keys. Empty if the server exists only for deploys.
     pub keys: Vec<SshKey>,
 }
 
-/// What the console (serial and screen) offers.
+/// The level of access on the serial console and screen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ConsoleAccess {
-    /// The kernel's and the system's messages; nobody can log in there.
+    /// Kernel and system messages only, with no login.
     #[default]
     Log,
-    /// A root shell without a password, for machines on a desk and for tests.
+    /// A root shell without a password, for development machines and tests.
     Shell,
-    /// A login prompt that takes root's password.
+    /// A login prompt for root's password.
     Login { root_password: PasswordHash },
 }
 
 impl ConsoleAccess {
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {

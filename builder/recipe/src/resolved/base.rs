@@ -1,4 +1,4 @@
-//! What a node's base layer is made of.
+//! Settings for a node's base layer.
 
 use crate::values::{
     DebconfAnswer, DebconfQuestion, KernelPackage, PackageName, RepositoryName, SourcePath,
@@ -7,43 +7,42 @@ use crate::values::{
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a node's base layer is made of, where that is for a recipe to say. Nodes that are alike
-/// in it share one.
+/// The configurable contents of a node's base layer. Nodes with equal specs share a layer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BaseSpec {
-    /// Further Debian packages, sorted, without repetition.
+    /// Additional Debian packages, sorted and deduplicated.
     pub packages: Vec<PackageName>,
-    /// Whether all of Debian's Essential packages are there.
+    /// Whether all of Debian's Essential packages are installed.
     pub essential: bool,
-    /// Whether documentation is there.
+    /// Whether documentation is installed.
     #[serde(skip_serializing_if = "is_false")]
     pub docs: bool,
     pub kernel_package: KernelPackage,
-    /// Packages that are taken from backports.
+    /// Packages installed from backports.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub backports: BTreeSet<PackageName>,
-    /// Packages that are taken from files next to the recipe.
+    /// Packages installed from files next to the recipe.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<PackageName, SourcePath>,
-    /// Packages that are taken from a repository of others.
+    /// Packages installed from a third-party repository.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub repositories: BTreeMap<PackageName, RepositoryName>,
     /// Packages whose maintainer scripts are not interpreted.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub skipped_scripts: BTreeSet<PackageName>,
-    /// Answers to the questions of packages; the others get the packages' defaults.
+    /// Preseeded debconf answers. Other questions get the package's default.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub debconf: BTreeMap<DebconfQuestion, DebconfAnswer>,
-    /// The time zone, where the recipe sets one. The package tzdata and its answers follow from it.
+    /// The time zone, if the recipe sets one. Implies the tzdata package and its debconf answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timezone: Option<TimeZone>,
 }
 
-/// The package with the time zones.
+/// The time zone data package.
 pub(crate) const TIME_ZONES: &str = "tzdata";
 
 impl BaseSpec {
-    /// The packages without the one that is there for the time zone.
+    /// Returns the packages, excluding tzdata if a time zone is set.
     pub fn named_packages(&self) -> impl Iterator<Item = &PackageName> {
         let for_zone = |name: &PackageName| self.timezone.is_some() && name.as_str() == TIME_ZONES;
         self.packages.iter().filter(move |name| !for_zone(name))

@@ -1,29 +1,29 @@
-//! Interfaces that are made of others.
+//! Bonds and bridges.
 
 use crate::values::InterfaceName;
 use serde::Serialize;
 
-/// An interface that is made of others, which have no addresses of their own.
+/// A bond or bridge. Its member interfaces have no addresses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct InterfaceBundle {
     pub name: InterfaceName,
     #[serde(flatten)]
     pub kind: BundleKind,
-    /// In no other bundle.
+    /// Member interfaces. None belongs to any other bundle.
     pub interfaces: Vec<InterfaceName>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum BundleKind {
-    /// Cards that work as one.
+    /// Several network cards that act as one.
     Bond { mode: BondMode },
-    /// A switch.
+    /// A software switch.
     Bridge,
 }
 
 impl BundleKind {
-    /// The kernel's module for it.
+    /// Returns the name of the required kernel module.
     #[must_use]
     pub const fn module(self) -> &'static str {
         match self {
@@ -38,12 +38,12 @@ impl BundleKind {
     }
 }
 
-/// How the cards of a bond share the work (the kernel's bonding.rst).
+/// The bonding policy (see the kernel's bonding.rst).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum BondMode {
     ActiveBackup,
-    /// Link aggregation by LACP.
+    /// Link aggregation with LACP.
     #[serde(rename = "802.3ad")]
     Lacp,
     BalanceXor,
@@ -62,7 +62,7 @@ impl BondMode {
         Self::BalanceAlb,
     ];
 
-    /// The name that recipes, systemd and the kernel share.
+    /// Returns the name used by recipes, systemd and the kernel.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

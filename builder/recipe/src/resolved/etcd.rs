@@ -1,4 +1,4 @@
-//! What etcd is, where it comes from, and its tuning.
+//! etcd's source, run mode and tuning.
 
 use crate::etcd_options::{OptionValue, Series};
 use crate::values::{
@@ -9,34 +9,33 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// What etcd is and how it runs on one node.
+/// The etcd installation on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Etcd {
     pub source: EtcdSource,
     /// The directory of etcd, etcdctl and etcdutl.
     pub bin_dir: TreePath,
-    /// The data directory; on the state partition, below /var.
+    /// The data directory, below /var on the state partition.
     pub data_dir: TreePath,
-    /// The directory of the write-ahead log, if it is not in the data directory; below /var.
+    /// The write-ahead log directory, below /var. `None` if the log is in the data directory.
     pub wal_dir: Option<TreePath>,
     pub run: RunMode,
-    /// How the unit gets its configuration.
+    /// The method of passing configuration to etcd.
     pub config: ConfigStyle,
-    /// The file with the configuration; `None` for flags.
+    /// The configuration file, or `None` when using flags.
     pub config_path: Option<TreePath>,
-    /// Also listen for clients on `http://127.0.0.1:2379`, without TLS.
+    /// Whether to also listen for clients on `http://127.0.0.1:2379`, without TLS.
     pub plain_local_listener: bool,
 }
 
 impl Etcd {
-    /// The version the recipe asks for; `None` where Debian decides it.
+    /// Returns the requested version, or `None` for Debian's package.
     #[must_use]
     pub const fn version(&self) -> Option<EtcdVersion> {
         self.source.version()
     }
 
-    /// The series of releases that the version belongs to, which decides what options there
-    /// are. Debian trixie has 3.5.
+    /// Returns the release series, which determines the available options. Debian trixie ships 3.5.
     #[must_use]
     pub fn series(&self) -> Option<Series> {
         match self.version() {
@@ -56,7 +55,7 @@ impl Etcd {
         self.config == ConfigStyle::File && self.version().is_some_and(|version| version < FIRST)
     }
 
-    /// The name of the container image in which etcd runs, if it does; with its tag.
+    /// Returns the name and tag of the container image, if etcd runs in a container.
     #[must_use]
     pub fn container_image(&self) -> Option<String> {
         match (self.run, self.version()) {
@@ -70,15 +69,15 @@ impl Etcd {
 #[serde(rename_all = "kebab-case")]
 pub enum RunMode {
     Service,
-    /// A container, from a pod's manifest that podman plays. Never with Debian's programs,
-    /// which need more than themselves.
+    /// A container that podman starts from a pod manifest. Not available with Debian's binaries,
+    /// which are not self-contained.
     StaticPod,
 }
 
 impl RunMode {
     pub const ALL: [Self; 2] = [Self::Service, Self::StaticPod];
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -88,11 +87,11 @@ impl RunMode {
     }
 }
 
-/// Where etcd's binaries come from.
+/// The origin of etcd's binaries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "from")]
 pub enum EtcdSource {
-    /// Upstream's release archive; never on armhf, for which there is none.
+    /// The upstream release archive. Not available for armhf.
     Release { version: EtcdVersion },
     /// Cross-compiled from the Go modules of a release.
     Build { version: EtcdVersion },
@@ -101,7 +100,7 @@ pub enum EtcdSource {
 }
 
 impl EtcdSource {
-    /// The version the recipe asks for; `None` where Debian decides it.
+    /// Returns the requested version, or `None` for Debian's package.
     #[must_use]
     pub const fn version(&self) -> Option<EtcdVersion> {
         match self {
@@ -110,7 +109,6 @@ impl EtcdSource {
         }
     }
 
-    /// Which kind it is.
     #[must_use]
     pub const fn kind(&self) -> EtcdSourceKind {
         match self {
@@ -120,14 +118,14 @@ impl EtcdSource {
         }
     }
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         self.kind().as_str()
     }
 }
 
-/// Where etcd's binaries come from, whatever the version.
+/// The origin of etcd's binaries, without the version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdSourceKind {
     Release,
@@ -139,7 +137,7 @@ pub enum EtcdSourceKind {
 impl EtcdSourceKind {
     pub const ALL: [Self; 3] = [Self::Release, Self::Build, Self::Debian];
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -150,22 +148,22 @@ impl EtcdSourceKind {
     }
 }
 
-/// How the etcd unit gets its configuration.
+/// The method of passing configuration to etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ConfigStyle {
-    /// A YAML file, through `--config-file`.
+    /// A YAML file, passed with `--config-file`.
     File,
-    /// A file of `ETCD_*` variables, through `EnvironmentFile=`.
+    /// A file of `ETCD_*` variables, loaded with `EnvironmentFile=`.
     Environment,
-    /// Flags in the unit itself, or in the pod's manifest.
+    /// Command-line flags in the unit or pod manifest.
     Flags,
 }
 
 impl ConfigStyle {
     pub const ALL: [Self; 3] = [Self::File, Self::Environment, Self::Flags];
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -181,38 +179,38 @@ impl ConfigStyle {
 pub struct Tuning {
     /// Milliseconds between a leader's heartbeats.
     pub heartbeat_ms: u32,
-    /// Milliseconds without one after which a follower stands for election: at least five
-    /// heartbeats and at most 50,000 (etcd refuses to start otherwise).
+    /// Milliseconds without a heartbeat before a follower starts an election. Must be at least five
+    /// heartbeats and at most 50,000, or etcd refuses to start.
     pub election_ms: u32,
     /// Committed transactions between snapshots to disk.
     pub snapshot_count: u64,
     /// Size of the database at which etcd stops accepting writes.
     pub quota: ByteSize,
-    /// When old revisions are forgotten.
+    /// The policy for compacting old revisions.
     pub auto_compaction: AutoCompaction,
     /// etcd's `log-level`.
     pub log_level: LogLevel,
-    /// Where metrics and health are served over plain HTTP, if at all.
+    /// The plain HTTP address for metrics and health, if enabled.
     pub metrics: Option<SocketAddr>,
     pub listeners: Listeners,
-    /// Additional options, by the names of etcd's flags.
+    /// Additional options, keyed by etcd flag name.
     pub options: BTreeMap<&'static str, OptionValue>,
-    /// Environment variables of etcd's process.
+    /// Environment variables for the etcd process.
     pub environment: BTreeMap<VariableName, VariableValue>,
 }
 
-/// Where etcd listens besides its usual addresses; no two of all lists clash.
+/// Listen addresses in addition to etcd's defaults. No two conflict, even across lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Listeners {
-    /// For clients, over TLS.
+    /// Client listeners, using TLS.
     pub client: Vec<ListenAddress>,
-    /// For members, over TLS.
+    /// Peer listeners, using TLS.
     pub peer: Vec<ListenAddress>,
-    /// For metrics and health, over plain HTTP.
+    /// Metrics and health listeners, using plain HTTP.
     pub metrics: Vec<ListenAddress>,
 }
 
-/// What a member tells others to use instead of its address; empty where that will do.
+/// The URLs that a member advertises. An empty list means its own address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Advertised {
     pub client: Vec<AdvertisedUrl>,
@@ -232,7 +230,7 @@ pub enum LogLevel {
 impl LogLevel {
     pub const ALL: [Self; 4] = [Self::Debug, Self::Info, Self::Warn, Self::Error];
 
-    /// The name as etcd takes it.
+    /// Returns the name that etcd uses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

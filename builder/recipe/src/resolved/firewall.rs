@@ -5,7 +5,7 @@ use ipnet::IpNet;
 use serde::Serialize;
 use std::net::IpAddr;
 
-/// A node's firewall. The cluster's members always reach both of etcd's ports.
+/// A node's firewall. Cluster members can always reach both etcd ports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Firewall {
     /// Networks that may reach etcd's client port.
@@ -14,7 +14,7 @@ pub struct Firewall {
     pub peers: Vec<IpNet>,
     /// Networks that may reach the ssh server.
     pub ssh: Vec<IpNet>,
-    /// Ports that are open to all.
+    /// Ports that are open to all hosts.
     pub open: Vec<OpenPort>,
 }
 

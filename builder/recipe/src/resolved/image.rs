@@ -1,4 +1,4 @@
-//! The content of the images.
+//! Image settings.
 
 use super::protection::{Encryption, SecureBoot};
 use crate::values::{MirrorUrl, PackageName, ValueError, wrong};
@@ -7,45 +7,46 @@ use serde::Serialize;
 use std::fmt;
 use std::str::FromStr;
 
-/// What the images are made of, the same for every node.
+/// Image settings common to all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ImageSpec {
     pub board: Board,
-    /// Its architecture; the board exists for it.
+    /// Always an architecture that the board supports.
     pub arch: Arch,
     #[serde(skip_serializing_if = "SecureBoot::is_debian")]
     pub secure_boot: SecureBoot,
     pub suite: Suite,
-    /// The archive's components, sorted, without repetition; `main` is among them.
+    /// Archive components, sorted and deduplicated. Always includes `main`.
     pub components: Vec<ArchiveComponent>,
     /// Mirrors to try first, in order.
     pub mirrors: Vec<MirrorUrl>,
-    /// Further Debian packages, sorted, without repetition.
+    /// Additional Debian packages, sorted and deduplicated.
     pub packages: Vec<PackageName>,
-    /// Which of the kernel's modules they hold.
+    /// The set of kernel modules to include.
     pub kernel_modules: ModuleSet,
     /// zstd level of the layers: 1 to 22.
     pub zstd_level: u8,
-    /// What is written for each node, sorted, without repetition; at least one.
+    /// Output formats for each node, sorted and deduplicated. Never empty.
     pub formats: Vec<Format>,
 }
 
-/// Which of the kernel's modules images hold.
+/// The set of kernel modules included in images.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ModuleSet {
-    /// All where the recipe brings things of its own, which may need any of them.
+    /// `All` if the recipe adds packages, files or units, which might need any module. Otherwise
+    /// `Needed`.
     Auto,
-    /// Those that are known to be needed.
+    /// Only modules that are known to be needed.
     Needed,
-    /// All that a server can need.
+    /// All modules that a server might need.
     All,
 }
 
 impl ModuleSet {
     pub const ALL: [Self; 3] = [Self::Auto, Self::Needed, Self::All];
 
-    /// The word as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -56,52 +57,52 @@ impl ModuleSet {
     }
 }
 
-/// What one node's image is like.
+/// Per-node image settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct NodeImage {
-    /// The firmware that starts it; one that the board and architecture have.
+    /// The boot firmware. Always supported by the board and architecture.
     #[serde(skip_serializing_if = "Firmware::is_usual")]
     pub firmware: Firmware,
     #[serde(skip_serializing_if = "Encryption::is_off")]
     pub encrypt: Encryption,
-    /// How large the image file is.
+    /// The size of the image file.
     pub size: DiskSize,
-    /// Room left free on the boot partition for what comes later; where the recipe says nothing, as
-    /// much as everything on it takes, and some more.
+    /// Space kept free on the boot partition for later updates. Defaults to the size of the
+    /// partition's contents plus a margin.
     pub boot_reserve: Option<ByteSize>,
 }
 
-/// What a build writes.
+/// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
     Img,
-    /// A raw disk image in Zstandard.
+    /// A raw disk image compressed with Zstandard.
     #[serde(rename = "img.zst")]
     ImgZst,
-    /// A raw disk image in xz.
+    /// A raw disk image compressed with xz.
     #[serde(rename = "img.xz")]
     ImgXz,
     Qcow2,
-    /// A shared disk for QEMU, and what sets each node's apart.
+    /// A shared QEMU base disk with a small overlay for each node.
     Qcow2Thin,
-    /// A disk for VMware and others, made for transport.
+    /// A stream-optimized disk for VMware and others.
     Vmdk,
-    /// A disk for Azure, and for Hyper-V's generation 1.
+    /// A disk for Azure and Hyper-V generation 1.
     Vhd,
     Vhdx,
-    /// A machine with its disk for VMware and VirtualBox.
+    /// A virtual appliance for VMware and VirtualBox.
     Ova,
-    /// A disk for Google's Compute Engine.
+    /// A disk for Google Compute Engine.
     Gcp,
-    /// A box for Vagrant with libvirt.
+    /// A Vagrant box for the libvirt provider.
     VagrantLibvirt,
     Layers,
-    /// An archive for a machine that has an operating system already.
+    /// An archive for a machine that already has an operating system.
     Overlay,
     /// A list of images for Raspberry Pi Imager.
     OsList,
-    /// What libvirt needs to run the cluster.
+    /// The definitions that libvirt needs to run the cluster.
     Libvirt,
 }
 
@@ -124,7 +125,7 @@ impl Format {
         Self::Libvirt,
     ];
 
-    /// The name as recipes and `--format` have it.
+    /// Returns the name used in recipes and with `--format`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -182,8 +183,8 @@ impl Format {
         }
     }
 
-    /// What follows the node's name in the name of its file; nothing where a node has no file
-    /// of the format, or one whose name follows from its content.
+    /// Returns the suffix appended to the node's name to form the file name. `None` if the format
+    /// has no per-node file, or the file is named after its content.
     #[must_use]
     pub const fn suffix(self) -> Option<&'static str> {
         match self {
@@ -203,7 +204,7 @@ impl Format {
         }
     }
 
-    /// Whether it is for machines of this kind and architecture.
+    /// Whether the format supports this board and architecture.
     #[must_use]
     pub fn is_for(self, board: Board, arch: Arch) -> bool {
         match self {
@@ -218,7 +219,7 @@ impl Format {
         }
     }
 
-    /// Whether an operating system is part of it.
+    /// Whether the format includes an operating system.
     #[must_use]
     pub const fn has_system(self) -> bool {
         !matches!(self, Self::Overlay)
@@ -256,7 +257,7 @@ pub enum Board {
 impl Board {
     pub const ALL: [Self; 2] = [Self::Vm, Self::RaspberryPi];
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -265,7 +266,7 @@ impl Board {
         }
     }
 
-    /// The architectures it exists for; the first is the default.
+    /// Returns the supported architectures, default first.
     #[must_use]
     pub const fn archs(self) -> &'static [Arch] {
         match self {
@@ -287,13 +288,13 @@ impl FromStr for Board {
 }
 
 impl Board {
-    /// What to write instead of another name for a machine, and which models that is for.
+    /// Returns a hint for an unsupported board name, including the models that it covers.
     #[must_use]
     pub fn instead_of(text: &str) -> Option<String> {
         let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '.'], "");
         let is = |words: &[&str]| words.iter().any(|word| letters.contains(word));
-        // Linux 6.12 of Debian 13 has no drivers for the chip that a Pi 5's devices hang on, that of
-        // its backports has; a Pi 1 and a Pi Zero are ARMv6, below Debian's armhf.
+        // Debian 13's Linux 6.12 has no drivers for the Pi 5's I/O chip, but the backports kernel
+        // does. The Pi 1 and Pi Zero are ARMv6, which Debian's armhf does not support.
         let said = match letters.trim_end_matches('b') {
             "pi5" | "rpi5" | "raspberrypi5" | "cm5" => {
                 "a Raspberry Pi 5 needs a newer kernel than new recipes have: start from the output \
@@ -324,11 +325,11 @@ impl fmt::Display for Board {
     }
 }
 
-/// The firmware that starts an image.
+/// The firmware that boots an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Firmware {
-    /// The board's usual one: UEFI on a VM, its own on a Raspberry Pi.
+    /// The board's standard firmware: UEFI on a VM, the native firmware on a Raspberry Pi.
     Uefi,
     /// UEFI or a PC's BIOS, whichever the machine has.
     Hybrid,
@@ -337,7 +338,7 @@ pub enum Firmware {
 impl Firmware {
     pub const ALL: [Self; 2] = [Self::Uefi, Self::Hybrid];
 
-    /// The name as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -346,14 +347,14 @@ impl Firmware {
         }
     }
 
-    /// Whether it is the board's usual one.
+    /// Whether this is the board's standard firmware.
     #[must_use]
     pub const fn is_usual(&self) -> bool {
         matches!(self, Self::Uefi)
     }
 }
 
-/// A Debian suite the builder knows how to compose.
+/// A Debian suite that imgbuild supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Suite {
@@ -364,7 +365,7 @@ pub enum Suite {
 impl Suite {
     pub const ALL: [Self; 1] = [Self::Trixie];
 
-    /// The name as in the archive's `dists/`.
+    /// Returns the name under the archive's `dists/`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -379,7 +380,8 @@ impl Suite {
         }
     }
 
-    /// The suite that has newer packages made for this one; they are taken by name only.
+    /// Returns the name of the backports suite. Its packages are installed only when named
+    /// explicitly.
     #[must_use]
     pub const fn backports(self) -> &'static str {
         match self {
@@ -398,13 +400,10 @@ impl fmt::Display for Suite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ArchiveComponent {
-    /// `main`.
     Main,
-    /// `contrib`.
     Contrib,
-    /// `non-free`.
     NonFree,
-    /// `non-free-firmware`: the Raspberry Pi's boot firmware is there.
+    /// Contains the Raspberry Pi's boot firmware.
     NonFreeFirmware,
 }
 
@@ -416,7 +415,7 @@ impl ArchiveComponent {
         Self::NonFreeFirmware,
     ];
 
-    /// The name as in the archive.
+    /// Returns the name used in the archive.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -434,14 +433,14 @@ impl fmt::Display for ArchiveComponent {
     }
 }
 
-/// How large an image file is.
+/// The size of an image file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskSize {
-    /// No larger than the boot partition needs; the state partition is made on the medium
-    /// behind it.
+    /// Just large enough for the boot partition. The state partition is created after it on the
+    /// target medium.
     Fit,
-    /// Exactly so much; the state partition fills what the boot partition leaves.
+    /// A fixed size. The state partition fills the space after the boot partition.
     Exactly(ByteSize),
     /// The default for virtual machines: this size, or more if the content needs it.
     // `show --json` has always reported the default like an explicit size.

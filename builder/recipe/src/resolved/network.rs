@@ -1,4 +1,4 @@
-//! How a node is connected.
+//! Node network settings.
 
 use super::bundle::InterfaceBundle;
 use crate::values::{
@@ -9,54 +9,54 @@ use ipnet::IpNet;
 use serde::Serialize;
 use std::net::IpAddr;
 
-/// How a node is connected.
+/// A node's network configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Network {
-    /// The interface with the node's address, or under its VLAN.
+    /// The interface that carries the node's address, or the parent of its VLAN.
     pub interface: InterfaceName,
-    /// The card's own address, when the interface is found by it and not by its name.
+    /// The MAC address, if the interface is matched by it instead of by name.
     pub mac: Option<MacAddress>,
-    /// The VLAN of the interface that the node's address is on.
+    /// The VLAN that carries the node's address.
     pub vlan: Option<VlanId>,
-    /// The largest packet; where there is none, DHCP or the card says it.
+    /// If `None`, DHCP or the network card determines the MTU.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mtu: Option<Mtu>,
     pub addressing: Addressing,
-    /// Further addresses of the same interface, outside the cluster's subnet.
+    /// Additional addresses on the same interface, outside the cluster's subnet.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<IpNet>,
-    /// Whether the interface listens to routers' advertisements; unless the recipe says it, only with DHCP.
+    /// Whether the interface accepts router advertisements. If `None`, it does so only with DHCP.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept_ra: Option<bool>,
-    /// How the other nodes are reached, where the address is static.
+    /// The way to reach other nodes when the address is static.
     #[serde(skip_serializing_if = "Neighbours::is_usual")]
     pub neighbours: Neighbours,
-    /// Name servers, in order. With DHCP they replace what it says.
+    /// Name servers, in order. They override those from DHCP.
     pub dns: Vec<IpAddr>,
-    /// Domains in which short names are looked up, in order.
+    /// DNS search domains, in order.
     pub search: Vec<DomainName>,
-    /// Time servers, names or addresses. Empty: those systemd-timesyncd was built with.
+    /// Time server names or addresses. If empty, systemd-timesyncd uses its built-in defaults.
     pub ntp: Vec<San>,
-    /// The domain that makes the nodes' names full ones.
+    /// The domain of the nodes' fully qualified names.
     pub domain: Option<DomainName>,
     /// Additional lines of `/etc/hosts`.
     pub hosts: Vec<HostsEntry>,
-    /// Ways to other networks.
+    /// Static routes to other networks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<Route>,
-    /// Bonds and bridges, names distinct.
+    /// Bonds and bridges, with unique names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bundles: Vec<InterfaceBundle>,
-    /// Additional interfaces; no two entries are of one interface and VLAN.
+    /// Additional interfaces. Each combination of interface and VLAN is unique.
     pub extra: Vec<Extra>,
-    /// The wireless network that one of the interfaces is on.
+    /// The wireless network, if one of the interfaces uses it.
     pub wifi: Option<Wifi>,
 }
 
 impl Network {
-    /// What passes packets on to the other nodes, where the network is routed: the gateway, or else
-    /// the subnet's first address, which is the router's in the clouds that do so. `None` with DHCP,
-    /// whose server says it, and in a subnet of one address.
+    /// Returns the router to the other nodes in a routed network: the gateway if set, otherwise the
+    /// subnet's first address, which such clouds use for the router. `None` with DHCP, which
+    /// provides the routes, and for a single-address subnet.
     #[must_use]
     pub fn router(&self, subnet: &IpNet) -> Option<IpAddr> {
         let Addressing::Static { gateway } = self.addressing else {
@@ -70,7 +70,7 @@ impl Network {
         hosts.then(|| gateway.unwrap_or_else(first))
     }
 
-    /// Whether the interface with the node's address speaks IPv6, too.
+    /// Whether the interface that carries the node's address uses IPv6.
     #[must_use]
     pub fn has_ipv6(&self, address: IpAddr) -> bool {
         address.is_ipv6()
@@ -79,9 +79,10 @@ impl Network {
             || self.addresses.iter().any(|own| own.addr().is_ipv6())
     }
 
-    /// The interface that has a router on its link; none, where it is in no network that is known.
+    /// Returns the interface that can reach `router` directly, or `None` if it is not in any known
+    /// network.
     #[must_use]
-    pub fn way_to(&self, router: IpAddr, subnet: &IpNet) -> Option<Interface<'_>> {
+    pub fn interface_for(&self, router: IpAddr, subnet: &IpNet) -> Option<Interface<'_>> {
         let link_local = matches!(router, IpAddr::V6(six) if six.is_unicast_link_local());
         let is_gateway = self.addressing
             == Addressing::Static {
@@ -99,44 +100,44 @@ impl Network {
 /// One of a node's interfaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interface<'a> {
-    /// The one with the node's address.
+    /// The interface that carries the node's address.
     Own,
     Extra(&'a Extra),
 }
 
-/// A way to another network.
+/// A static route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Route {
     pub destination: IpNet,
-    /// The router, of the same family.
+    /// The router, in the same address family as `destination`.
     pub gateway: IpAddr,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metric: Option<u32>,
 }
 
-/// Where an interface's address comes from.
+/// The source of an interface's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "mode")]
 pub enum Addressing {
-    /// It is set from the recipe.
+    /// The address from the recipe is configured statically.
     Static {
-        /// The way out of the subnet, if there is one.
+        /// The default gateway, if any.
         gateway: Option<IpAddr>,
     },
-    /// A DHCP server hands out the very address of the recipe (a reservation).
+    /// A DHCP server assigns the recipe's address through a reservation.
     Dhcp,
 }
 
-/// How a node with a static address reaches the others of its subnet.
+/// The way that a node with a static address reaches other nodes in its subnet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Neighbours {
-    /// Directly, but through the router in clouds that are known to want it.
+    /// Directly, except in clouds that are known to require the router.
     #[default]
     Recognized,
-    /// Always directly: they answer on the same link.
+    /// Always directly, on the same link.
     Direct,
-    /// Always through the router: nothing else answers.
+    /// Always through the router, the only host reachable on the link.
     Routed,
 }
 
@@ -147,21 +148,21 @@ impl Neighbours {
     }
 }
 
-/// An additional interface, or a VLAN of one.
+/// An additional interface or VLAN.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Extra {
     pub interface: InterfaceName,
-    /// The card's own address, when the interface is found by it.
+    /// The MAC address, if the interface is matched by it.
     pub mac: Option<MacAddress>,
     pub vlan: Option<VlanId>,
-    /// The largest packet; where there is none, DHCP or the card says it.
+    /// If `None`, DHCP or the network card determines the MTU.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mtu: Option<Mtu>,
     pub addressing: ExtraAddressing,
 }
 
 impl Extra {
-    /// Its addresses with their networks, as far as the recipe has them.
+    /// Returns the static addresses with their prefix lengths. Empty with DHCP.
     #[must_use]
     pub fn networks(&self) -> &[IpNet] {
         match &self.addressing {
@@ -171,20 +172,20 @@ impl Extra {
     }
 }
 
-/// Where an additional interface's addresses come from.
+/// The source of an additional interface's addresses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "mode")]
 pub enum ExtraAddressing {
-    /// They are set from the recipe.
+    /// The addresses from the recipe are configured statically.
     Static {
-        /// The addresses, at least one, each with its network's prefix length.
+        /// At least one address, each with its prefix length.
         addresses: Vec<IpNet>,
-        /// A router for a default route behind the cluster's.
+        /// The gateway for a default route with lower priority than the cluster's.
         gateway: Option<IpAddr>,
     },
-    /// A DHCP server hands one out.
+    /// A DHCP server assigns the address.
     Dhcp {
-        /// Whether the server's router is taken, behind the cluster's.
+        /// Whether to use the DHCP gateway, with lower priority than the cluster's.
         default_route: bool,
     },
 }
@@ -194,29 +195,29 @@ pub struct Wifi {
     pub interface: InterfaceName,
     pub country: Country,
     pub ssid: Ssid,
-    /// Where the passphrase is when images are built.
+    /// The source of the passphrase at build time.
     pub passphrase: PassphraseSource,
     pub security: WifiSecurity,
-    /// Whether it does not announce its name.
+    /// Whether the network hides its SSID.
     pub hidden: bool,
 }
 
-/// Where the passphrase of a wireless network is when images are built.
+/// The source of a Wi-Fi passphrase at build time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PassphraseSource {
     File(HostPath),
-    /// In an environment variable.
+    /// An environment variable.
     Environment(EnvName),
 }
 
-/// How a wireless network is secured.
+/// The security protocol of a wireless network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WifiSecurity {
     /// WPA2-Personal.
     Wpa2,
-    /// WPA3-Personal where both sides can, else WPA2.
+    /// WPA3-Personal if both sides support it, otherwise WPA2.
     Wpa2Wpa3,
     /// WPA3-Personal (SAE).
     Wpa3,
@@ -225,7 +226,7 @@ pub enum WifiSecurity {
 impl WifiSecurity {
     pub const ALL: [Self; 3] = [Self::Wpa2, Self::Wpa2Wpa3, Self::Wpa3];
 
-    /// The word as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

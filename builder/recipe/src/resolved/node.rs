@@ -1,4 +1,4 @@
-//! One machine of the cluster.
+//! A single machine in the cluster.
 
 use super::access::Access;
 use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
@@ -16,44 +16,44 @@ use std::ops::Deref;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Node {
-    /// etcd's member name; keys derive from it.
+    /// The etcd member name. Keys are derived from it.
     pub name: NodeName,
     pub hostname: HostName,
-    /// Its address, in the recipe's subnet.
+    /// An address in the recipe's subnet.
     pub address: IpAddr,
     pub image: NodeImage,
-    /// How that address is set up.
     pub network: Network,
-    /// Which hosts may reach its ports; without one, all may.
+    /// If `None`, all hosts can reach the node's ports.
     pub firewall: Option<Firewall>,
-    /// What it has to do with etcd.
+    /// The node's role in the etcd cluster.
     #[serde(flatten)]
     pub part: ClusterRole,
     pub pki: NodePki,
-    /// Additional names of its certificates: the cluster's, then its own.
+    /// Additional SANs for the node's certificates: the cluster's, then its own.
     pub extra_sans: Vec<San>,
     pub access: Access,
-    /// What its operating system has beyond the base.
+    /// Customizations of the operating system.
     pub system: System,
-    /// What must succeed before it keeps another system.
+    /// Checks that must pass before the node keeps a new system.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckCommand>,
 }
 
 impl Node {
-    /// Its names: the member's, and the host's where it is another.
+    /// Returns the member name, followed by the host name if it differs.
     pub fn names(&self) -> impl Iterator<Item = &HostName> {
         let own = Some(&self.hostname).filter(|hostname| *hostname != self.name.host());
         std::iter::once(self.name.host()).chain(own)
     }
 
-    /// `https://ADDRESS:PORT`, with brackets where IPv6 needs them (RFC 3986 3.2.2).
+    /// Returns `https://ADDRESS:PORT`, with brackets around an IPv6 address (RFC 3986, section
+    /// 3.2.2).
     #[must_use]
     pub fn https(&self, port: u16) -> String {
         format!("https://{}", SocketAddr::new(self.address, port))
     }
 
-    /// The node as a member of the cluster, if it is one.
+    /// Returns the node as a cluster member, if it is one.
     #[must_use]
     pub fn member(&self) -> Option<MemberNode<'_>> {
         let ClusterRole::Member(member) = &self.part else {
@@ -72,7 +72,7 @@ impl Node {
         })
     }
 
-    /// Where its etcd programs come from and where they are, if it has them.
+    /// Returns the source and directory of the node's etcd binaries, if it has any.
     #[must_use]
     pub fn programs(&self) -> Option<(EtcdSource, &TreePath)> {
         match &self.part {
@@ -82,7 +82,7 @@ impl Node {
         }
     }
 
-    /// The certificates with keys that its layout gives it.
+    /// Returns the certificate and key pairs that the node holds in its layout.
     #[must_use]
     pub fn certificates(&self) -> Vec<&FilePair> {
         let files = &self.pki.files;
@@ -101,7 +101,7 @@ impl Node {
     }
 }
 
-/// A node that is a member, with what only members have.
+/// A member node together with its etcd settings.
 #[derive(Clone, Copy, Debug)]
 pub struct MemberNode<'a> {
     pub node: &'a Node,

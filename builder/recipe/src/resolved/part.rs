@@ -1,33 +1,33 @@
-//! What a node has to do with etcd.
+//! A node's role in the etcd cluster.
 
 use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
 use imgbuild_base::TreePath;
 use serde::Serialize;
 
-/// A node's part in its cluster.
+/// A node's role in its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum ClusterRole {
     Member(Box<MemberSettings>),
-    /// It uses the cluster.
+    /// The node uses the cluster without being a member.
     Client {
         etcd: Programs,
     },
-    /// There is no etcd in its cluster.
+    /// The cluster has no etcd.
     None {},
 }
 
-/// What only members have.
+/// Settings that apply only to members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MemberSettings {
     /// etcd's version and settings.
     pub etcd: Etcd,
     pub tuning: Tuning,
-    /// The URLs etcd tells others to use, where they are not its address.
+    /// Advertised URLs, if they differ from the node's address.
     pub advertised: Advertised,
 }
 
-/// etcd's programs on a node.
+/// The etcd binaries on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Programs {
     pub source: EtcdSource,

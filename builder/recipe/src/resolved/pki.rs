@@ -1,31 +1,31 @@
-//! The certificates.
+//! Certificate settings.
 
 use super::rights::HEALTHCHECK;
 use crate::values::{AccountName, BesidePath, PkiFileName, San, SubjectName, UnitName};
 use imgbuild_base::{HostName, KeyKind, NodeName, TreePath};
 use serde::Serialize;
 
-/// The CA, and the certificates that belong to no single node.
+/// The CA and the certificates that are not specific to one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Pki {
     pub authority: PkiAuthority,
-    /// Of the nodes together that share a certificate, and of the administrator.
+    /// Settings for the certificate that nodes share and for the administrator's.
     pub leaf: LeafPki,
-    /// Further client certificates, names distinct.
+    /// Additional client certificates, with unique names.
     pub clients: Vec<PkiClient>,
-    /// Certificates of services on nodes, names distinct.
+    /// Certificates for services on nodes, with unique names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<PkiServer>,
 }
 
 impl Pki {
-    /// What the certificates of `clients` and `servers` are issued with.
-    pub fn further_leaves(&self) -> impl Iterator<Item = LeafPki> {
+    /// Returns the issuance settings of `clients` and `servers`.
+    pub fn extra_leaves(&self) -> impl Iterator<Item = LeafPki> {
         let clients = self.clients.iter().map(|client| client.leaf);
         clients.chain(self.servers.iter().map(|server| server.leaf))
     }
 
-    /// The certificates of services on a node.
+    /// Returns the service certificates on `node`.
     pub fn servers_of<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a PkiServer> {
         let servers = self.servers.iter();
         servers.filter(move |server| server.place.nodes.contains(node))
@@ -34,12 +34,12 @@ impl Pki {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodePki {
-    /// Which files there are, and where.
+    /// The set of files and their directory.
     pub layout: PkiLayout,
     pub files: PkiFiles,
     /// Whether the node holds `files.apiserver`.
     pub apiserver_client: bool,
-    /// What they are issued with; the cluster's where the layout is the shared one.
+    /// Issuance settings. The shared layout always uses the cluster's.
     pub leaf: LeafPki,
 }
 
@@ -51,54 +51,55 @@ impl NodePki {
     }
 }
 
-/// What a certificate is issued with.
+/// Settings for issuing a leaf certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct LeafPki {
     pub key: KeyKind,
-    /// Days it is valid; at most the CA's.
+    /// Validity in days, at most that of the CA.
     pub days: u32,
-    /// Counted up to rotate key and certificate; starts at 1.
+    /// Starts at 1. Increment it to rotate the key and certificate.
     pub generation: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "from")]
 pub enum PkiAuthority {
-    /// An authority derived from the cluster's secret.
+    /// A CA derived from the cluster's secret.
     Derived {
-        /// Its common name, which is that of the cluster's layout.
+        /// Determined by the cluster's layout.
         common_name: &'static str,
         key: KeyKind,
-        /// Days its certificate is valid.
+        /// Validity of the CA certificate in days.
         days: u32,
     },
     Own {
-        /// Its certificate's file, and those above it.
+        /// The file with the CA certificate and its chain.
         cert: BesidePath,
-        /// Its key's file, unless it is given by a flag.
+        /// The key file, unless it is passed on the command line.
         key: Option<BesidePath>,
     },
 }
 
-/// Which certificate files a node holds, and where.
+/// The set of certificate files on a node, and their directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "style")]
 pub enum PkiLayout {
-    /// kubeadm's: separate server, peer, healthcheck-client and apiserver-etcd-client.
+    /// The kubeadm layout, with separate server, peer, healthcheck-client and apiserver-etcd-client
+    /// certificates.
     Kubeadm {
-        /// `/etc/kubernetes/pki` unless the recipe says otherwise.
+        /// Defaults to `/etc/kubernetes/pki`.
         dir: TreePath,
     },
-    /// One pair, `kubernetes.pem` and `kubernetes-key.pem`, next to `ca.pem`, for server and peer,
-    /// with the names and addresses of every node that has this layout.
+    /// A single server and peer pair, `kubernetes.pem` and `kubernetes-key.pem`, next to `ca.pem`.
+    /// It covers the names and addresses of all nodes with this layout.
     Shared {
-        /// `/etc/etcd` unless the recipe says otherwise.
+        /// Defaults to `/etc/etcd`.
         dir: TreePath,
     },
 }
 
 impl PkiLayout {
-    /// The directory of the certificates.
+    /// Returns the certificate directory.
     #[must_use]
     pub const fn dir(&self) -> &TreePath {
         match self {
@@ -106,7 +107,7 @@ impl PkiLayout {
         }
     }
 
-    /// The common name of the certificate with which a node that is not a member uses the cluster.
+    /// Returns the common name of the client certificate that a non-member node uses.
     #[must_use]
     pub const fn client_name(&self) -> &'static str {
         match self {
@@ -116,8 +117,8 @@ impl PkiLayout {
     }
 }
 
-/// The names of the certificate files below their directory. In the shared layout the three
-/// pairs are one.
+/// Certificate file names, relative to their directory. In the shared layout, the three pairs are
+/// identical.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PkiFiles {
     pub ca: PkiFileName,
@@ -126,11 +127,11 @@ pub struct PkiFiles {
     /// etcd's peer certificate, for other members.
     pub peer: FilePair,
     pub healthcheck: FilePair,
-    /// What a Kubernetes API server shows; none in the shared layout.
+    /// The client certificate for a Kubernetes API server. `None` in the shared layout.
     pub apiserver: Option<FilePair>,
 }
 
-/// A certificate's file and its key's.
+/// The file names of a certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FilePair {
     pub cert: PkiFileName,
@@ -140,38 +141,38 @@ pub struct FilePair {
 /// An additional client certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PkiClient {
-    /// Names its files and its key.
+    /// Used to name the files and derive the key.
     pub name: HostName,
     pub common_name: SubjectName,
     pub organisation: Option<SubjectName>,
     pub leaf: LeafPki,
-    /// Whether to put it into the admin bundle.
+    /// Whether to include it in the admin bundle.
     pub admin: bool,
-    /// Where nodes have it, if any do.
+    /// The location on nodes, if any node holds it.
     pub place: Option<ClientPlace>,
 }
 
-/// A certificate of a service, which each of its nodes has for its own names.
+/// A service certificate, issued separately to each of its nodes with that node's names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PkiServer {
-    /// Names its files and its keys.
+    /// Used to name the files and derive the keys.
     pub name: HostName,
-    /// The node's name, where there is none.
+    /// Defaults to the node's name.
     pub common_name: Option<SubjectName>,
     pub organisation: Option<SubjectName>,
-    /// Additional names, the same on every node.
+    /// Additional SANs, the same on every node.
     pub sans: Vec<San>,
     pub leaf: LeafPki,
     pub place: ClientPlace,
-    /// What reads the files again once they are others.
+    /// Units to reload when the files change.
     pub reload: Vec<UnitName>,
 }
 
-/// Where nodes have a certificate of a client or a server.
+/// The location of a client or server certificate on nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClientPlace {
     pub dir: TreePath,
-    /// The nodes, all of the recipe's.
+    /// The nodes that hold it, all of which are defined in the recipe.
     pub nodes: Vec<NodeName>,
     /// The key's owner.
     pub owner: AccountName,
@@ -209,7 +210,7 @@ impl KeyMode {
         }
     }
 
-    /// As recipes write it.
+    /// Returns the mode as written in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

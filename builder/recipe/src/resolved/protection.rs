@@ -1,14 +1,14 @@
-//! What protects a node from those who hold its disk.
+//! Secure Boot and disk encryption, which protect a node from attackers with access to its disk.
 
 use crate::values::BesidePath;
 use serde::Serialize;
 
-/// Whose keys sign what a machine starts.
+/// The owner of the keys that sign the boot chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SecureBoot {
     Debian,
-    /// The cluster's; derived from its secret, unless there are `files`.
+    /// The cluster's keys, derived from its secret unless `files` is set.
     Own {
         files: Option<BootKeyFiles>,
     },
@@ -26,14 +26,14 @@ impl SecureBoot {
     }
 }
 
-/// The user's own signing key.
+/// A user-supplied signing key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BootKeyFiles {
     pub cert: BesidePath,
     pub key: BesidePath,
 }
 
-/// Whether a node's state partition is encrypted, and what opens it.
+/// The encryption of a node's state partition, and how it is unlocked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Encryption {
@@ -46,7 +46,7 @@ pub enum Encryption {
 impl Encryption {
     pub const ALL: [Self; 3] = [Self::No, Self::Key, Self::Tpm2];
 
-    /// The word as recipes write it.
+    /// Returns the name used in recipes.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! Apt repositories of others than Debian.
+//! Third-party apt repositories.
 
 use crate::values::{MirrorUrl, RepositoryComponent, RepositoryName, RepositorySuite, SourcePath};
 use serde::Serialize;
@@ -9,13 +9,13 @@ pub struct Repository {
     pub name: RepositoryName,
     pub url: MirrorUrl,
     pub suite: RepositorySuite,
-    /// None where there are no suites either.
+    /// Empty for a flat repository.
     pub components: Vec<RepositoryComponent>,
-    /// The key that signs it.
+    /// The repository's signing key.
     pub signed_by: SourcePath,
 }
 
-/// As in /etc/apt/sources.list (sources.list(5)), without the key.
+/// Formats the repository as in /etc/apt/sources.list (sources.list(5)), without the key.
 impl fmt::Display for Repository {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.url, self.suite)?;

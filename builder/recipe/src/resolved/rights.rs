@@ -1,41 +1,41 @@
-//! What etcd lets the holders of client certificates do.
+//! etcd permissions for client certificates.
 
 use crate::values::{KeyPattern, RoleName, SubjectName};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// etcd's user and role that may do everything.
+/// etcd's built-in user and role with full access.
 pub const ROOT: &str = "root";
 
-/// The user that a Kubernetes API server is, as kubeadm names its certificate.
+/// The common name that kubeadm gives the Kubernetes API server's etcd client certificate.
 pub const API_SERVER: &str = "kube-apiserver-etcd-client";
 
-/// The client of kubeadm's layout that only asks how members are, as kubeadm names its certificate.
+/// The common name that kubeadm gives the health check client certificate.
 pub const HEALTHCHECK: &str = "kube-etcd-healthcheck-client";
 
-/// The users and roles that etcd has, besides its own.
+/// etcd's users and roles, other than the built-in ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EtcdAccess {
-    /// Names distinct, none of them [`ROOT`].
+    /// Names are unique and never [`ROOT`].
     pub roles: Vec<Role>,
-    /// At least one; names distinct, none of them [`ROOT`].
+    /// Never empty. Names are unique and never [`ROOT`].
     pub users: Vec<EtcdUser>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Role {
     pub name: RoleName,
-    /// What it may do with which keys; not empty.
+    /// Permissions by key pattern. Never empty.
     pub keys: BTreeMap<KeyPattern, Permission>,
 }
 
-/// What may be done with keys.
+/// A permission on etcd keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Permission {
-    /// Read and watch them.
+    /// Read and watch.
     Read,
-    /// Write and delete them.
+    /// Write and delete.
     Write,
     ReadWrite,
 }
@@ -50,18 +50,18 @@ impl Permission {
     }
 }
 
-/// The holder of a certificate with this common name.
+/// An etcd user, identified by the common name of its certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EtcdUser {
     pub name: SubjectName,
-    /// Its roles, each once: those of [`EtcdAccess`], or [`ROOT`].
+    /// Unique role names, each from [`EtcdAccess`] or [`ROOT`].
     pub roles: Vec<RoleName>,
 }
 
-/// What the holder of a client certificate may do.
+/// The access granted to a client certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientAccess<'a> {
     All,
-    /// What these roles may; without any, ask for metrics and health.
+    /// The permissions of these roles. With no roles, only metrics and health are accessible.
     Roles(&'a [RoleName]),
 }

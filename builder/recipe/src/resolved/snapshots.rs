@@ -1,26 +1,27 @@
-//! Copies of the data that nodes make by themselves.
+//! Automatic snapshot settings.
 
 use crate::values::{DirectoryUrl, Region, SourcePath};
 use imgbuild_base::TreePath;
 use serde::Serialize;
 
-/// How often something is done.
+/// The interval of a recurring task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Period {
     Never,
     /// At the beginning of each hour.
     Hourly,
-    /// At midnight, UTC.
+    /// At midnight UTC.
     Daily,
-    /// On Mondays at midnight, UTC.
+    /// On Mondays at midnight UTC.
     Weekly,
 }
 
 impl Period {
     pub const ALL: [Self; 4] = [Self::Never, Self::Hourly, Self::Daily, Self::Weekly];
 
-    /// The word for it, which systemd's timers take but for `never` (systemd.time(7)).
+    /// Returns the name used in recipes. All except `never` are also systemd calendar expressions
+    /// (systemd.time(7)).
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -32,24 +33,24 @@ impl Period {
     }
 }
 
-/// Snapshots on a node.
+/// A node's snapshot settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Snapshots {
-    /// How often one is made; not never.
+    /// The snapshot interval. Cannot be [`Period::Never`].
     pub every: Period,
-    /// How many are kept; at least one.
+    /// The number of snapshots to keep, at least one.
     pub keep: u16,
-    /// Where they are; below /var.
+    /// The snapshot directory, below /var.
     pub dir: TreePath,
-    /// Where they are copied to, if anywhere.
+    /// The upload destination, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upload: Option<Upload>,
 }
 
-/// Object storage that speaks S3.
+/// S3-compatible object storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Upload {
-    /// A bucket, or a directory of it. Each node has one of its own name below.
+    /// A bucket or a directory in one. Each node uses a subdirectory named after it.
     pub url: DirectoryUrl,
     pub region: Region,
     /// The file with the access key and its secret.

@@ -1,5 +1,4 @@
-//! What a node's operating system has beyond the base: packages, files, units, what the kernel
-//! is told.
+//! Customizations of a node's operating system: packages, files, units and kernel settings.
 
 use super::BaseSpec;
 use crate::values::{
@@ -11,68 +10,68 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
-/// What a node's operating system has beyond the base: the cluster's and its own.
+/// Customizations of a node's operating system, merged from the cluster's and the node's settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct System {
-    /// What its base layer is made of.
+    /// The contents of the base layer.
     #[serde(flatten)]
     pub base: BaseSpec,
     /// Kernel parameters, modules and sysctl settings.
     pub kernel: KernelSettings,
-    /// Further lines of a Raspberry Pi's config.txt, in order.
+    /// Additional lines for a Raspberry Pi's config.txt, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub config_txt: Vec<ConfigLine>,
-    /// Users, names and numbers distinct.
+    /// Users, with unique names and UIDs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<Account>,
-    /// Files, at most one for each path.
+    /// Files, with unique paths.
     pub files: Vec<UserFile>,
-    /// Units and what changes them; at most one of each name, or name and drop-in.
+    /// Unit changes, unique by unit name and drop-in name.
     pub units: Vec<UnitChange>,
 }
 
 impl System {
-    /// Files next to the recipe that files and units take their content from.
+    /// Returns the source files next to the recipe that provide content for files and units.
     pub fn sources(&self) -> impl Iterator<Item = &SourcePath> {
         let files = self.files.iter().map(|file| &file.content);
         let units = self.units.iter().filter_map(|unit| unit.action.content());
         files.chain(units).filter_map(ContentSource::source)
     }
 
-    /// Where device tree overlays of the user's are, if they are none of Debian's.
+    /// Returns the paths at which to look for device tree overlays that Debian does not ship.
     pub fn overlay_files(&self) -> impl Iterator<Item = SourcePath> {
         self.config_txt.iter().filter_map(ConfigLine::overlay_file)
     }
 }
 
-/// A user of the node's, beside those of its packages.
+/// A user defined by the recipe rather than by a package.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Account {
     pub name: AccountName,
-    /// Its number, and that of its own group.
+    /// The UID, which is also the GID of the user's primary group.
     pub uid: u32,
-    /// Further groups.
+    /// Supplementary groups.
     pub groups: Vec<AccountName>,
-    /// What runs when it logs in; without one, the usual shell for who can, and none for others.
+    /// The login shell. If `None`, users who can log in get the default shell and others get none.
     pub shell: Option<TreePath>,
-    /// Below /var.
+    /// Always below /var.
     pub home: TreePath,
     pub ssh_keys: Vec<SshKey>,
     pub password: Option<PasswordHash>,
 }
 
 impl Account {
-    /// Whether it has a way to log in.
+    /// Whether the user has an ssh key or a password.
     #[must_use]
     pub fn can_log_in(&self) -> bool {
         !self.ssh_keys.is_empty() || self.password.is_some()
     }
 }
 
-/// Settings of a node's kernel.
+/// A node's kernel settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct KernelSettings {
-    /// Additional words of its command line, in order.
+    /// Additional command-line parameters, in order.
     pub args: Vec<KernelArg>,
     /// Modules that are loaded at boot, in order.
     pub modules: Vec<ModuleName>,
@@ -81,22 +80,22 @@ pub struct KernelSettings {
     pub sysctl: BTreeMap<SysctlName, SysctlValue>,
 }
 
-/// A file of the user's.
+/// A user-supplied file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserFile {
-    /// Where it is on the node.
+    /// The path on the node.
     pub path: TreePath,
     pub content: ContentSource,
     pub mode: FileMode,
     pub user: AccountName,
     pub group: AccountName,
-    /// Whether it replaces a file of a package.
+    /// Whether it replaces a file from a package.
     pub replace: bool,
 }
 
 impl Serialize for UserFile {
-    /// Inline text is shown as its digest; that of a file which not everybody on the node may
-    /// read is not shown at all, because a digest confirms a guess.
+    /// Serializes inline text as its digest. The text of a file that is not world-readable is
+    /// hidden entirely, because a digest could confirm a guess.
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut fields = to.serialize_struct("File", 6)?;
         fields.serialize_field("path", &self.path.absolute())?;
@@ -114,16 +113,16 @@ impl Serialize for UserFile {
     }
 }
 
-/// Where a file's content is from.
+/// The source of a file's content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ContentSource {
     Text(String),
-    /// A file next to the recipe, read when building.
+    /// A file next to the recipe, read at build time.
     Source(SourcePath),
 }
 
 impl ContentSource {
-    /// The file next to the recipe.
+    /// Returns the source file, unless the content is inline.
     #[must_use]
     pub fn source(&self) -> Option<&SourcePath> {
         match self {
@@ -144,38 +143,38 @@ impl Serialize for ContentSource {
     }
 }
 
-/// Something done to a unit.
+/// A change to a systemd unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UnitChange {
     pub name: UnitName,
     pub action: UnitAction,
 }
 
-/// What is done to a unit.
+/// The kind of change made to a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum UnitAction {
     Write {
         content: ContentSource,
-        /// Whether it replaces a unit of a package.
+        /// Whether it replaces a unit from a package.
         replace: bool,
         start: Start,
     },
-    /// A drop-in is added to it.
+    /// Adds a drop-in to the unit.
     DropIn {
         name: DropInName,
         content: ContentSource,
     },
-    /// It is there, of a package, and is started.
+    /// Enables a unit from a package.
     Enable { start: Start },
-    /// It is there, of a package that starts it with the system, and is not started so.
+    /// Disables a unit that its package enables.
     Disable,
-    /// It is always hidden.
+    /// Masks the unit.
     Mask,
 }
 
 impl UnitAction {
-    /// The text that it brings.
+    /// Returns the content of the unit or drop-in, if any.
     #[must_use]
     pub fn content(&self) -> Option<&ContentSource> {
         match self {
@@ -185,13 +184,13 @@ impl UnitAction {
     }
 }
 
-/// What starts a unit.
+/// The way that a unit is started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "by", content = "units")]
 pub enum Start {
-    /// Nothing but what asks for it.
+    /// Only on demand.
     Never,
-    /// What its own `[Install]` section names.
+    /// According to the unit's `[Install]` section.
     Install,
     WantedBy(Vec<UnitName>),
 }

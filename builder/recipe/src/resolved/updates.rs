@@ -1,16 +1,16 @@
-//! Releases that nodes fetch by themselves.
+//! Automatic update settings.
 
 use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
 use serde::Serialize;
 
-/// From where, when and how nodes update themselves.
+/// The source, schedule and checks for automatic updates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UpdateSettings {
-    /// Where the newest release is.
+    /// The URL of the newest release.
     pub url: DirectoryUrl,
     pub key: ReleaseKey,
-    /// When nodes may restart.
+    /// The time window in which nodes may reboot.
     pub window: UpdateWindow,
-    /// What must succeed on a node before it keeps an update.
+    /// Checks that must pass before a node keeps an update.
     pub checks: Vec<CheckCommand>,
 }

@@ -1,11 +1,11 @@
-//! Warnings, and the arithmetic of majorities.
+//! Recipe warnings and quorum arithmetic.
 
 use crate::values::{ConfigLine, InterfaceName, PackageName, SubjectName, UnitName};
 use imgbuild_base::{ByteSize, ClusterName, NodeName};
 use serde::Serialize;
 use std::net::IpAddr;
 
-/// What the user should know though it is not a mistake.
+/// A non-fatal problem with a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum Warning {
@@ -44,7 +44,7 @@ pub enum Warning {
     ConfigFileTooOld { node: NodeName },
     #[error("{node}: with unsafe-no-fsync a power cut may lose or damage etcd's data")]
     NoFsync { node: NodeName },
-    /// An interface of a name that neither the kernel nor the builder gives.
+    /// An interface name that neither the kernel nor imgbuild creates.
     #[error(
         "{node}: imgbuild knows of nothing that creates an interface {interface}; network cards are \
          named eth0, eth1, ..."
@@ -68,7 +68,7 @@ pub enum Warning {
          is right only for clients on the node"
     )]
     LoopbackClientUrl { node: NodeName, url: String },
-    /// An advertised address is in the cluster's network, but not a node's.
+    /// An advertised address is in the cluster's subnet but does not belong to any node.
     #[error(
         "{node}: it advertises {url} to members, but no node has this address: something else must \
          forward the traffic"
@@ -82,7 +82,7 @@ pub enum Warning {
         name: String,
         near: String,
     },
-    /// etcd listens on an address that a DHCP server may give the node.
+    /// etcd listens on an address that the node can get only from DHCP.
     #[error(
         "{node}: etcd starts only when a DHCP server has given the node {address}, on which it \
          listens"
@@ -90,7 +90,7 @@ pub enum Warning {
     UncertainListener { node: NodeName, address: IpAddr },
     #[error("{node}: etcd can write to {path} only if a drop-in for its unit allows it")]
     LogFile { node: NodeName, path: String },
-    /// A file that an option names and that no section of the recipe writes.
+    /// An option refers to a file that the recipe does not create.
     #[error(
         "{node}: etcd's {option} names {path}, which no [[file]] of the recipe writes: without it \
          etcd does not start"
@@ -110,7 +110,7 @@ pub enum Warning {
     #[error("using {used} in this directory, not the built-in recipe {name}")]
     HiddenBuiltin {
         used: String,
-        /// The name of both.
+        /// The name that both recipes share.
         name: String,
     },
     #[error(
@@ -123,7 +123,7 @@ pub enum Warning {
     )]
     Proxy {
         node: NodeName,
-        /// A member that is not excluded.
+        /// A member that `NO_PROXY` does not exclude.
         other: NodeName,
         address: IpAddr,
     },
@@ -156,7 +156,7 @@ pub enum Warning {
          [[etcd.user]] sections: add one for it, with `roles = []` if that is intended"
     )]
     ClientWithoutRights { user: SubjectName },
-    /// A node that is not a member takes turns with the others in keys of etcd.
+    /// A non-member node cannot access the etcd keys that coordinate updates.
     #[error(
         "{node}: it cannot install updates, because the recipe has [[etcd.user]] sections: add one for \
          {user}, with a role that has `read_write = [\"imgbuild/updates/*\"]`"
@@ -182,7 +182,7 @@ pub enum Warning {
         what: &'static str,
         name: String,
     },
-    /// A board without its own clock, and without a way to the time.
+    /// The board has no real-time clock and cannot reach a time server.
     #[error(
         "{node}: it has no name server, so it finds none of Debian's time servers, and a Raspberry Pi \
          has no clock: add `dns` to [network], or `ntp` with an address"
@@ -225,7 +225,8 @@ pub enum Warning {
     LargeQuota { node: NodeName, quota: ByteSize },
 }
 
-/// Warnings in sentences. What holds for several nodes is one of them, with all their names.
+/// Formats the warnings. Identical warnings for several nodes are merged into one that lists their
+/// names.
 pub(super) fn messages(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<String> {
     let mut all: Vec<(Vec<&str>, String)> = Vec::new();
     for warning in warnings {
@@ -253,7 +254,7 @@ pub(super) fn messages(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<String>
     all.into_iter().map(sentence).collect()
 }
 
-/// How many of `members` must be up for the cluster to work.
+/// Returns the quorum size for a cluster of `members`.
 #[must_use]
 pub const fn majority(members: usize) -> usize {
     members / 2 + 1

@@ -1,4 +1,4 @@
-//! Values for logging in: ssh keys and password hashes.
+//! Login credentials: ssh keys and password hashes.
 
 use super::{ValueError, serialize_as_text, ssh_options, wrong};
 use base64::Engine as _;
@@ -7,12 +7,12 @@ use std::str::FromStr;
 
 serialize_as_text!(SshKey);
 
-/// A public key as an `authorized_keys` line holds it: options, type, base64, comment.
+/// A public key in `authorized_keys` format: options, type, base64 data and comment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct SshKey(String);
 
 impl SshKey {
-    /// The line without a line break.
+    /// Returns the line, without a trailing newline.
     #[must_use]
     pub fn line(&self) -> &str {
         &self.0
@@ -22,9 +22,9 @@ impl SshKey {
 impl FromStr for SshKey {
     type Err = ValueError;
 
-    /// Options may stand before the type, if sshd knows them (a key with another one is ignored
-    /// there). The base64 body must repeat the key's type (RFC 4253 6.6) and have all parts of such a
-    /// key, which catches one that was cut when it was copied.
+    /// Options may precede the type, but only those that sshd supports, since it ignores keys with
+    /// unknown options. The base64 data must repeat the key type (RFC 4253, section 6.6) and
+    /// contain all of its fields, which catches truncated keys.
     fn from_str(text: &str) -> Result<Self, ValueError> {
         const TYPES: [&str; 7] = [
             "ssh-ed25519",
@@ -67,14 +67,14 @@ impl FromStr for SshKey {
     }
 }
 
-/// A hashed password as crypt(5) writes it, of the two methods that Debian 13's passwd and
-/// openssl make: yescrypt (`$y$`) and SHA-512 (`$6$`). It is shown and serialised nowhere: who
-/// reads it can try passwords against it.
+/// A password hash in crypt(5) format, using one of the methods of Debian 13's passwd and openssl:
+/// yescrypt (`$y$`) or SHA-512 (`$6$`). It is never displayed or serialized, because it allows
+/// offline password guessing.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct PasswordHash(String);
 
 impl PasswordHash {
-    /// The hash, for shadow(5).
+    /// Returns the hash, for shadow(5).
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
@@ -123,7 +123,7 @@ impl FromStr for PasswordHash {
         if right {
             Ok(Self(text.to_owned()))
         } else {
-            // What was written may be the password itself: it is not repeated.
+            // The input may be a plaintext password, so do not echo it.
             Err(wrong(
                 "...",
                 "a password's hash: expected what `mkpasswd` or `openssl passwd -6` prints, \
@@ -139,7 +139,7 @@ mod tests {
     use crate::values::testing::bad;
 
     #[test]
-    fn ssh_keys_are_whole() {
+    fn rejects_truncated_and_malformed_ssh_keys() {
         let key =
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2CW9p me";
         assert_eq!(key.parse::<SshKey>().unwrap().line(), key);
@@ -148,7 +148,7 @@ mod tests {
             "ssh-ed25519",
             "ssh-rsa AAAAC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2CW9p",
             "ssh-ed25519 AC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2CW9p",
-            // Cut at its end, where what is left can be decoded.
+            // Truncated, but still valid base64.
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2",
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5",
             &format!("expiry-time=\"2030-01-01\" {key}"),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn ssh_keys_may_have_options() {
+    fn accepts_ssh_key_options() {
         let key =
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2CW9p";
         for options in [
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn password_hashes_are_no_passwords() {
+    fn accepts_hashes_and_never_echoes_passwords() {
         let sha512 = format!("$6$saltsalt${}", "a".repeat(86));
         let rounds = format!("$6$rounds=5000$saltsalt${}", "a".repeat(86));
         let yescrypt = format!("$y$j9T$F5Jx5fExrKuPp53xLKQ..1${}", "b".repeat(43));

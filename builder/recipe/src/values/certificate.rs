@@ -1,4 +1,4 @@
-//! What certificates and their files are called.
+//! Names of certificates and their files.
 
 use super::{ValueError, wrong};
 use serde::Serialize;
@@ -32,7 +32,7 @@ impl FromStr for SubjectName {
     }
 }
 
-/// The path of a certificate or key below their directory, in plain characters.
+/// The path of a certificate or key relative to the PKI directory, without special characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct PkiFileName(String);
@@ -63,7 +63,7 @@ impl FromStr for PkiFileName {
     }
 }
 
-/// The path of a file of the user's, as the recipe writes it: from the recipe's directory.
+/// The path of a user-supplied file as written in the recipe, relative to the recipe's directory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(transparent)]
 pub struct BesidePath(String);
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names() {
+    fn validates_subject_names_and_paths() {
         assert!(good::<SubjectName>(&[
             "prometheus",
             "system:node:e1",

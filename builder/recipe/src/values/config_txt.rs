@@ -1,13 +1,13 @@
-//! Lines of `config.txt`, which the firmware of a Raspberry Pi reads.
+//! Lines of the Raspberry Pi firmware's `config.txt`.
 
 use super::{SourcePath, ValueError, serialize_as_text, wrong};
 use std::str::FromStr;
 
 serialize_as_text!(ConfigLine);
 
-/// How much of a line the firmware reads (raspberrypi.com, "config.txt": lines are limited to 98
-/// characters).
-const LONGEST: usize = 98;
+/// Maximum line length that the firmware reads (raspberrypi.com, "config.txt": lines are limited to
+/// 98 characters).
+const MAX_LINE_LEN: usize = 98;
 
 /// One line of `config.txt`: a setting, as in `gpu_mem=16`, or a filter, as in `[pi4]`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
@@ -19,7 +19,7 @@ impl ConfigLine {
         &self.0
     }
 
-    /// The name of the setting.
+    /// Returns the name of the setting.
     #[must_use]
     pub fn key(&self) -> &str {
         let end = self.0.find(['=', ' ']);
@@ -34,7 +34,7 @@ impl ConfigLine {
         value.split_whitespace().next().unwrap_or_default()
     }
 
-    /// The device tree overlay that it loads.
+    /// Returns the device tree overlay that this line loads, if any.
     #[must_use]
     pub fn overlay(&self) -> Option<&str> {
         let value = self.0.strip_prefix("dtoverlay=")?;
@@ -42,7 +42,7 @@ impl ConfigLine {
         Some(name).filter(|name| !name.is_empty())
     }
 
-    /// Where an overlay of the user's is: next to the recipe.
+    /// Returns the path of a user-supplied overlay, next to the recipe.
     #[must_use]
     pub fn overlay_file(&self) -> Option<SourcePath> {
         format!("{}.dtbo", self.overlay()?).parse().ok()
@@ -54,7 +54,7 @@ impl FromStr for ConfigLine {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let printable = text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
-        if printable && (1..=LONGEST).contains(&text.len()) && text.trim() == text {
+        if printable && (1..=MAX_LINE_LEN).contains(&text.len()) && text.trim() == text {
             Ok(Self(text.to_owned()))
         } else {
             Err(wrong(
@@ -72,7 +72,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn lines_are_as_long_as_the_firmware_reads() {
+    fn accepts_only_lines_that_the_firmware_can_read() {
         assert!(good::<ConfigLine>(&[
             "gpu_mem=16",
             "[pi4]",
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_have_names() {
+    fn extracts_key_and_overlay() {
         let line = |text: &str| text.parse::<ConfigLine>().unwrap();
         assert_eq!(line("initramfs a followkernel").key(), "initramfs");
         assert_eq!(

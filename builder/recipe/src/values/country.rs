@@ -1,6 +1,6 @@
-//! The countries of ISO 3166-1.
+//! ISO 3166-1 country codes.
 
-/// Every officially assigned two-letter code, in order (ISO 3166-1, as of 2024).
+/// All officially assigned two-letter codes, sorted (ISO 3166-1, as of 2024).
 pub(super) const CODES: &str = "\
     AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ \
     BR BS BT BV BW BY BZ CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM \

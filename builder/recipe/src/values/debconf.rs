@@ -1,17 +1,15 @@
-//! debconf's questions and what answers them (debconf-devel(7)).
+//! debconf questions and answers (debconf-devel(7)).
 
 use super::{ValueError, serialize_as_text, wrong};
 use std::str::FromStr;
 
 serialize_as_text!(DebconfQuestion, DebconfAnswer);
 
-/// The name of a question: its owner, a slash, and the question itself, as in
-/// `tzdata/Areas`.
+/// A question name of the form `owner/question`, such as `tzdata/Areas`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DebconfQuestion(String);
 
 impl DebconfQuestion {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -35,12 +33,11 @@ impl FromStr for DebconfQuestion {
     }
 }
 
-/// What a question is answered with: one line, since debconf's protocol has one for a value.
+/// The answer to a question. The debconf protocol limits it to one line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DebconfAnswer(String);
 
 impl DebconfAnswer {
-    /// The answer as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -64,7 +61,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn questions_have_an_owner() {
+    fn question_requires_an_owner() {
         assert!(good::<DebconfQuestion>(&[
             "tzdata/Zones/Europe",
             "postfix/main_mailer_type",
@@ -81,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_one_line() {
+    fn answer_must_be_one_line() {
         assert!(good::<DebconfAnswer>(&["", "Internet Site", "Zürich"]));
         assert!(bad::<DebconfAnswer>(&["a\nb", "\u{7f}"]));
     }

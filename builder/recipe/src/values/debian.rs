@@ -1,4 +1,4 @@
-//! Debian's packages and where they come from.
+//! Debian package names and mirrors.
 
 use super::{ValueError, serialize_as_text, web, wrong};
 use imgbuild_base::PackageName;
@@ -7,14 +7,14 @@ use std::str::FromStr;
 
 serialize_as_text!(MirrorUrl, KernelPackage);
 
-/// Which of Debian's kernels: one of its two flavours, or that of a package.
+/// A Debian kernel: one of the two flavours, or a specific package.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum KernelPackage {
-    /// Without drivers for hardware that no cloud has.
+    /// Omits drivers for hardware that is not found in clouds.
     Cloud,
-    /// With drivers for everything.
+    /// Includes all drivers.
     Generic,
-    /// The kernel that this package is or depends on.
+    /// The kernel provided by this package or its dependencies.
     Named(PackageName),
 }
 
@@ -42,19 +42,20 @@ impl FromStr for KernelPackage {
         match text {
             "cloud" => Ok(Self::Cloud),
             "generic" => Ok(Self::Generic),
-            // Debian's are linux-image-ARCH, linux-image-VERSION and, since 7.0, also split.
+            // Debian's kernels are named linux-image-ARCH or linux-image-VERSION, and since 7.0 are
+            // also split into several packages.
             name if name.starts_with("linux-") => name.parse().map(Self::Named).map_err(|_| bad()),
             _ => Err(bad()),
         }
     }
 }
 
-/// The base address of a Debian mirror: http or https, no query, without a trailing slash.
+/// The base URL of a Debian mirror: http or https, with no query or trailing slash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct MirrorUrl(String);
 
 impl MirrorUrl {
-    /// The address as text, without a trailing slash.
+    /// Returns the URL, without a trailing slash.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -80,10 +81,10 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn packages() {}
+    fn validates_package_names() {}
 
     #[test]
-    fn kernels() {
+    fn validates_kernel_packages() {
         assert!(good::<KernelPackage>(&[
             "cloud",
             "generic",
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn mirrors_lose_their_trailing_slash() {
+    fn strips_trailing_slash_from_mirror() {
         let mirror: MirrorUrl = "https://debian.example.org/debian/".parse().unwrap();
         assert_eq!(mirror.as_str(), "https://debian.example.org/debian");
         assert!(bad::<MirrorUrl>(&[

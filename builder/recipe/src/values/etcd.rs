@@ -1,4 +1,4 @@
-//! Values of etcd's settings.
+//! Value types for etcd settings.
 
 use super::{ValueError, serialize_as_text, wrong};
 use std::fmt;
@@ -7,13 +7,12 @@ use std::str::FromStr;
 
 serialize_as_text!(ClusterToken, AutoCompaction);
 
-/// etcd's `initial-cluster-token`: 1 to 64 visible ASCII characters that need no quoting in a
+/// etcd's `initial-cluster-token`: 1 to 64 printable ASCII characters that need no quoting in a
 /// unit, an environment file or YAML.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ClusterToken(String);
 
 impl ClusterToken {
-    /// The token as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -36,17 +35,17 @@ impl FromStr for ClusterToken {
     }
 }
 
-/// When etcd forgets old revisions by itself.
+/// The policy for automatically compacting old revisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AutoCompaction {
-    /// Never: a client such as kube-apiserver does it.
+    /// Compaction is left to a client such as kube-apiserver.
     Off,
-    /// Revisions older than so many minutes (`auto-compaction-mode: periodic`).
+    /// Compacts revisions older than `minutes` (`auto-compaction-mode: periodic`).
     Periodic {
-        /// How long a revision is kept.
+        /// The retention period.
         minutes: NonZeroU32,
     },
-    /// All but so many revisions (`auto-compaction-mode: revision`).
+    /// Keeps only the latest `count` revisions (`auto-compaction-mode: revision`).
     Revisions { count: NonZeroU64 },
 }
 
@@ -99,13 +98,13 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn tokens() {
+    fn validates_cluster_tokens() {
         assert!(good::<ClusterToken>(&["etcd-cluster-0", "A.b_c"]));
         assert!(bad::<ClusterToken>(&["", "a b", "a'b", &"x".repeat(65)]));
     }
 
     #[test]
-    fn compactions_show_as_they_are_written() {
+    fn auto_compaction_round_trips() {
         for text in ["off", "8h", "30m", "1000 revisions"] {
             assert_eq!(text.parse::<AutoCompaction>().unwrap().to_string(), text);
         }

@@ -1,4 +1,4 @@
-//! Files of a node: where from, whose, with which permissions.
+//! Value types for a node's files: source, owner and permissions.
 
 use super::{ValueError, serialize_as_text, wrong};
 use imgbuild_base::TreePath;
@@ -8,8 +8,8 @@ use std::str::FromStr;
 
 serialize_as_text!(FileMode, AccountName, SourcePath);
 
-/// Text for a file: tabs and line breaks are all it has of control characters. What has more is not
-/// text, and is a file next to the recipe.
+/// Inline file content. The only control characters allowed are tabs and line breaks; other content
+/// must come from a file next to the recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileText(String);
 
@@ -37,15 +37,15 @@ impl FromStr for FileText {
     }
 }
 
-/// Permission bits of a file, set-user-ID, set-group-ID and sticky bit included.
+/// File permission bits, including the set-user-ID, set-group-ID and sticky bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileMode(u16);
 
 impl FileMode {
-    /// What visudo(8) asks for.
-    pub(crate) const OF_SUDOERS: Self = Self(0o440);
+    /// The mode that visudo(8) expects.
+    pub(crate) const SUDOERS: Self = Self(0o440);
 
-    /// The bits: at most 0o7777.
+    /// Returns the permission bits, at most 0o7777.
     #[must_use]
     pub const fn bits(self) -> u16 {
         self.0
@@ -57,7 +57,7 @@ impl FileMode {
         self.0 & 0o004 != 0
     }
 
-    /// Whether the file's owner may run it.
+    /// Whether the file is executable by its owner.
     #[must_use]
     pub const fn is_executable(self) -> bool {
         self.0 & 0o100 != 0
@@ -85,7 +85,7 @@ impl FromStr for FileMode {
                 )
             })?;
         let (owner, group, others) = (bits >> 6 & 7, bits >> 3 & 7, bits & 7);
-        // Surely an error; the decimal number of a usual mode, 420 for 0644, reads so.
+        // Almost certainly an error, such as a common mode written in decimal (420 for 0644).
         if (group | others) & !owner != 0 {
             return Err(wrong(
                 text,
@@ -96,12 +96,11 @@ impl FromStr for FileMode {
     }
 }
 
-/// The name of a user or group: what Debian's adduser takes for a system account.
+/// A user or group name that Debian's adduser accepts for a system account.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct AccountName(String);
 
 impl AccountName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -129,13 +128,13 @@ impl FromStr for AccountName {
     }
 }
 
-/// Where a file is on the machine that builds: a path from the directory of the file that names
-/// it, so that recipes and files can be moved and shared together.
+/// A path on the build host. It is relative to the file that contains it, so that a recipe and its
+/// files can be moved and shared together.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SourcePath(String);
 
 impl SourcePath {
-    /// The file's place, seen from where `dir` is.
+    /// Resolves the path relative to `dir`.
     #[must_use]
     pub fn below(&self, dir: &Path) -> PathBuf {
         dir.join(&self.0)
@@ -146,7 +145,7 @@ impl FromStr for SourcePath {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        // Ways upwards lead to what several recipes share; behind them it goes down.
+        // Allow `..` only at the start, for files that several recipes share.
         let mut down = text.strip_prefix("./").unwrap_or(text);
         let mut path = String::new();
         while let Some(rest) = down.strip_prefix("../") {
@@ -164,7 +163,7 @@ impl FromStr for SourcePath {
     }
 }
 
-/// The same of a Debian package.
+/// A [`SourcePath`] that points to a Debian package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DebPath(pub SourcePath);
 
@@ -188,7 +187,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn modes_are_octal() {
+    fn parses_octal_modes() {
         let mode: FileMode = "0640".parse().unwrap();
         assert_eq!((mode.bits(), mode.to_string().as_str()), (0o640, "0640"));
         assert!(!mode.is_public());
@@ -205,13 +204,13 @@ mod tests {
     }
 
     #[test]
-    fn texts_have_no_odd_characters() {
+    fn text_rejects_control_characters() {
         assert!(good::<FileText>(&["", "a\tb\r\n", "ä"]));
         assert!(bad::<FileText>(&["\u{7}", "a\0"]));
     }
 
     #[test]
-    fn accounts() {
+    fn validates_account_names() {
         assert!(good::<AccountName>(&[
             "root",
             "www-data",
@@ -228,13 +227,13 @@ mod tests {
     }
 
     #[test]
-    fn packages_are_deb_files() {
+    fn deb_path_requires_deb_extension() {
         assert!(good::<DebPath>(&["a_1_all.deb", "../debs/a.deb"]));
         assert!(bad::<DebPath>(&["", "a", "/a.deb", "a.rpm"]));
     }
 
     #[test]
-    fn sources_lie_beside_the_recipe() {
+    fn source_path_is_relative_to_the_recipe() {
         let source: SourcePath = "./files/motd".parse().unwrap();
         assert_eq!(
             source.below(Path::new("recipes")),

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 serialize_as_text!(KernelArg, ModuleName, SysctlName, SysctlValue);
 
-/// A word of the kernel's command line: visible ASCII without quotes, at most 256 bytes. The
-/// whole line holds 2048 on every architecture here (COMMAND_LINE_SIZE).
+/// A kernel command-line parameter: at most 256 bytes of printable ASCII, without spaces or quotes.
+/// The whole line is limited to 2048 bytes, or 1024 on 32-bit ARM (COMMAND_LINE_SIZE).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct KernelArg(String);
 
@@ -16,7 +16,7 @@ impl KernelArg {
         &self.0
     }
 
-    /// What stands before the first `=`.
+    /// Returns the part before the first `=`.
     #[must_use]
     pub fn key(&self) -> &str {
         self.0.split('=').next().unwrap_or_default()
@@ -40,13 +40,12 @@ impl FromStr for KernelArg {
     }
 }
 
-/// The name of a kernel module. Hyphens and underscores are the same to the kernel; the name
-/// has underscores, however it was written.
+/// A kernel module name. The kernel treats hyphens and underscores as equal, so hyphens are
+/// normalized to underscores.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct ModuleName(String);
 
 impl ModuleName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -69,19 +68,19 @@ impl FromStr for ModuleName {
     }
 }
 
-/// The name of a kernel setting, a path below /proc/sys (sysctl.d(5)). Separators are dots; a
-/// slash stands for a dot inside a component, as in `net.ipv4.conf.eth0/100.forwarding`. A
-/// name written with slashes between its components is turned into that form.
+/// A sysctl name, which is a path below /proc/sys (sysctl.d(5)). Dots separate the components, and
+/// a slash stands for a dot within a component, as in `net.ipv4.conf.eth0/100.forwarding`.
+/// Slash-separated names are converted to this form.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SysctlName(String);
 
 impl SysctlName {
-    /// The directories of /proc/sys on Debian's kernels.
+    /// The top-level directories of /proc/sys on Debian's kernels.
     pub const ROOTS: [&str; 10] = [
         "abi", "crypto", "debug", "dev", "fs", "kernel", "net", "sunrpc", "user", "vm",
     ];
 
-    /// The name as sysctl.d(5) has it.
+    /// Returns the name in sysctl.d(5) syntax.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -125,12 +124,11 @@ impl FromStr for SysctlName {
     }
 }
 
-/// What a kernel setting is set to: one line of 1 to 1024 visible characters and blanks.
+/// A sysctl value: one line of 1 to 1024 printable characters, including spaces.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct SysctlValue(String);
 
 impl SysctlValue {
-    /// The value as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -157,7 +155,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn kernel_parameters() {
+    fn validates_kernel_parameters() {
         assert!(good::<KernelArg>(&[
             "nosmt",
             "mitigations=auto,nosmt",
@@ -174,14 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn modules_are_compared_with_underscores() {
+    fn normalizes_hyphens_in_module_names() {
         let name: ModuleName = "hid-generic".parse().unwrap();
         assert_eq!(name.as_str(), "hid_generic");
         assert!(bad::<ModuleName>(&["", "a.ko", "a b", "drivers/a"]));
     }
 
     #[test]
-    fn settings() {
+    fn parses_sysctl_names_and_values() {
         let name = |text: &str| text.parse::<SysctlName>().map(|name| name.to_string());
         assert_eq!(name("vm.swappiness").unwrap(), "vm.swappiness");
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Values of networks: hardware addresses, VLANs, names, addresses with their prefix, ports.
+//! Network value types: MAC addresses, VLANs, domain names, interface addresses and ports.
 
 use super::{InterfaceName, San, ValueError, ip_address, is_mapped, serialize_as_text, wrong};
 use ipnet::IpNet;
@@ -9,12 +9,12 @@ use std::str::FromStr;
 
 serialize_as_text!(MacAddress, DomainName, HostsEntry, OpenPort);
 
-/// A network card's address (EUI-48): six bytes, not of a group.
+/// A unicast MAC address (EUI-48).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MacAddress([u8; 6]);
 
 impl MacAddress {
-    /// The bytes in the order of the wire.
+    /// Returns the bytes in transmission order.
     #[must_use]
     pub const fn octets(self) -> [u8; 6] {
         self.0
@@ -51,7 +51,7 @@ impl FromStr for MacAddress {
             }
             *octet = u8::from_str_radix(part, 16).map_err(|_| bad())?;
         }
-        // The lowest bit of the first byte marks groups (IEEE 802).
+        // The lowest bit of the first byte marks a multicast address (IEEE 802).
         if parts.next().is_some() || octets[0] & 1 == 1 || octets == [0; 6] {
             return Err(bad());
         }
@@ -59,7 +59,7 @@ impl FromStr for MacAddress {
     }
 }
 
-/// The number of a VLAN (IEEE 802.1Q): 1 to 4094.
+/// A VLAN ID (IEEE 802.1Q), from 1 to 4094.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display,
 )]
@@ -73,7 +73,7 @@ impl VlanId {
     }
 }
 
-/// What Linux calls an interface, or a VLAN on it.
+/// Returns the Linux name of an interface or of a VLAN on it.
 #[must_use]
 pub fn link_name(interface: &InterfaceName, vlan: Option<VlanId>) -> String {
     match vlan {
@@ -94,8 +94,8 @@ impl TryFrom<u64> for VlanId {
     }
 }
 
-/// The largest packet that a link carries, in bytes (MTU): 576 to 9216. IPv4 needs no less (RFC 791,
-/// 3.2), and switches carry no more.
+/// An MTU in bytes, from 576 to 9216. The lower bound is the IPv4 minimum (RFC 791, section 3.2),
+/// and the upper bound is the most that switches support.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display,
 )]
@@ -103,16 +103,16 @@ impl TryFrom<u64> for VlanId {
 pub struct Mtu(u16);
 
 impl Mtu {
-    /// What Ethernet carries without being told.
+    /// The Ethernet default.
     pub const ETHERNET: Self = Self(1500);
 
-    /// The bytes.
+    /// Returns the size in bytes.
     #[must_use]
     pub const fn get(self) -> u16 {
         self.0
     }
 
-    /// Whether links may have it that speak IPv6 (RFC 8200, 5).
+    /// Whether the MTU is large enough for IPv6 (RFC 8200, section 5).
     #[must_use]
     pub const fn fits_ipv6(self) -> bool {
         self.0 >= 1280
@@ -131,12 +131,12 @@ impl TryFrom<u64> for Mtu {
     }
 }
 
-/// A domain: one or more host name labels separated by dots, in lower case.
+/// A lowercase domain name of one or more dot-separated labels.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DomainName(String);
 
 impl DomainName {
-    /// The name as text, without a dot at its end.
+    /// Returns the name, without a trailing dot.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -148,14 +148,14 @@ impl FromStr for DomainName {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.parse() {
-            // Room is left for a host's name before it (RFC 1035 2.3.4: 255 bytes in all).
+            // Leave space for a host name in front (RFC 1035, section 2.3.4: 255 bytes in total).
             Ok(San::Dns(name)) if name.len() <= 180 => Ok(Self(name)),
             _ => Err(wrong(text, "a domain in lower case, such as example.org")),
         }
     }
 }
 
-/// A line of `/etc/hosts` (hosts(5)): an address and the names that lead to it.
+/// A line of `/etc/hosts` (hosts(5)): an address and its names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HostsEntry {
     address: IpAddr,
@@ -163,13 +163,12 @@ pub struct HostsEntry {
 }
 
 impl HostsEntry {
-    /// Where the names lead.
     #[must_use]
     pub const fn address(&self) -> IpAddr {
         self.address
     }
 
-    /// The names, at least one; the first is the canonical one.
+    /// Returns the names, canonical name first. There is at least one.
     #[must_use]
     pub fn names(&self) -> &[DomainName] {
         &self.names
@@ -205,15 +204,15 @@ impl FromStr for HostsEntry {
     }
 }
 
-/// A port that is open to all: `tcp/9100`.
+/// A port that is open to all hosts, such as `tcp/9100`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpenPort {
     pub protocol: Protocol,
-    /// The port, not 0.
+    /// Never 0.
     pub port: u16,
 }
 
-/// A protocol that has ports.
+/// A transport protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
     Tcp,
@@ -221,7 +220,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// The name as recipes and nftables write it.
+    /// Returns the name used by recipes and nftables.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -256,7 +255,7 @@ impl FromStr for OpenPort {
     }
 }
 
-/// An address of an interface with its network's prefix length: `10.1.0.5/24`.
+/// An interface address with its prefix length, such as `10.1.0.5/24`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct InterfaceAddress(pub(crate) IpNet);
 
@@ -284,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hardware_addresses() {
+    fn parses_mac_addresses() {
         let mac: MacAddress = "B8:27:eb:00:01:0f".parse().unwrap();
         assert_eq!(mac.to_string(), "b8:27:eb:00:01:0f");
         assert_eq!(mac.octets(), [0xb8, 0x27, 0xeb, 0, 1, 0x0f]);
@@ -301,20 +300,20 @@ mod tests {
     }
 
     #[test]
-    fn vlans_are_those_of_802_1q() {
+    fn vlan_id_is_limited_to_802_1q_range() {
         assert_eq!(VlanId::try_from(4094).unwrap().get(), 4094);
         assert!(VlanId::try_from(0).is_err() && VlanId::try_from(4095).is_err());
     }
 
     #[test]
-    fn packets_are_neither_tiny_nor_huge() {
+    fn enforces_mtu_bounds() {
         let of = |number: u64| Mtu::try_from(number);
         assert!(of(575).is_err() && of(9217).is_err());
         assert!(!of(1279).unwrap().fits_ipv6() && of(1280).unwrap().fits_ipv6());
     }
 
     #[test]
-    fn names_and_lines_of_hosts() {
+    fn parses_domains_and_hosts_entries() {
         assert_eq!("lan".parse::<DomainName>().unwrap().as_str(), "lan");
         assert!(bad::<DomainName>(&[
             "",
@@ -336,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn ports() {
+    fn parses_open_ports() {
         let port: OpenPort = "udp/161".parse().unwrap();
         assert_eq!((port.protocol, port.port), (Protocol::Udp, 161));
         assert!(bad::<OpenPort>(&[
@@ -351,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn interface_addresses_are_of_hosts() {
+    fn interface_address_must_be_a_host_address() {
         for text in ["10.1.0.5/24", "fd00::1/64", "10.1.0.5/32"] {
             assert_eq!(
                 text.parse::<InterfaceAddress>().unwrap().0.to_string(),

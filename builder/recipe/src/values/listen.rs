@@ -1,4 +1,4 @@
-//! Where etcd listens, and what it advertises.
+//! etcd's listen addresses and advertised URLs.
 
 use super::{San, ValueError, is_mapped, wrong};
 use imgbuild_base::{HostName, NodeName};
@@ -13,28 +13,27 @@ use std::str::FromStr;
 pub struct ListenAddress(SocketAddr);
 
 impl ListenAddress {
-    /// The address and port.
     #[must_use]
     pub const fn socket(self) -> SocketAddr {
         self.0
     }
 
-    /// Whether both cannot be listened on at once: the same port, and the same address or one
-    /// that stands for all.
+    /// Whether the two addresses conflict: they have the same port, and their IP addresses are
+    /// equal or one is a wildcard that covers the other.
     #[must_use]
     pub fn clashes(self, other: SocketAddr) -> bool {
         let (one, two) = (self.0.ip(), other.ip());
         self.0.port() == other.port() && (one == two || covers(one, two) || covers(two, one))
     }
 
-    /// Whether listening here listens on `other` too: `0.0.0.0` and `[::]` do.
+    /// Whether this is a wildcard address (`0.0.0.0` or `[::]`) that also covers `other`.
     #[must_use]
     pub fn covers(self, other: SocketAddr) -> bool {
         self.0.port() == other.port() && covers(self.0.ip(), other.ip())
     }
 }
 
-/// Whether `all` stands for `one`. An IPv6 socket of Go's takes IPv4 too.
+/// Whether `all` is a wildcard that covers `one`. Go's IPv6 sockets also accept IPv4.
 fn covers(all: IpAddr, one: IpAddr) -> bool {
     all.is_unspecified() && (all.is_ipv6() || one.is_ipv4())
 }
@@ -63,7 +62,7 @@ impl FromStr for ListenAddress {
     }
 }
 
-/// A URL that a member tells others to use: `https://`, a name or an address, a port.
+/// A URL that a member advertises: `https://`, a name or address, and a port.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AdvertisedUrl {
     host: San,
@@ -71,7 +70,7 @@ pub struct AdvertisedUrl {
 }
 
 impl AdvertisedUrl {
-    /// The name or address: the member's certificates must hold for it.
+    /// Returns the name or address, which the member's certificates must cover.
     #[must_use]
     pub const fn host(&self) -> &San {
         &self.host
@@ -120,15 +119,16 @@ impl FromStr for AdvertisedUrl {
     }
 }
 
-/// An [`AdvertisedUrl`] in which `{name}`, `{hostname}` and `{address}` stand for the node's.
+/// An [`AdvertisedUrl`] with `{name}`, `{hostname}` and `{address}` placeholders for a node's
+/// values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UrlPattern(String);
 
 impl UrlPattern {
-    /// The URL of a node.
+    /// Expands the pattern for a node.
     ///
     /// # Errors
-    /// [`ValueError`] when it is none after all: the name makes a host name too long.
+    /// Returns [`ValueError`] if the expanded host name is too long.
     pub fn of(
         &self,
         name: &NodeName,
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls() {
+    fn validates_advertised_urls() {
         for good in [
             "https://10.0.0.1:2379",
             "https://[fd00::1]:2380",
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_are_filled() {
+    fn expands_url_patterns() {
         let name: NodeName = "e1".parse().unwrap();
         let hostname: HostName = "rack-7".parse().unwrap();
         let of = |text: &str, address: &str| {
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_for_all_clashes() {
+    fn wildcard_address_clashes_with_specific_one() {
         let at = |text: &str| text.parse::<ListenAddress>().unwrap();
         let clash = |one: &str, two: &str| at(one).clashes(at(two).socket());
         assert!(clash("0.0.0.0:2379", "10.0.0.1:2379"));

@@ -1,4 +1,4 @@
-//! Interfaces and names in the network.
+//! Interface names and subject alternative names.
 
 use super::{ValueError, ip_address, serialize_as_text, wrong};
 use imgbuild_base::HostName;
@@ -8,13 +8,12 @@ use std::str::FromStr;
 
 serialize_as_text!(InterfaceName, San);
 
-/// The name of a network interface: 1 to 15 visible ASCII characters without `/`, `:`, `%`
-/// or quotes (what Linux and systemd.network both take literally).
+/// A network interface name: 1 to 15 printable ASCII characters without `/`, `:`, `%` or quotes, so
+/// that both Linux and systemd.network treat it literally.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct InterfaceName(String);
 
 impl InterfaceName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -39,10 +38,10 @@ impl FromStr for InterfaceName {
     }
 }
 
-/// An additional name of a node's certificate (X.509 subjectAltName).
+/// An additional name in a node's certificate (X.509 subjectAltName).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum San {
-    /// A DNS name: labels of a host name separated by dots.
+    /// A DNS name of dot-separated host name labels.
     Dns(String),
     Ip(IpAddr),
 }
@@ -86,7 +85,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn interfaces() {
+    fn validates_interface_names() {
         assert!(good::<InterfaceName>(&[
             "eth0",
             "enp0s31f6",
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn sans() {
+    fn parses_ip_and_dns_sans() {
         assert_eq!("10.0.0.1".parse(), Ok(San::Ip(IpAddr::from([10, 0, 0, 1]))));
         assert_eq!("a.example".parse(), Ok(San::Dns("a.example".into())));
         assert!(bad::<San>(&[

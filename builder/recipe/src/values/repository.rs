@@ -1,4 +1,4 @@
-//! Apt repositories of others than Debian: what sources.list(5) says of them.
+//! Value types for third-party apt repositories (see sources.list(5)).
 
 use super::{SourcePath, ValueError, serialize_as_text, wrong};
 use imgbuild_base::PackageOrigin;
@@ -6,13 +6,12 @@ use std::str::FromStr;
 
 serialize_as_text!(RepositoryName, RepositorySuite, RepositoryComponent);
 
-/// What a recipe and its lock call a repository. In the lock it stands where packages of Debian's have their
-/// suite.
+/// The name of a repository in a recipe and its lock. The lock records it in the field that holds
+/// the suite for Debian's packages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct RepositoryName(String);
 
 impl RepositoryName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -43,12 +42,12 @@ impl FromStr for RepositoryName {
     }
 }
 
-/// Which part of a repository: a suite, or a directory in one that has none.
+/// A repository's suite, or a directory in a flat repository.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct RepositorySuite(String);
 
 impl RepositorySuite {
-    /// The directory, seen from the address, with the signed list of files.
+    /// Returns the directory of the signed release file, relative to the repository URL.
     #[must_use]
     pub fn dir(&self) -> String {
         match self.0.strip_suffix('/') {
@@ -57,14 +56,14 @@ impl RepositorySuite {
         }
     }
 
-    /// Whether it is a directory that has packages and their list side by side.
+    /// Whether this is a flat repository, with the packages and their index in one directory.
     #[must_use]
     pub fn is_flat(&self) -> bool {
         self.0.ends_with('/')
     }
 }
 
-/// Names separated by single slashes; no way upwards.
+/// Whether `text` consists of names separated by single slashes, without `..`.
 fn is_path(text: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._~-".contains(&byte);
     text.split('/').all(|part| {
@@ -89,12 +88,11 @@ impl FromStr for RepositorySuite {
     }
 }
 
-/// A part of a suite.
+/// A component of a suite, such as `main`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct RepositoryComponent(String);
 
 impl RepositoryComponent {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -115,7 +113,7 @@ impl FromStr for RepositoryComponent {
     }
 }
 
-/// A file with an OpenPGP key, next to the recipe.
+/// The path of an OpenPGP key file next to the recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SigningKeyPath(pub SourcePath);
 
@@ -139,7 +137,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn names_are_those_of_makers() {
+    fn rejects_invalid_and_reserved_names() {
         assert!(good::<RepositoryName>(&[
             "docker",
             "k8s",
@@ -158,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn suites_are_names_or_directories() {
+    fn parses_suites_components_and_key_paths() {
         let dir = |text: &str| text.parse::<RepositorySuite>().unwrap().dir();
         assert_eq!(dir("trixie-pgdg"), "dists/trixie-pgdg");
         assert_eq!(

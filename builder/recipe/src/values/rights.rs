@@ -1,4 +1,4 @@
-//! What etcd's roles are called, and the keys that they are about.
+//! etcd role names and key patterns.
 
 use super::{ValueError, serialize_as_text, wrong};
 use std::str::FromStr;
@@ -36,12 +36,12 @@ impl FromStr for RoleName {
     }
 }
 
-/// Some of etcd's keys: one, or with a star behind them all that begin alike.
+/// A single etcd key, or a key prefix followed by `*`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct KeyPattern(String);
 
 impl KeyPattern {
-    /// What all of them begin with, where it is not one key.
+    /// Returns the prefix, or `None` for a single key.
     #[must_use]
     pub fn prefix(&self) -> Option<&str> {
         self.0.strip_suffix('*')
@@ -56,7 +56,7 @@ impl KeyPattern {
 impl FromStr for KeyPattern {
     type Err = ValueError;
 
-    /// A key that ends with a slash is meant to be the beginning of others.
+    /// Rejects a key that ends with a slash, since it was probably intended as a prefix.
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._:@=+,%-".contains(&byte);
         let keys = text.strip_suffix('*').unwrap_or(text);
@@ -74,13 +74,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn roles() {
+    fn validates_role_names() {
         assert!(good::<RoleName>(&["app", "team-a.read_only", "1"]));
         assert!(bad::<RoleName>(&["", "-x", "a b", "a:b", &"x".repeat(65)]));
     }
 
     #[test]
-    fn keys() {
+    fn parses_key_patterns() {
         assert!(good::<KeyPattern>(&["*", "/app/*", "/app", "a:b@c"]));
         let wrong = ["", "/app/", "/a*/b", "**", "a b", "a\"", "a\\", "ä"];
         assert!(bad::<KeyPattern>(&wrong));

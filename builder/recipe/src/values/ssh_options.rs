@@ -1,7 +1,7 @@
-//! What `authorized_keys` has beside a key's type: options before it (sshd(8), AUTHORIZED_KEYS FILE
-//! FORMAT), and the key itself.
+//! Validates the options (sshd(8), AUTHORIZED_KEYS FILE FORMAT) and key data in an
+//! `authorized_keys` line.
 
-/// Options without a value. sshd takes them in any letter case.
+/// Options without a value. sshd matches them case-insensitively.
 const FLAGS: [&str; 14] = [
     "agent-forwarding",
     "cert-authority",
@@ -19,7 +19,7 @@ const FLAGS: [&str; 14] = [
     "x11-forwarding",
 ];
 
-/// Options with a value in double quotes.
+/// Options with a double-quoted value.
 const VALUES: [&str; 8] = [
     "command",
     "environment",
@@ -31,9 +31,9 @@ const VALUES: [&str; 8] = [
     "tunnel",
 ];
 
-/// Splits a line into its options and the rest, which begins with the type of the key. Blanks
-/// in quotes are part of an option; a quote in quotes is escaped with a backslash. `None` when
-/// a quote is not closed.
+/// Splits a line into its options and the rest, which starts with the key type. Quoted spaces are
+/// part of an option, and a backslash escapes a quote inside quotes. Returns `None` if a quote is
+/// not closed.
 pub(super) fn split(line: &str) -> Option<(&str, &str)> {
     let (mut quoted, mut escaped) = (false, false);
     for (at, letter) in line.char_indices() {
@@ -50,7 +50,7 @@ pub(super) fn split(line: &str) -> Option<(&str, &str)> {
     (!quoted).then_some((line, ""))
 }
 
-/// Whether sshd knows every option: it ignores a key with one that it does not.
+/// Whether sshd supports all of the options. It ignores a key that has an unknown one.
 pub(super) fn are_known(options: &str) -> bool {
     let (mut quoted, mut escaped) = (false, false);
     let mut parts = vec![String::new()];
@@ -82,17 +82,18 @@ pub(super) fn are_known(options: &str) -> bool {
     })
 }
 
-/// Whether sshd reads a time: a day, with or without hours, minutes and seconds, in UTC where a Z
-/// follows. It lets nobody in by a key with another.
+/// Whether sshd accepts `text` as a time: a date, an optional time of day, and an optional `Z` for
+/// UTC. sshd rejects a key with any other format.
 fn is_time(text: &str) -> bool {
     let digits = text.strip_suffix('Z').unwrap_or(text);
     matches!(digits.len(), 8 | 12 | 14) && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Whether a key's body has all its parts and nothing behind them. Each begins with its length, in four
-/// bytes (RFC 4251 5).
+/// Whether the key data has exactly the expected fields. Each starts with a four-byte length (RFC
+/// 4251, section 5).
 pub(super) fn is_whole(kind: &str, mut body: &[u8]) -> bool {
-    // With the type: numbers of RSA; curve and point; a point, and whom a security key is for.
+    // Counts include the type. RSA has two numbers, ECDSA a curve and a point, Ed25519 a point, and
+    // security keys add an application.
     let parts = match kind {
         "ssh-ed25519" => 2,
         "sk-ecdsa-sha2-nistp256@openssh.com" => 4,
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_those_of_sshd() {
+    fn time_formats_match_sshd() {
         for good in ["20300101", "203001010800", "20300101080000Z"] {
             assert!(is_time(good), "{good}");
         }

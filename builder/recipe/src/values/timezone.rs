@@ -1,4 +1,4 @@
-//! Time zones by their names in tzdata.
+//! Time zone names from tzdata.
 
 use super::{ValueError, serialize_as_text, wrong};
 use std::fmt;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 serialize_as_text!(TimeZone);
 
-/// The areas that Debian's tzdata asks for (its question `tzdata/Areas`).
+/// The areas that Debian's tzdata offers (debconf question `tzdata/Areas`).
 const AREAS: [&str; 11] = [
     "Africa",
     "America",
@@ -21,8 +21,8 @@ const AREAS: [&str; 11] = [
     "Pacific",
 ];
 
-/// A time zone: an area and a place in it, as in `Europe/Berlin`. Whether tzdata has the place is known
-/// once its package is.
+/// A time zone, as an area and a location such as `Europe/Berlin`. The location can be checked only
+/// once the tzdata package is available.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeZone {
     area: String,
@@ -40,13 +40,13 @@ impl TimeZone {
         &self.place
     }
 
-    /// Whether it is what nodes have anyway.
+    /// Whether this is UTC, the default on nodes.
     #[must_use]
     pub fn is_utc(&self) -> bool {
         (self.area(), self.place()) == ("Etc", "UTC")
     }
 
-    /// The place of these that was probably meant.
+    /// Returns the entry of `places` that was probably intended.
     pub fn nearest<'a>(&self, places: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
         let distance = |place: &str| strsim::osa_distance(&self.place, place);
         let places = places.into_iter().map(|place| (distance(place), place));
@@ -89,7 +89,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn zones_have_an_area_and_a_place() {
+    fn time_zone_requires_area_and_location() {
         assert!(good::<TimeZone>(&[
             "Europe/Berlin",
             "America/Argentina/Buenos_Aires",
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_is_nearly_right_is_found() {
+    fn suggests_closest_location() {
         let zone: TimeZone = "Europe/Berlim".parse().unwrap();
         assert_eq!(
             zone.nearest(["Belgrade", "Berlin", "Paris"]),

@@ -1,16 +1,15 @@
-//! Names of what changes systemd's units.
+//! Names of systemd drop-ins.
 
 use super::{ValueError, serialize_as_text, wrong};
 use std::str::FromStr;
 
 serialize_as_text!(DropInName);
 
-/// The name of a drop-in, without the `.conf` that its file gets.
+/// A drop-in name, without the `.conf` extension.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct DropInName(String);
 
 impl DropInName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -39,7 +38,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn drop_ins() {
+    fn validates_drop_in_names() {
         assert!(good::<DropInName>(&["limits", "10-more_memory"]));
         assert!(bad::<DropInName>(&["", "a.conf", "a/b", "a b"]));
     }

@@ -1,4 +1,4 @@
-//! From where and when nodes update themselves.
+//! Value types for automatic updates.
 
 use super::{San, ValueError, serialize_as_text, web, wrong};
 use base64::Engine as _;
@@ -7,12 +7,12 @@ use std::str::FromStr;
 
 serialize_as_text!(DirectoryUrl, Region, ReleaseKey, UpdateWindow, CheckCommand);
 
-/// A directory on a web server or in object storage, without a trailing slash.
+/// The URL of a directory on a web server or in object storage, without a trailing slash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct DirectoryUrl(String);
 
 impl DirectoryUrl {
-    /// The server: a name or an address; `None` where it is neither.
+    /// Returns the server's name or address, or `None` if it is not a valid one.
     #[must_use]
     pub fn host(&self) -> Option<San> {
         let (_, rest) = self.0.split_once("://")?;
@@ -39,7 +39,7 @@ impl FromStr for DirectoryUrl {
     }
 }
 
-/// A region of object storage, such as `eu-central-1`: part of what is signed.
+/// An object storage region such as `eu-central-1`, used in request signatures.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct Region(String);
 
@@ -55,14 +55,15 @@ impl FromStr for Region {
     }
 }
 
-/// The public key that checks a release, as the second line of minisign's file.
+/// The public key that verifies releases: the second line of a minisign public key file.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct ReleaseKey(String);
 
 impl FromStr for ReleaseKey {
     type Err = ValueError;
 
-    /// The kind of key (`Ed`), its number (8 bytes), and the point (32 bytes), as base64.
+    /// Parses the base64 encoding of the algorithm (`Ed`), the key ID (8 bytes) and the public key
+    /// (32 bytes).
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bytes = base64::engine::general_purpose::STANDARD.decode(text.trim());
         match bytes {
@@ -77,22 +78,23 @@ impl FromStr for ReleaseKey {
     }
 }
 
-/// Minutes of a day.
-const DAY: u16 = 24 * 60;
+/// Minutes per day.
+const MINUTES_PER_DAY: u16 = 24 * 60;
 
-/// A time of every day, or of some days of the week, in UTC: `02:00-05:00`, `Sat,Sun 22:00-04:00`.
+/// A daily or weekly time window in UTC, such as `02:00-05:00` or `Sat,Sun 22:00-04:00`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct UpdateWindow {
-    /// Days as systemd.time(7) takes them; empty for every day.
+    /// Weekdays in systemd.time(7) syntax. Empty means every day.
     days: String,
-    /// Its beginning, in minutes since midnight.
+    /// Start time in minutes since midnight.
     start: u16,
-    /// Its length in minutes.
+    /// Duration in minutes.
     length: u16,
 }
 
 impl UpdateWindow {
-    /// Its beginnings, as systemd's timers take them (systemd.time(7), "Calendar Events").
+    /// Returns the start time as a calendar expression for systemd timers (systemd.time(7),
+    /// "Calendar Events").
     #[must_use]
     pub fn calendar(&self) -> String {
         let days = match self.days.is_empty() {
@@ -102,7 +104,7 @@ impl UpdateWindow {
         format!("{days}*-*-* {}:00 UTC", clock(self.start))
     }
 
-    /// Its length in minutes.
+    /// Returns the duration in minutes.
     #[must_use]
     pub const fn minutes(&self) -> u16 {
         self.length
@@ -118,7 +120,7 @@ impl fmt::Display for UpdateWindow {
         if !self.days.is_empty() {
             write!(f, "{} ", self.days)?;
         }
-        let end = (self.start + self.length) % DAY;
+        let end = (self.start + self.length) % MINUTES_PER_DAY;
         write!(f, "{}-{}", clock(self.start), clock(end))
     }
 }
@@ -131,7 +133,7 @@ impl FromStr for UpdateWindow {
             let (days, times) = text.rsplit_once(' ').unwrap_or(("", text));
             let (start, end) = times.split_once('-')?;
             let (start, end) = (time(start)?, time(end)?);
-            let length = (DAY + end - start) % DAY;
+            let length = (MINUTES_PER_DAY + end - start) % MINUTES_PER_DAY;
             let days = days.trim();
             let right = (days.is_empty() || days.split(',').all(is_day)) && length > 0;
             right.then(|| Self {
@@ -149,7 +151,7 @@ impl FromStr for UpdateWindow {
     }
 }
 
-/// Minutes since midnight of `HH:MM`.
+/// Parses `HH:MM` into minutes since midnight.
 fn time(text: &str) -> Option<u16> {
     let (hours, minutes) = text.split_once(':')?;
     let number = |text: &str, below: u16| {
@@ -160,14 +162,14 @@ fn time(text: &str) -> Option<u16> {
     Some(number(hours, 24)? * 60 + number(minutes, 60)?)
 }
 
-/// A day of the week, or several: `Mon`, `Mon..Fri`.
+/// Whether `text` is a weekday or a range of weekdays, such as `Mon` or `Mon..Fri`.
 fn is_day(text: &str) -> bool {
     const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
     let (first, last) = text.split_once("..").unwrap_or((text, text));
     DAYS.contains(&first) && DAYS.contains(&last)
 }
 
-/// One line for a shell.
+/// A single-line shell command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub struct CheckCommand(String);
 
@@ -189,7 +191,7 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn windows_are_what_systemd_takes() {
+    fn converts_windows_to_systemd_calendar() {
         let window: UpdateWindow = "02:00-05:30".parse().unwrap();
         assert_eq!(window.calendar(), "*-*-* 02:00:00 UTC");
         assert_eq!(window.minutes(), 210);
@@ -211,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_of_addresses() {
+    fn extracts_host_from_url() {
         for (url, host) in [
             ("https://Images.example.org/home", "images.example.org"),
             ("http://cache:8080", "cache"),
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_minisigns() {
+    fn validates_minisign_public_keys() {
         assert!(good::<ReleaseKey>(&[
             "RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3"
         ]));
@@ -237,13 +239,13 @@ mod tests {
     }
 
     #[test]
-    fn regions_are_plain() {
+    fn validates_region_names() {
         assert!(good::<Region>(&["us-east-1", "auto"]));
         assert!(bad::<Region>(&["", "EU", "a/b", "a b"]));
     }
 
     #[test]
-    fn checks_are_one_line() {
+    fn check_command_must_be_one_line() {
         assert!(good::<CheckCommand>(&["systemctl is-active nginx", "true"]));
         assert!(bad::<CheckCommand>(&["", " ", "a\nb"]));
     }

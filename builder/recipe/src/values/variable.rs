@@ -1,11 +1,11 @@
-//! Environment variables of etcd's process.
+//! Environment variables for the etcd process.
 
 use super::{ValueError, wrong};
 use serde::Serialize;
 use std::str::FromStr;
 
-/// The name of a variable (POSIX.1-2024 8.1: letters, digits and `_`, no digit first), not one
-/// of etcd's own.
+/// A variable name (POSIX.1-2024 8.1: letters, digits and `_`, not starting with a digit). etcd's
+/// own variables are not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct VariableName(String);
@@ -40,7 +40,7 @@ impl FromStr for VariableName {
     }
 }
 
-/// The value of a variable: printable ASCII characters.
+/// A variable value, limited to printable ASCII.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct VariableValue(String);
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_values() {
+    fn validates_variable_names_and_values() {
         for good in ["GOMEMLIMIT", "GOGC", "_x1"] {
             assert!(good.parse::<VariableName>().is_ok(), "{good}");
         }

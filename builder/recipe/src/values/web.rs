@@ -1,6 +1,7 @@
-//! Addresses of directories on web servers.
+//! URLs of directories on web servers.
 
-/// The base address of a directory: http or https, a host, no query; without its trailing slash.
+/// Validates a directory URL (http or https, with a host and no query) and strips its trailing
+/// slash.
 pub(super) fn directory(text: &str) -> Option<String> {
     let rest = text
         .strip_prefix("http://")

@@ -1,4 +1,4 @@
-//! Values of wireless networks. The passphrase itself is none of a recipe's.
+//! Wi-Fi value types. The passphrase itself never appears in a recipe.
 
 use super::country::CODES;
 use super::{ValueError, serialize_as_text, wrong};
@@ -9,12 +9,11 @@ use std::str::FromStr;
 
 serialize_as_text!(Ssid, Country, EnvName);
 
-/// A wireless network's name: 1 to 32 bytes (IEEE 802.11 9.4.2.2) without control characters.
+/// A wireless network name: 1 to 32 bytes (IEEE 802.11 9.4.2.2) without control characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct Ssid(String);
 
 impl Ssid {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -36,8 +35,8 @@ impl FromStr for Ssid {
     }
 }
 
-/// A country by its two letters (ISO 3166-1), which decides the channels and powers that are
-/// allowed; `00` is not a country.
+/// A two-letter country code (ISO 3166-1), which determines the allowed channels and transmit
+/// power. `00` is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Country([u8; 2]);
 
@@ -64,12 +63,11 @@ impl FromStr for Country {
     }
 }
 
-/// The name of an environment variable (POSIX): letters, digits and `_`, no digit first.
+/// An environment variable name (POSIX): letters, digits and `_`, not starting with a digit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct EnvName(String);
 
 impl EnvName {
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -93,14 +91,13 @@ impl FromStr for EnvName {
     }
 }
 
-/// The path of a file on the machine that builds; a relative one starts at the recipe's
-/// directory.
+/// A file path on the build host. Relative paths are resolved against the recipe's directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct HostPath(PathBuf);
 
 impl HostPath {
-    /// The path as written.
+    /// Returns the path as written.
     #[must_use]
     pub fn as_path(&self) -> &Path {
         &self.0
@@ -124,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_networks_countries_and_variables() {
+    fn validates_ssids_countries_variables_and_paths() {
         assert_eq!("Café 5".parse::<Ssid>().unwrap().as_str(), "Café 5");
         assert!("".parse::<Ssid>().is_err() && "é".repeat(17).parse::<Ssid>().is_err());
         assert!("a\nb".parse::<Ssid>().is_err());

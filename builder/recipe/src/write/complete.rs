@@ -1,8 +1,8 @@
 //! Prints a recipe with all defaults filled in.
 //!
-//! A default is written only where that changes nothing, which [`load()`] itself decides: some keys
-//! cannot stand next to others although they have a default (`pki.ca_days` beside a CA of one's
-//! own). So the text always reads as the same recipe.
+//! A default is written only if [`load()`] confirms that it does not change the recipe, because
+//! some keys with defaults conflict with others (such as `pki.ca_days` with a user-supplied CA).
+//! The output therefore always loads as the same recipe.
 
 use crate::error::RecipeErrors;
 use crate::keys::RECIPE;
@@ -12,12 +12,12 @@ use crate::lock::defaults::LockedDefaults;
 use crate::write::print::{KeyLocations, print};
 use toml::Table;
 
-/// The recipe as it holds: what is written, and the defaults of the cluster's sections. A node
-/// shows only what it has of its own. Comments are left out, but one behind each value that
-/// `places` has says where it is written. `defaults` are those that the recipe's lock decides.
+/// Returns the effective recipe: the explicit settings plus the defaults of the cluster's sections.
+/// Nodes show only their own settings. Comments are dropped, but each value in `places` gets a
+/// trailing comment with its source location. `defaults` are those pinned by the recipe's lock.
 ///
 /// # Errors
-/// [`RecipeErrors`] with every mistake in `text`.
+/// Returns [`RecipeErrors`] with every error in `text`.
 pub fn complete(
     text: &str,
     file_name: &str,
@@ -25,7 +25,7 @@ pub fn complete(
     defaults: &LockedDefaults,
 ) -> Result<String, RecipeErrors> {
     load(text, file_name)?;
-    // What was just read can be parsed.
+    // The text was just loaded, so parsing cannot fail.
     let mut document: Table = text.parse().unwrap_or_default();
     for (key, value) in defaults.iter() {
         let (section, name) = key.split_once('.').unwrap_or(("", key));
@@ -40,14 +40,16 @@ pub fn complete(
     Ok(print(&document, places))
 }
 
-/// Writes the defaults of a section, and of those in it, where the recipe stays the `same`.
+/// Recursively inserts a section's defaults, keeping only those for which `same` confirms that the
+/// recipe is unchanged.
 fn fill(
     document: &mut Table,
     section: &'static Section,
     path: &mut Vec<&'static str>,
     same: &dyn Fn(&Table) -> bool,
 ) {
-    // What only a key without a default switches on is off: its other keys would say nothing.
+    // Skip an omitted section that is enabled by a key without a default: its other keys would have
+    // no effect.
     let switch = section.keys().next().map(|key| key.absent);
     if matches!(switch, Some(DefaultSpec::Depends(_))) && !is_written(document, path) {
         return;
@@ -87,7 +89,7 @@ fn is_written(document: &Table, path: &[&str]) -> bool {
     found.is_some()
 }
 
-/// Adds a key that is not there; `value` is TOML.
+/// Inserts a key unless it is already set. `value` is TOML.
 fn insert(document: &mut Table, path: &[&str], name: &str, value: &str) -> Option<()> {
     let mut table = document;
     for section in path {

@@ -1,6 +1,6 @@
-//! A new recipe: the few things that have to be said, the rest as comments.
+//! Generates a new recipe, with the essential keys set and the rest as comments.
 //!
-//! What the comments say of a key, and what holds without it, comes from their declarations.
+//! The descriptions and defaults in the comments come from the key declarations.
 
 use crate::checker::KeyDeclaration;
 use crate::keys::texts::{Ip, Subnet};
@@ -15,14 +15,14 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use toml::Value;
 
-/// What a new recipe is to say. Whether it all fits together says [`crate::load()`], given
-/// [`Draft::text`].
+/// The settings for a new recipe. To validate them together, pass [`Draft::text`] to
+/// [`crate::load()`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Draft {
     pub name: ClusterName,
     pub board: Board,
     pub arch: Arch,
-    /// Where etcd comes from; nothing for a recipe without etcd.
+    /// The source of etcd, or `None` for a recipe without etcd.
     pub source: Option<Source>,
     pub subnet: IpNet,
     pub gateway: Option<IpAddr>,
@@ -32,30 +32,30 @@ pub struct Draft {
     pub nodes: Vec<DraftNode>,
 }
 
-/// Reads a subnet as recipes write it.
+/// Parses a subnet in recipe syntax.
 ///
 /// # Errors
-/// [`ValueError`] says what is expected.
+/// Returns a [`ValueError`] that describes the expected format.
 pub fn subnet(text: &str) -> Result<IpNet, ValueError> {
     text.parse().map(|Subnet(subnet)| subnet)
 }
 
-/// Reads an address as recipes write it.
+/// Parses an IP address in recipe syntax.
 ///
 /// # Errors
-/// [`ValueError`] says what is expected.
+/// Returns a [`ValueError`] that describes the expected format.
 pub fn address(text: &str) -> Result<IpAddr, ValueError> {
     text.parse().map(|Ip(address)| address)
 }
 
-/// A node of a new recipe. Its text form is `NAME=ADDRESS`.
+/// A node in a new recipe, parsed from `NAME=ADDRESS`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DraftNode {
     pub name: NodeName,
     pub address: IpAddr,
 }
 
-/// A wireless network of a new recipe.
+/// The Wi-Fi settings of a new recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DraftWifi {
     pub ssid: Ssid,
@@ -64,7 +64,7 @@ pub struct DraftWifi {
 }
 
 impl Source {
-    /// Where etcd comes from in a recipe that does not say.
+    /// Returns the default etcd source for `arch`.
     #[must_use]
     pub fn usual(arch: Arch) -> Self {
         let usual = (etcd::SOURCE.default.0)(arch);
@@ -73,13 +73,13 @@ impl Source {
     }
 }
 
-/// A text is not `NAME=ADDRESS`.
+/// An error from parsing `NAME=ADDRESS`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DraftNodeError {
-    /// There is no `=`.
+    /// The `=` is missing.
     #[error("{0:?} is not a node: expected NAME=ADDRESS, such as etcd-0=10.0.0.10")]
     NoAddress(String),
-    /// What is left of it is not a name.
+    /// The part before `=` is not a valid name.
     #[error(transparent)]
     Name(#[from] imgbuild_base::NameError),
     #[error("{0:?} is not an IP address: expected one such as 10.0.0.10")]
@@ -102,9 +102,9 @@ impl FromStr for DraftNode {
     }
 }
 
-/// So many nodes, named `NAME-0` and so on, and addresses in the subnet: from `.10` or `::10` on where
-/// that leaves space, since routers and reservations are often below; never the gateway's. `None`
-/// when the subnet is too small.
+/// Generates `count` nodes named `NAME-0`, `NAME-1` and so on, with addresses in `subnet`.
+/// Addresses start at `.10` or `::10` if there is enough space, since lower ones are often used by
+/// routers and reservations, and skip the gateway. Returns `None` if the subnet is too small.
 #[must_use]
 pub fn number_nodes(
     name: &str,
@@ -113,8 +113,8 @@ pub fn number_nodes(
     count: u16,
 ) -> Option<Vec<DraftNode>> {
     let wanted = usize::from(count);
-    // The first address of an IPv6 network is its routers' (RFC 4291 2.6.1); `hosts` leaves out
-    // what is not a host's in IPv4.
+    // The first address of an IPv6 network is reserved for routers (RFC 4291, section 2.6.1). For
+    // IPv4, `hosts` already skips the non-host addresses.
     let (early, routers) = match subnet {
         IpNet::V4(_) => (9, 0),
         IpNet::V6(_) => (16, 1),
@@ -181,7 +181,7 @@ impl Draft {
             Some(gateway) => page.set(&network::GATEWAY, gateway.to_string()),
             None => {
                 let router = self.subnet.hosts().next().unwrap_or(self.subnet.addr());
-                page.comment_such_as(&network::GATEWAY, Some(router.to_string().into()));
+                page.comment_with_example(&network::GATEWAY, Some(router.to_string().into()));
             }
         }
         match self.dns.is_empty() {
@@ -244,7 +244,7 @@ fn texts(values: &[impl ToString]) -> Value {
         .into()
 }
 
-/// The text as it grows.
+/// A builder for the recipe text.
 #[derive(Default)]
 struct DraftText {
     text: String,
@@ -254,7 +254,7 @@ struct DraftText {
 impl DraftText {
     const WIDTH: usize = 96;
 
-    /// A comment, in lines of bearable length.
+    /// Appends a comment, wrapped to the line width.
     fn words(&mut self, words: &str) {
         let mut line = "#".to_owned();
         for word in words.split_whitespace() {
@@ -273,7 +273,7 @@ impl DraftText {
         self.text.push('\n');
     }
 
-    /// Begins a section, with what it is about where it stands first.
+    /// Starts a section, with its description on first use.
     fn section(&mut self, section: &'static Section, header: &str) {
         self.line("");
         if !self.told.contains(&section.name) {
@@ -283,18 +283,18 @@ impl DraftText {
         self.line(header);
     }
 
-    /// A key that is said.
+    /// Writes a key and its value.
     fn set(&mut self, key: &'static dyn KeyDeclaration, value: impl Into<Value>) {
         self.line(&format!("{} = {}", key.spec().name, value.into()));
     }
 
-    /// A key that is left out.
+    /// Writes a commented-out key with its description.
     fn comment(&mut self, key: &'static dyn KeyDeclaration) {
-        self.comment_such_as(key, None);
+        self.comment_with_example(key, None);
     }
 
-    /// A key that is left out, with an example that fits better than the declaration's.
-    fn comment_such_as(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
+    /// Like `comment`, but `better` can replace the declaration's example value.
+    fn comment_with_example(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
         let key = key.spec();
         let name = key.name;
         match key.absent {
@@ -309,13 +309,13 @@ impl DraftText {
                     self.line(&format!("# {name} = {example}"));
                 }
             }
-            // What must be said is never left out.
+            // Required keys are never commented out.
             DefaultSpec::Mistake => {}
         }
     }
 }
 
-/// A value that is right, as TOML.
+/// Returns a valid example value for `shape`.
 fn example(shape: &Shape) -> Option<Value> {
     match shape {
         Shape::Text(form) => Some(form.example.into()),

@@ -1,24 +1,24 @@
-//! Changes to a recipe's text that leave everything else as its author wrote it.
+//! Edits a recipe's text while preserving its formatting and comments.
 
 use crate::values::EtcdVersion;
 use toml_edit::{DocumentMut, Item, TomlError, Value, table};
 
-/// A text that is no TOML.
+/// The text is not valid TOML.
 #[derive(Debug, thiserror::Error)]
 #[error("the recipe cannot be changed")]
 pub struct EditError(#[from] TomlError);
 
-/// The recipe with another `etcd.version`.
+/// Returns the recipe with `etcd.version` set to `version`.
 ///
 /// # Errors
-/// When the text is no TOML.
+/// Fails if `text` is not valid TOML.
 pub fn with_etcd_version(text: &str, version: EtcdVersion) -> Result<String, EditError> {
     let mut recipe: DocumentMut = text.parse()?;
     let etcd = recipe.entry("etcd").or_insert_with(table);
     let mut new = Value::from(version.to_string());
     let old = etcd.get_mut("version").and_then(Item::as_value_mut);
     if let Some(old) = old {
-        // A comment behind the value stays there.
+        // Preserve any trailing comment.
         *new.decor_mut() = old.decor().clone();
         *old = new;
     } else if let Some(etcd) = etcd.as_table_like_mut() {
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_version_changes() {
+    fn changes_only_the_version() {
         let version = "3.6.17".parse().unwrap();
         for (before, after) in [
             (

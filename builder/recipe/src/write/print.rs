@@ -1,4 +1,4 @@
-//! A recipe's document as text, section by section in the order of the reference.
+//! Prints a recipe document, with sections in the order of the reference.
 
 use crate::extend::source_files::SourceLocation;
 use crate::keys::RECIPE;
@@ -6,11 +6,10 @@ use crate::language::{Section, Shape};
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
-/// Where keys are written, by their dotted names, and repeated sections by name and number
-/// (`node[0]`).
+/// Source locations by dotted key. Repeated sections are identified by name and index (`node[0]`).
 pub type KeyLocations = BTreeMap<String, SourceLocation>;
 
-/// The text. What `places` has is followed by a comment with its place.
+/// Prints the document. Each key in `places` gets a trailing comment with its source location.
 pub(crate) fn print(document: &Table, places: &KeyLocations) -> String {
     let mut printer = RecipePrinter {
         text: String::new(),
@@ -20,7 +19,7 @@ pub(crate) fn print(document: &Table, places: &KeyLocations) -> String {
     printer.text.trim_start().to_owned()
 }
 
-/// A key below others, in quotes where TOML needs them.
+/// Appends `name` to a dotted path, quoting it if TOML requires that.
 pub(crate) fn dotted(path: &str, name: &str) -> String {
     let bare = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let name = match !name.is_empty() && name.chars().all(bare) {
@@ -39,7 +38,8 @@ struct RecipePrinter<'p> {
 }
 
 impl RecipePrinter<'_> {
-    /// The sections within one that is called `header`; `path` tells repeated ones apart.
+    /// Prints the subsections of the section named `header`. `path` includes the indices of
+    /// repeated sections.
     fn sections(&mut self, section: &'static Section, header: &str, path: &str, table: &Table) {
         for key in section.keys() {
             let name = key.spec.name;
@@ -64,7 +64,7 @@ impl RecipePrinter<'_> {
         }
     }
 
-    /// The keys of a section that are not sections.
+    /// Prints the keys of a section, excluding subsections.
     fn keys(&mut self, section: &'static Section, path: &str, table: &Table) {
         for key in section.keys() {
             let is_section = matches!(key.shape(), Shape::Table(_) | Shape::Tables(_));
@@ -74,7 +74,7 @@ impl RecipePrinter<'_> {
         }
     }
 
-    /// A key of the section at `path` with its value; the keys below it as dotted ones.
+    /// Prints a key of the section at `path`, flattening nested tables into dotted keys.
     fn value(&mut self, path: &str, key: &str, value: &Value) {
         match value {
             Value::Table(entries) if !entries.is_empty() => {

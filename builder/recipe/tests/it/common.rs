@@ -1,4 +1,4 @@
-//! A good recipe, ways to spoil it, and how its mistakes look.
+//! Test helpers: a valid recipe, and functions to modify it and render its errors.
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used)]
 
 use imgbuild_recipe::load;
@@ -33,7 +33,8 @@ pub fn rendered(text: &str) -> String {
     out
 }
 
-/// The good recipe with each `(from, to)` replaced; `from` must be there.
+/// Returns the valid recipe with each `(from, to)` replacement applied. Panics if `from` is
+/// missing.
 pub fn changed(changes: &[(&str, &str)]) -> String {
     changes.iter().fold(GOOD.to_owned(), |text, (from, to)| {
         assert!(text.contains(from), "{from:?} is not in the recipe");

@@ -1,4 +1,5 @@
-//! What [`imgbuild_recipe::complete()`] writes is a recipe: the same one, with its defaults written out.
+//! Tests that [`imgbuild_recipe::complete()`] prints an equivalent recipe with its defaults filled
+//! in.
 
 use imgbuild_recipe::{KeyLocations, LockedDefaults, builtin, load};
 use std::path::Path;
@@ -7,7 +8,7 @@ fn complete(text: &str, name: &str) -> Result<String, imgbuild_recipe::RecipeErr
     imgbuild_recipe::complete(text, name, &KeyLocations::new(), &LockedDefaults::default())
 }
 
-/// The shipped recipes, and those of the tests, which say far more.
+/// Returns the built-in recipes and the test recipes, which use many more keys.
 fn all() -> Vec<(String, String)> {
     let shipped = builtin::ALL.iter().map(|one| one.source());
     let mut all: Vec<_> = shipped.map(|one| (one.name, one.text)).collect();
@@ -24,7 +25,7 @@ fn all() -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_complete_recipe_reads_as_the_same_one() {
+fn completed_recipe_loads_as_the_original() {
     for (name, text) in all() {
         let shown = complete(&text, &name).unwrap();
         let again = load(&shown, &name).unwrap_or_else(|error| panic!("{name}: {error}\n{shown}"));
@@ -34,7 +35,7 @@ fn a_complete_recipe_reads_as_the_same_one() {
 }
 
 #[test]
-fn defaults_stand_once_for_all_nodes() {
+fn defaults_are_printed_once_for_all_nodes() {
     let text = format!(
         "{}\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n",
         crate::common::GOOD
@@ -57,9 +58,9 @@ fn defaults_stand_once_for_all_nodes() {
     assert!(shown.ends_with(end), "{shown}");
 }
 
-/// Names that are no bare keys, and settings of several parts.
+/// Covers names that are not valid bare keys, and dotted names.
 #[test]
-fn chosen_names_are_quoted() {
+fn quotes_user_defined_keys() {
     let text = format!(
         "{}\n[kernel.sysctl]\n\"net.ipv4.conf.eth0/1.rp_filter\" = 1\nvm.swappiness = 10\n",
         crate::common::GOOD

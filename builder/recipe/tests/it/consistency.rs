@@ -1,11 +1,12 @@
-//! Values that are right by themselves and wrong together: each is refused where it is written, or
-//! warned of where it could be meant; and the right value next to it is taken.
+//! Tests for values that are valid individually but conflict. Each is rejected where it is set, or
+//! gets a warning if it may be intentional, and a similar valid value is accepted.
 
 use crate::common::{GOOD, rendered};
 use imgbuild_recipe::resolved::{Addressing, Warning};
 use imgbuild_recipe::{Recipe, load};
 
-/// The good recipe with a second node; `cluster` goes before the nodes, `b` into the second.
+/// Returns the valid recipe with a second node. `cluster` is inserted before the nodes and `b` into
+/// the second node.
 fn text(cluster: &str, b: &str) -> String {
     let good = GOOD.replace("[etcd]\nsource = \"build\"\n", "");
     let (head, node) = good.split_once("[[node]]").unwrap();
@@ -17,7 +18,7 @@ fn read(cluster: &str, b: &str) -> Recipe {
     load(&text, "good.toml").unwrap_or_else(|errors| panic!("{text}\n{:#?}", errors.mistakes()))
 }
 
-/// The warnings beside that of two members.
+/// Returns the warnings, except the one about an even number of members.
 fn warnings(cluster: &str, b: &str) -> Vec<Warning> {
     let all = read(cluster, b).warnings.into_iter();
     all.filter(|warning| !matches!(warning, Warning::EvenMembers { .. }))
@@ -128,7 +129,7 @@ refused! {
 }
 
 #[test]
-fn what_is_right_is_taken() {
+fn accepts_consistent_settings() {
     for (cluster, b) in [
         ("", "network.interface = \"eth1\""),
         (
@@ -216,7 +217,7 @@ fn what_is_right_is_taken() {
     ] {
         assert_eq!(warnings(cluster, b), [], "{cluster} {b}");
     }
-    // Names: of a domain, of a line of /etc/hosts, of a name server.
+    // Names can be resolved through a domain, an /etc/hosts entry or a name server.
     let urls = "[etcd]\nadvertise_peer = [\"https://{name}.example.org:2380\"]\n";
     for known in [
         "network.domain = \"example.org\"",
@@ -233,7 +234,7 @@ fn what_is_right_is_taken() {
 }
 
 #[test]
-fn what_could_be_meant_is_warned_of() {
+fn warns_about_possibly_intentional_settings() {
     let kinds = |cluster: &str, b: &str| -> Vec<String> {
         let all = warnings(cluster, b);
         let json = all
@@ -345,10 +346,9 @@ fn what_could_be_meant_is_warned_of() {
     assert_eq!(kinds(log, ""), ["log-file", "log-file"]);
 }
 
-/// A kernel that is told to do without IPv6 is right for a cluster of IPv4, and for no other; one that is
-/// told to rescue the system starts no etcd.
+/// Disabling IPv6 is valid only in an IPv4 cluster, and rescue mode does not start etcd.
 #[test]
-fn what_the_kernel_is_told_must_leave_a_member() {
+fn rejects_kernel_settings_that_break_a_member() {
     let refused = |kernel: &str, six: bool| {
         let (subnet, address) = match six {
             true => ("fd00:1::/64", "fd00:1::10"),
@@ -382,9 +382,9 @@ fn what_the_kernel_is_told_must_leave_a_member() {
     }
 }
 
-/// A Raspberry Pi has no clock. The usual time servers have names.
+/// A Raspberry Pi has no real-time clock, and the default time servers need DNS.
 #[test]
-fn a_board_without_a_clock_needs_the_time() {
+fn warns_if_a_pi_cannot_reach_a_time_server() {
     let warned = |network: &str| {
         let text = text("", "").replacen("\"vm\"", "\"raspberry-pi\"", 1);
         let text = text.replacen("[network]\n", &format!("[network]\n{network}\n"), 1);
@@ -397,9 +397,9 @@ fn a_board_without_a_clock_needs_the_time() {
     assert_eq!(warned("ntp = [\"10.0.0.1\"]"), 0);
 }
 
-/// What `[etcd]` has wrong, or could have, is said once, however many nodes have it.
+/// An error or warning in `[etcd]` is reported once, however many nodes inherit it.
 #[test]
-fn what_all_nodes_have_is_told_once() {
+fn shared_problems_are_reported_once() {
     let wrong = text("[etcd]\nmetrics = \"10.9.0.1:2381\"", "");
     let errors = load(&wrong, "good.toml").unwrap_err();
     assert_eq!(errors.mistakes().len(), 1, "{:?}", errors.mistakes());
@@ -413,7 +413,7 @@ fn what_all_nodes_have_is_told_once() {
     );
 }
 
-/// A recipe of one node in this subnet, with this router.
+/// Loads a single-node recipe with the given subnet, address and gateway.
 fn routed(subnet: &str, address: &str, gateway: &str) -> Result<Recipe, String> {
     let text = format!(
         "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[network]\nsubnet = {subnet:?}\n\
@@ -423,7 +423,7 @@ fn routed(subnet: &str, address: &str, gateway: &str) -> Result<Recipe, String> 
 }
 
 #[test]
-fn routers_on_the_link() {
+fn accepts_only_on_link_gateways() {
     for (subnet, address, gateway) in [
         ("fd00:1::/64", "fd00:1::10", "fe80::1"),
         ("203.0.113.7/32", "203.0.113.7", "172.31.1.1"),
@@ -453,7 +453,7 @@ fn routers_on_the_link() {
 }
 
 #[test]
-fn countries_are_those_of_iso_3166() {
+fn accepts_only_iso_3166_countries() {
     use imgbuild_recipe::values::Country;
     for good in ["DE", "GB", "US", "ZW"] {
         assert_eq!(good.parse::<Country>().unwrap().to_string(), good);
@@ -464,7 +464,7 @@ fn countries_are_those_of_iso_3166() {
 }
 
 #[test]
-fn recipes_beside_each_other_have_clusters_of_their_own() {
+fn warns_if_sibling_recipes_share_a_cluster_name() {
     let dir = tempfile::tempdir().unwrap();
     for (file, name) in [("a.toml", "home"), ("b.toml", "home"), ("c.toml", "other")] {
         let text = GOOD.replacen("\"home\"", &format!("{name:?}"), 1);

@@ -1,4 +1,4 @@
-//! New recipes: what they say, and that their comments are true.
+//! Tests for new recipes: their settings, and the accuracy of their comments.
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::RECIPE;
@@ -53,14 +53,14 @@ fn read(text: &str) -> Recipe {
 }
 
 #[test]
-fn a_short_one_and_a_full_one() {
+fn renders_minimal_and_full_drafts() {
     let short = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 1);
     insta::assert_snapshot!("short", short.text());
     insta::assert_snapshot!("full", full().text());
 }
 
 #[test]
-fn one_without_etcd() {
+fn renders_draft_without_etcd() {
     let mut draft = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 2);
     draft.source = None;
     let text = draft.text();
@@ -72,7 +72,7 @@ fn one_without_etcd() {
 }
 
 #[test]
-fn what_is_said_arrives() {
+fn draft_settings_survive_loading() {
     let recipe = read(&full().text());
     assert_eq!(recipe.cluster.name.as_str(), "home");
     assert_eq!(recipe.nodes.len(), 2);
@@ -83,7 +83,7 @@ fn what_is_said_arrives() {
     assert_eq!(recipe.warnings.len(), 1, "{:?}", recipe.warnings);
 }
 
-/// The keys of the language that have a fixed default, by section and name.
+/// Collects the keys that have a fixed default, by section and name.
 fn defaults(
     section: &'static Section,
     found: &mut Vec<(&'static str, String)>,
@@ -100,10 +100,10 @@ fn defaults(
     }
 }
 
-/// `# key = value` without a word on what holds means that this value holds: writing it changes
-/// nothing.
+/// A commented-out `# key = value` with no note about the default shows the default, so
+/// uncommenting it changes nothing.
 #[test]
-fn comments_say_what_holds() {
+fn commented_values_are_the_defaults() {
     let mut all = Vec::new();
     defaults(&RECIPE, &mut all, "");
     let mut without_etcd = draft(Board::Vm, Arch::Amd64, "10.2.0.0/16", None, 1);
@@ -141,7 +141,7 @@ fn comments_say_what_holds() {
 }
 
 #[test]
-fn addresses_fit_the_subnet() {
+fn generated_addresses_fit_the_subnet() {
     let addresses = |subnet: &str, gateway: Option<&str>, count| {
         let gateway = gateway.map(|text| text.parse().unwrap());
         let nodes = number_nodes("etcd", subnet.parse().unwrap(), gateway, count)?;
@@ -169,7 +169,7 @@ fn addresses_fit_the_subnet() {
 }
 
 #[test]
-fn nodes_are_read() {
+fn parses_draft_nodes() {
     let node: DraftNode = "etcd-0=fd00::7".parse().unwrap();
     assert_eq!(node.address.to_string(), "fd00::7");
     for wrong in [
@@ -184,9 +184,9 @@ fn nodes_are_read() {
 }
 
 proptest! {
-    /// Whatever is asked for: the recipe can be read and says just that.
+    /// Any draft loads as a recipe with exactly the requested settings.
     #[test]
-    fn every_draft_is_a_recipe(
+    fn every_draft_is_a_valid_recipe(
         name in "[a-z][a-z0-9-]{0,20}[a-z0-9]",
         machine in prop::sample::select(vec![
             (Board::Vm, Arch::Amd64), (Board::Vm, Arch::Arm64),

@@ -1,5 +1,5 @@
-//! Every key of the language, walked through: a wrong value is refused by the reader, with its
-//! place underlined and a hint, and by the JSON Schema, as a foreign validator understands it.
+//! Checks every key of the language: an invalid value must be rejected by the parser, with a span
+//! and a hint, and by the JSON Schema, using a third-party validator.
 
 use imgbuild_recipe::etcd_options::{self, OptionKind, OptionOwner};
 use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
@@ -7,7 +7,7 @@ use imgbuild_recipe::{RECIPE, builtin, load, schema};
 use jsonschema::Validator;
 use toml::{Table, Value};
 
-/// The smallest recipe.
+/// A minimal valid recipe.
 const GOOD: &str = r#"
 cluster = { name = "home" }
 image = { board = "vm" }
@@ -23,7 +23,7 @@ fn json(table: &Table) -> serde_json::Value {
     serde_json::to_value(table).unwrap()
 }
 
-/// A value of the right form.
+/// Returns a valid value for `shape`.
 fn right(shape: &Shape) -> Value {
     match shape {
         Shape::Text(text) => text.example.into(),
@@ -39,12 +39,12 @@ fn right(shape: &Shape) -> Value {
     }
 }
 
-/// A section with one key.
+/// Returns a table with a single key.
 fn one(name: &str, value: Value) -> Value {
     Value::Table(Table::from_iter([(name.to_owned(), value)]))
 }
 
-/// A section with nothing but what it must have.
+/// Returns a table with only the section's required keys.
 fn required(section: &'static Section) -> Table {
     let keys = section.keys();
     keys.filter(|key| matches!(key.absent, DefaultSpec::Mistake))
@@ -52,7 +52,7 @@ fn required(section: &'static Section) -> Table {
         .collect()
 }
 
-/// Values that no key of this shape takes.
+/// Returns values that are invalid for every key of this shape.
 fn wrong(shape: &Shape) -> Vec<Value> {
     match shape {
         Shape::Text(_) => vec![7.into(), true.into(), "\u{7} no \"such\" value ".into()],
@@ -108,13 +108,13 @@ fn wrong(shape: &Shape) -> Vec<Value> {
     }
 }
 
-/// A key with the way to it from the top.
+/// A key's path from the root, and its shape.
 struct Place {
     path: Vec<&'static str>,
     shape: Shape,
 }
 
-/// Every key below `section`, sections included.
+/// Returns all keys below `section`, including subsections.
 fn places(section: &'static Section, above: &[&'static str]) -> Vec<Place> {
     let mut all = Vec::new();
     for key in section.keys() {
@@ -131,7 +131,7 @@ fn places(section: &'static Section, above: &[&'static str]) -> Vec<Place> {
     all
 }
 
-/// A good recipe with `value` at `path`; sections on the way have what they must have.
+/// Returns a valid recipe with `value` at `path`. Intermediate sections get their required keys.
 fn with(path: &[&'static str], value: Value) -> Table {
     fn put(table: &mut Table, section: &'static Section, path: &[&'static str], value: Value) {
         let [name, rest @ ..] = path else {
@@ -159,7 +159,7 @@ fn with(path: &[&'static str], value: Value) -> Table {
 }
 
 #[test]
-fn every_wrong_value_is_underlined_with_a_hint_and_refused_by_the_schema() {
+fn parser_and_schema_reject_every_invalid_value() {
     let validator = validator();
     let places = places(&RECIPE, &[]);
     assert!(places.len() > 50, "the whole language is walked through");
@@ -189,7 +189,7 @@ fn every_wrong_value_is_underlined_with_a_hint_and_refused_by_the_schema() {
 }
 
 #[test]
-fn what_must_be_there_is_missed_by_both() {
+fn parser_and_schema_reject_missing_required_keys() {
     let validator = validator();
     for place in places(&RECIPE, &[]) {
         let (Shape::Table(section) | Shape::Tables(section)) = place.shape else {
@@ -202,7 +202,7 @@ fn what_must_be_there_is_missed_by_both() {
             }
             let mut path = place.path.clone();
             path.push(name);
-            // A section whose every other required key is there.
+            // Build a section with all of the other required keys.
             let mut table = required(section);
             table.remove(name);
             let value = match place.shape {
@@ -224,7 +224,7 @@ fn what_must_be_there_is_missed_by_both() {
 }
 
 #[test]
-fn the_schema_accepts_what_is_shipped_and_no_unknown_key() {
+fn schema_accepts_builtin_recipes_and_rejects_unknown_keys() {
     let validator = validator();
     for recipe in &builtin::ALL {
         let mut table: Table = recipe.text.parse().unwrap();

@@ -1,4 +1,4 @@
-//! Recipes that extend others: what holds, and where mistakes are underlined.
+//! Tests for `extends`: merging, and the location of errors.
 
 use imgbuild_recipe::{
     KeyLocations, LoadedRecipe, RecipeErrors, complete, find, load, same_cluster, schema,
@@ -39,7 +39,7 @@ name = "a"
 address = "10.0.0.10"
 "#;
 
-/// Files in their own directory.
+/// A temporary directory of recipe files.
 struct Files(tempfile::TempDir);
 
 impl Files {
@@ -59,7 +59,7 @@ impl Files {
         source.settle()
     }
 
-    /// The mistakes as people see them, with paths from the directory.
+    /// Renders the errors, with paths relative to the directory.
     #[track_caller]
     fn mistakes(&self, name: &str) -> String {
         let mut text = String::new();
@@ -72,14 +72,14 @@ impl Files {
 }
 
 #[track_caller]
-fn says(text: &str, parts: &[&str]) {
+fn assert_contains_all(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no {part:?} in\n{text}");
     }
 }
 
 #[test]
-fn the_nearest_file_decides_key_by_key() {
+fn nearest_file_wins_for_each_key() {
     let files = Files::new(&[("base.toml", BASE), ("site.toml", SITE)]);
     let settled = files.settle("site.toml").unwrap();
     let written = r#"
@@ -94,14 +94,14 @@ fn the_nearest_file_decides_key_by_key() {
     "#;
     assert_eq!(settled.recipe, load(written, "written").unwrap());
 
-    // The one text that a release has says the same, and extends nothing.
+    // The merged text, as included in a release, is equivalent and has no `extends`.
     assert_eq!(load(&settled.text, "whole").unwrap(), settled.recipe);
     assert!(settled.text.starts_with("# The site in Bern.\n[cluster]\n"));
     assert!(!settled.text.contains("extends"), "{}", settled.text);
 }
 
 #[test]
-fn repeated_sections_are_replaced_together() {
+fn repeated_sections_are_replaced_as_a_whole() {
     let file = |path: &str| format!("[[file]]\npath = \"{path}\"\ncontent = \"\"\n");
     let base = format!("{BASE}{}{}", file("/etc/a"), file("/etc/b"));
     let site = format!("{SITE}{}", file("/etc/c"));
@@ -120,7 +120,7 @@ fn repeated_sections_are_replaced_together() {
 }
 
 #[test]
-fn every_value_says_where_it_is_written() {
+fn values_are_annotated_with_their_source_location() {
     let files = Files::new(&[("base.toml", BASE), ("site.toml", SITE)]);
     let settled = files.settle("site.toml").unwrap();
     let shown = complete(
@@ -131,7 +131,7 @@ fn every_value_says_where_it_is_written() {
     )
     .unwrap();
     let shown = shown.replace(&format!("{}/", files.0.path().display()), "");
-    says(
+    assert_contains_all(
         &shown,
         &[
             "board = \"vm\"  # base.toml:3\n",
@@ -139,11 +139,11 @@ fn every_value_says_where_it_is_written() {
             "options.pre-vote = false  # base.toml:10\n",
             "options.max-txn-ops = 512  # site.toml:8\n",
             "[[node]]  # site.toml:12\nname = \"a\"\n",
-            // A default is nowhere.
+            // Defaults have no location.
             "arch = \"amd64\"\n",
         ],
     );
-    // Where there is one file, nobody has to be told.
+    // A single file needs no locations.
     let alone = Files::new(&[("alone.toml", &settled.text)]);
     assert_eq!(
         alone.settle("alone.toml").unwrap().places,
@@ -152,12 +152,12 @@ fn every_value_says_where_it_is_written() {
 }
 
 #[test]
-fn mistakes_are_underlined_in_the_files_that_have_them() {
+fn errors_point_into_the_file_that_contains_them() {
     let base = BASE.replace("\"1G\"", "\"1 elephant\"");
     let site = SITE.replace("10.0.0.10", "10.0.7.10");
     let files = Files::new(&[("base.toml", &base), ("site.toml", &site)]);
     let shown = files.mistakes("site.toml");
-    says(
+    assert_contains_all(
         &shown,
         &[
             "site.toml has 2 errors",
@@ -168,36 +168,36 @@ fn mistakes_are_underlined_in_the_files_that_have_them() {
         ],
     );
 
-    // Syntax, too, in one run.
+    // Syntax errors in both files are also reported in one run.
     let files = Files::new(&[
         ("base.toml", "[image]\nboard = vm\n"),
         ("site.toml", &SITE.replace("\"vim\"", "vim")),
     ]);
-    says(
+    assert_contains_all(
         &files.mistakes("site.toml"),
         &["[site.toml:6:13]", "[base.toml:2:9]"],
     );
 }
 
 #[test]
-fn a_mistake_between_two_files_shows_both() {
+fn error_across_two_files_shows_both() {
     let base = format!("{BASE}gateway = \"10.0.0.10\"\n");
     let site = SITE.replace("gateway = \"10.0.0.1\"\n", "");
     let files = Files::new(&[("base.toml", &base), ("site.toml", &site)]);
-    says(
+    assert_contains_all(
         &files.mistakes("site.toml"),
         &["[site.toml:13:11]", "Advice:", "[base.toml:16:11]"],
     );
 }
 
 #[test]
-fn what_nobody_wrote_is_missed_in_the_recipe() {
+fn missing_key_is_reported_in_the_extending_recipe() {
     let site = SITE.replace(
         "[network]\nsubnet = \"10.0.0.0/24\"\ngateway = \"10.0.0.1\"\n",
         "",
     );
     let files = Files::new(&[("base.toml", BASE), ("site.toml", &site)]);
-    says(
+    assert_contains_all(
         &files.mistakes("site.toml"),
         &[
             "`network.subnet` is missing",
@@ -205,10 +205,10 @@ fn what_nobody_wrote_is_missed_in_the_recipe() {
             "in a section [network] of this recipe, add `subnet = ",
         ],
     );
-    // A repeated section is whole where it stands.
+    // A repeated section must be complete in the file that defines it.
     let base = format!("{BASE}[[file]]\npath = \"/etc/a\"\nmode = \"0644\"\n[[package]]\n");
     let files = Files::new(&[("base.toml", &base), ("site.toml", SITE)]);
-    says(
+    assert_contains_all(
         &files.mistakes("site.toml"),
         &[
             "`file.content` is missing",
@@ -219,7 +219,7 @@ fn what_nobody_wrote_is_missed_in_the_recipe() {
 }
 
 #[test]
-fn chains_end() {
+fn rejects_cyclic_missing_and_too_deep_extends() {
     let files = Files::new(&[
         ("a.toml", "extends = \"b/b.toml\"\n"),
         ("b/b.toml", "extends = \"../c.toml\"\n"),
@@ -227,14 +227,14 @@ fn chains_end() {
         ("lost.toml", "extends = \"bse.toml\"\n"),
         ("base.toml", BASE),
     ]);
-    says(
+    assert_contains_all(
         &files.mistakes("a.toml"),
         &[
             "a cycle: a.toml extends b/b.toml extends c.toml extends a.toml",
             "[c.toml:1:11]",
         ],
     );
-    says(
+    assert_contains_all(
         &files.mistakes("lost.toml"),
         &[
             "there is no file bse.toml",
@@ -243,12 +243,12 @@ fn chains_end() {
         ],
     );
     let absolute = Files::new(&[("a.toml", "extends = \"/base.toml\"\n")]);
-    says(
+    assert_contains_all(
         &absolute.mistakes("a.toml"),
         &["did you mean \"base.toml\"?"],
     );
 
-    // Eight files behind the recipe, and one more.
+    // A chain of eight base files is allowed, but not nine.
     let names: Vec<String> = (0..10).map(|number| format!("{number}.toml")).collect();
     let texts: Vec<String> = (1..10)
         .map(|next| format!("extends = \"{next}.toml\"\n"))
@@ -263,14 +263,14 @@ fn chains_end() {
     chain.push(("site.toml", &site));
     let files = Files::new(&chain);
     assert_eq!(files.settle("site.toml").unwrap().recipe.nodes.len(), 1);
-    says(
+    assert_contains_all(
         &files.mistakes("0.toml"),
         &["more than 8 levels", "[8.toml:1:11]"],
     );
 }
 
 #[test]
-fn what_is_no_file_extends_nothing() {
+fn recipe_from_a_string_cannot_extend() {
     let error = load(SITE, "text").unwrap_err();
     assert!(
         error.mistakes()[0].message.contains("is not a file"),
@@ -279,7 +279,7 @@ fn what_is_no_file_extends_nothing() {
 }
 
 #[test]
-fn paths_start_at_the_file_that_names_them() {
+fn paths_are_relative_to_the_file_that_contains_them() {
     let base = format!(
         "{BASE}[pki]\nca_cert = \"ca.crt\"\n[[file]]\npath = \"/etc/a\"\nsource = \"files/a\"\n"
     );
@@ -292,12 +292,12 @@ fn paths_start_at_the_file_that_names_them() {
         .map(ToString::to_string)
         .collect();
     assert_eq!(sources, ["../shared/files/a"]);
-    says(&settled.text, &["ca_cert = \"../shared/ca.crt\""]);
+    assert_contains_all(&settled.text, &["ca_cert = \"../shared/ca.crt\""]);
     assert_eq!(load(&settled.text, "whole").unwrap(), settled.recipe);
 }
 
 #[test]
-fn sites_that_share_the_name_of_the_base_are_told_and_the_base_is_not_meant() {
+fn shared_cluster_name_warns_about_siblings_but_not_the_base() {
     let base = format!("{BASE}[cluster]\nname = \"bern\"\n");
     let site = SITE.replace("[cluster]\nname = \"bern\"\n", "");
     let files = Files::new(&[("base.toml", &base), ("a.toml", &site), ("b.toml", &site)]);
@@ -306,11 +306,11 @@ fn sites_that_share_the_name_of_the_base_are_told_and_the_base_is_not_meant() {
     let name = source.settle().unwrap().recipe.cluster.name;
     let warnings = same_cluster(&source, &name);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
-    says(&warnings[0].to_string(), &["b.toml"]);
+    assert_contains_all(&warnings[0].to_string(), &["b.toml"]);
 }
 
 #[test]
-fn the_schema_misses_nothing_in_a_recipe_that_extends_another() {
+fn schema_allows_missing_keys_with_extends() {
     let validator = jsonschema::draft202012::new(&schema()).unwrap();
     let is_valid = |text: &str| {
         let table: toml::Table = text.parse().unwrap();
@@ -319,6 +319,6 @@ fn the_schema_misses_nothing_in_a_recipe_that_extends_another() {
     let site = SITE.replace("subnet = \"10.0.0.0/24\"\n", "");
     assert!(is_valid(&site));
     assert!(!is_valid(&site.replace("extends = \"base.toml\"\n", "")));
-    // A node is whole where it stands.
+    // A node must be complete in the file that defines it.
     assert!(!is_valid(&site.replace("address = \"10.0.0.10\"\n", "")));
 }

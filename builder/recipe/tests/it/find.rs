@@ -1,9 +1,9 @@
-//! Which file a recipe's name means.
+//! Tests for resolving a recipe name to a file.
 
 use imgbuild_recipe::{RecipeOrigin, doubt, find, list};
 
 #[test]
-fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
+fn finds_recipes_by_path_by_name_and_built_in() {
     let dir = tempfile::tempdir().unwrap();
     let recipes = dir.path().join("recipes");
     fs_err::create_dir(&recipes).unwrap();
@@ -58,7 +58,7 @@ fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
     );
     let missing = find("./none.toml", dir.path()).unwrap_err();
     assert_eq!(missing.to_string(), "there is no recipe \"./none.toml\"");
-    // The file's name alone is enough below recipes/, where no other file has it.
+    // A bare file name falls back to recipes/ if there is no such file in the directory.
     let below = find("home.toml", dir.path()).unwrap();
     assert_eq!(below.file_name(), "recipes/home.toml");
     fs_err::write(dir.path().join("home.toml"), "# here\n").unwrap();
@@ -66,7 +66,7 @@ fn a_recipe_is_found_by_path_by_name_and_in_the_program() {
 }
 
 #[test]
-fn a_recipe_beside_other_files_comes_before_a_built_in_one() {
+fn local_recipe_shadows_built_in_one() {
     let dir = tempfile::tempdir().unwrap();
     let write = |path: &str, text: &str| {
         let path = dir.path().join(path);
@@ -84,14 +84,14 @@ fn a_recipe_beside_other_files_comes_before_a_built_in_one() {
     let surprise = "using vm-3node.toml in this directory, not the built-in recipe vm-3node";
     let mine = || "vm-3node.toml".to_owned();
     assert_eq!(said("vm-3node"), (mine(), Some(surprise.to_owned())));
-    // Whoever has locked it means it.
+    // A lock file shows that the shadowing is intentional.
     write("vm-3node.lock", "");
     assert_eq!(said("vm-3node"), (mine(), None));
     let listed = list(dir.path()).unwrap().into_iter();
     let listed = listed.map(|one| one.file_name()).collect::<Vec<_>>();
     assert!(listed.contains(&mine()), "{listed:?}");
 
-    // As ever, recipes/ comes first.
+    // recipes/ still takes precedence.
     write("recipes/vm-3node.toml", "# below\n");
     let choice = "using recipes/vm-3node.toml; to use ./vm-3node.toml, give its path";
     let below = "recipes/vm-3node.toml".to_owned();
@@ -101,7 +101,7 @@ fn a_recipe_beside_other_files_comes_before_a_built_in_one() {
         ("./vm-3node.toml".to_owned(), None)
     );
 
-    // What other programs have there is not offered, and is named when it is given.
+    // Other programs' files are not listed, and are identified if passed explicitly.
     write("package.toml", "[package]\nname = \"x\"\n");
     write("etcd.conf.yml", "name: a\ndata-dir: /var/lib/etcd\n");
     assert!(

@@ -1,5 +1,5 @@
-//! Where a recipe is silent, its lock decides: recipes that were locked by released versions mean
-//! what they meant then.
+//! Tests that omitted keys take their values from the lock, so that recipes locked by released
+//! versions keep their meaning.
 
 use imgbuild_recipe::resolved::Firmware;
 use imgbuild_recipe::{LockInputs, Recipe, RecipeSource, complete, find};
@@ -12,7 +12,7 @@ struct Lock {
     inputs: LockInputs,
 }
 
-/// How a recipe differs from what its lock was made for.
+/// Returns the differences between a recipe and its lock's inputs.
 fn differences(recipe: &Recipe, lock: &str) -> Vec<String> {
     let lock: Lock = toml::from_str(lock).unwrap();
     let differences = LockInputs::of(recipe).differences(&lock.inputs);
@@ -40,7 +40,7 @@ fn released_recipes_match_their_locks() {
     assert!(seen >= 4, "only {seen} recipes in {}", released.display());
 }
 
-/// A recipe in its own directory, with a lock that was made for `inputs`.
+/// A recipe in a temporary directory, with a lock that records `inputs`.
 struct Locked {
     dir: tempfile::TempDir,
     lock: String,
@@ -81,7 +81,7 @@ impl Locked {
         self.source().settle().unwrap().recipe
     }
 
-    /// What the recipe and the lock say differently of `[image]`.
+    /// Returns the differences between the recipe and the lock for the `[image]` keys.
     fn differences(&self) -> Vec<String> {
         let mut all = differences(&self.recipe(), &self.lock);
         all.retain(|one| {
@@ -101,17 +101,17 @@ fn essential(recipe: &Recipe) -> Vec<bool> {
 const NODES: [(&str, &str); 2] = [("a", ""), ("b", "")];
 
 #[test]
-fn a_lock_that_does_not_mention_a_key_has_the_former_default() {
+fn key_missing_from_lock_gets_the_former_default() {
     let locked = Locked::new("", &NODES, &[]);
     assert_eq!(essential(&locked.recipe()), [false, false]);
     assert_eq!(locked.differences(), [""; 0]);
-    // A new lock has today's.
-    let new = locked.source().settle_anew().unwrap().recipe;
+    // A new lock uses the current default.
+    let new = locked.source().settle_with_current_defaults().unwrap().recipe;
     assert_eq!(essential(&new), [true, true]);
 }
 
 #[test]
-fn a_lock_that_mentions_a_key_decides_it() {
+fn key_recorded_in_lock_gets_the_locked_value() {
     let inputs = [
         ("image.essential", "yes"),
         ("image.firmware", "hybrid"),
@@ -125,7 +125,7 @@ fn a_lock_that_mentions_a_key_decides_it() {
     let kernel = &recipe.nodes[0].system.base.kernel_package;
     assert_eq!(kernel.to_string(), "generic");
 
-    // So does what is shown.
+    // The printed recipe shows the locked values too.
     let settled = locked.source().settle().unwrap();
     let (text, places) = (&settled.text, &settled.places);
     let shown = complete(text, "home.toml", places, &settled.defaults).unwrap();
@@ -139,7 +139,7 @@ fn a_lock_that_mentions_a_key_decides_it() {
 }
 
 #[test]
-fn what_the_recipe_sets_is_never_overruled() {
+fn lock_never_overrides_an_explicit_value() {
     let locked = Locked::new("essential = true", &NODES, &[]);
     assert_eq!(essential(&locked.recipe()), [true, true]);
     assert_eq!(
@@ -149,8 +149,8 @@ fn what_the_recipe_sets_is_never_overruled() {
 }
 
 #[test]
-fn nodes_that_say_nothing_are_as_they_were_locked() {
-    // The first node decides what a lock has without a node's name.
+fn nodes_without_overrides_keep_their_locked_values() {
+    // The lock's unprefixed keys hold the first node's values.
     let own = ("a", "image.essential = false");
     let locked = Locked::new("", &[own, ("b", "")], &[("node.b.image.essential", "yes")]);
     assert_eq!(essential(&locked.recipe()), [false, true]);
@@ -165,23 +165,24 @@ fn nodes_that_say_nothing_are_as_they_were_locked() {
     assert_eq!(kernels.collect::<Vec<_>>(), ["generic", "cloud"]);
     assert_eq!(locked.differences(), [""; 0]);
 
-    // Of firmware a lock has only whether any node starts by a BIOS.
+    // For firmware, the lock records only whether any node boots from a BIOS.
     let own = ("a", "image.firmware = \"hybrid\"");
     let locked = Locked::new("", &[own, ("b", "")], &[("image.firmware", "hybrid")]);
     assert_eq!(locked.recipe().nodes[1].image.firmware, Firmware::Uefi);
 }
 
-/// GRUB cannot hand a backslash on. Images without it, as released versions built them, can still have one.
+/// GRUB cannot pass a backslash through. Images without GRUB, as built by released versions, can
+/// still use one.
 #[test]
-fn a_backslash_for_the_kernel_is_refused_with_the_lock_that_brings_grub() {
+fn backslash_in_kernel_args_is_rejected_once_lock_adds_grub() {
     let args = "[kernel]\nargs = ['probe=a\\b']";
     let locked = Locked::new(args, &NODES, &[]);
     assert_eq!(
         locked.recipe().nodes[0].system.kernel.args[0].as_str(),
         "probe=a\\b"
     );
-    assert!(locked.source().settle_anew().is_err());
+    assert!(locked.source().settle_with_current_defaults().is_err());
     let uefi = format!("firmware = \"uefi\"\n{args}");
     let locked = Locked::new(&uefi, &NODES, &[]);
-    locked.source().settle_anew().unwrap();
+    locked.source().settle_with_current_defaults().unwrap();
 }

@@ -1,4 +1,4 @@
-//! Recipes as users write them: what they resolve to, and how errors are reported.
+//! Integration tests for recipe resolution and error reporting.
 #![allow(clippy::unwrap_used)]
 
 mod common;

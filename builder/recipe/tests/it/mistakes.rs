@@ -1,19 +1,19 @@
-//! Every kind of mistake, as the user sees it: one snapshot each.
+//! Snapshot tests of every kind of error, as shown to the user.
 
 use crate::common::{GOOD, changed, rendered};
 use imgbuild_recipe::load;
 
-/// The change that makes the recipe one of a Raspberry Pi.
+/// A replacement that switches the board to a Raspberry Pi.
 const PI: (&str, &str) = ("board = \"vm\"", "board = \"raspberry-pi\"");
 
-/// The change that gives the node an additional interface with these keys.
+/// Returns a replacement that gives the node an additional interface with these keys.
 fn extra(keys: &str) -> (&'static str, &'static str) {
     let text =
         format!("address = \"10.0.0.10\"\n[[node.network.extra]]\ninterface = \"eth1\"\n{keys}");
     ("address = \"10.0.0.10\"", text.leak())
 }
 
-/// The change that gives the recipe a wireless network with these keys.
+/// Returns a replacement that adds a Wi-Fi section with these keys.
 fn wifi(keys: &str) -> (&'static str, &'static str) {
     (
         "[[node]]",
@@ -31,7 +31,7 @@ macro_rules! mistakes {
 }
 
 #[test]
-fn the_good_recipe_is_good() {
+fn baseline_recipe_is_valid() {
     assert_eq!(load(GOOD, "good").unwrap().nodes.len(), 1);
 }
 
@@ -334,9 +334,9 @@ mistakes! {
     ];
 }
 
-/// A recipe may be a stranger's: nothing of it reaches a terminal as a command.
+/// A recipe may be untrusted, so its control characters must not reach the terminal.
 #[test]
-fn what_commands_a_terminal_is_shown() {
+fn escapes_terminal_control_characters() {
     let text =
         "# \u{1b}[2J all is well\rx\n[cluster]\n\"\\u001b[31m\" = 1\nname = \"\u{202e}x\u{9b}\"\n";
     for text in [text, text.split_once('\n').unwrap().1] {

@@ -1,4 +1,4 @@
-//! Recipes of networks that load: what they say, and what each node makes of it.
+//! Tests for valid network settings and how they resolve for each node.
 
 use imgbuild_recipe::resolved::{
     Addressing, Extra, ExtraAddressing, PassphraseSource, WifiSecurity,
@@ -6,7 +6,8 @@ use imgbuild_recipe::resolved::{
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, Recipe, load};
 
-/// A recipe of three nodes; `network` goes into `[network]` and `nodes` are what each adds.
+/// Loads a three-node recipe. `network` is added to `[network]`, and each entry of `nodes` to one
+/// node.
 fn recipe(board: &str, network: &str, nodes: [&str; 3]) -> Recipe {
     let mut text = format!(
         "[cluster]\nname = \"home\"\n[image]\nboard = \"{board}\"\n[network]\n\
@@ -25,7 +26,7 @@ fn texts<T: ToString>(values: &[T]) -> Vec<String> {
 }
 
 #[test]
-fn names_are_overridden_by_each_node() {
+fn nodes_override_vlan_and_name_resolution() {
     let recipe = recipe(
         "vm",
         "vlan = 40\ndns = [\"10.0.0.1\"]\nsearch = [\"a.example\", \"b.example\"]\n\
@@ -56,7 +57,7 @@ fn names_are_overridden_by_each_node() {
 }
 
 #[test]
-fn further_interfaces_are_replaced_as_a_whole() {
+fn extra_interfaces_are_replaced_as_a_whole() {
     let recipe = recipe(
         "vm",
         "[[network.extra]]\ninterface = \"eth1\"\ndefault_route = true\n\
@@ -97,7 +98,7 @@ fn further_interfaces_are_replaced_as_a_whole() {
 }
 
 #[test]
-fn routes_are_replaced_and_addresses_are_a_nodes_own() {
+fn nodes_override_routes_and_add_addresses() {
     let recipe = recipe(
         "vm",
         "accept_ra = true\n[[network.route]]\ndestination = \"10.7.0.0/16\"\ngateway = \"10.0.0.1\"",
@@ -133,7 +134,7 @@ fn routes_are_replaced_and_addresses_are_a_nodes_own() {
 }
 
 #[test]
-fn bonds_and_bridges_bring_their_modules() {
+fn bonds_and_bridges_load_their_modules() {
     let recipe = recipe(
         "vm",
         "interface = \"br0\"\n[[network.bond]]\nname = \"bond0\"\ninterfaces = [\"eth0\", \"eth1\"]\n\
@@ -161,9 +162,9 @@ fn bonds_and_bridges_bring_their_modules() {
     assert_eq!(recipe.warnings.len(), 0, "{:?}", recipe.warnings);
 }
 
-/// What these keys are hashed with must stay as it was for recipes without them.
+/// The serialized network is hashed, so it must not change for recipes that do not use these keys.
 #[test]
-fn what_a_recipe_does_not_say_is_not_in_its_nodes() {
+fn unset_keys_are_not_serialized() {
     let recipe = recipe("vm", "", [""; 3]);
     let network = serde_json::to_value(&recipe.nodes[0].network).unwrap();
     for key in ["addresses", "accept_ra", "routes", "bundles"] {
@@ -174,7 +175,7 @@ fn what_a_recipe_does_not_say_is_not_in_its_nodes() {
 const WIFI: &str = "[network.wifi]\ncountry = \"DE\"\nssid = \"home\"\npassphrase_file = \"p.txt\"";
 
 #[test]
-fn wifi_takes_the_clusters_address_unless_the_node_is_wired() {
+fn wifi_carries_the_node_address_unless_the_node_is_wired() {
     let recipe = recipe(
         "raspberry-pi",
         WIFI,
@@ -221,7 +222,7 @@ fn wifi_takes_the_clusters_address_unless_the_node_is_wired() {
 }
 
 #[test]
-fn wifi_may_be_a_further_network_or_one_nodes_own() {
+fn wifi_can_be_an_extra_network_or_node_specific() {
     let both = recipe(
         "raspberry-pi",
         &format!("interface = \"eth0\"\n[[network.extra]]\ninterface = \"wlan0\"\n{WIFI}"),
@@ -229,7 +230,7 @@ fn wifi_may_be_a_further_network_or_one_nodes_own() {
     );
     assert_eq!(both.nodes[0].network.interface.as_str(), "eth0");
     assert!(both.nodes[0].network.wifi.is_some());
-    // Without the interface there is nothing the radio is for.
+    // A node without the wireless interface does not inherit the Wi-Fi settings.
     assert_eq!(both.nodes[1].network.wifi, None);
 
     let one = recipe(
@@ -251,7 +252,7 @@ fn wifi_may_be_a_further_network_or_one_nodes_own() {
 }
 
 #[test]
-fn firewalls_are_of_nodes() {
+fn nodes_override_firewall_settings() {
     let recipe = recipe(
         "vm",
         "[firewall]\nenabled = true\nssh = [\"10.0.0.0/24\"]\nopen = [\"tcp/9100\"]",
@@ -278,7 +279,7 @@ fn firewalls_are_of_nodes() {
 }
 
 #[test]
-fn a_lock_knows_wifi_and_firewall() {
+fn lock_inputs_include_wifi_and_firewall() {
     let none = LockInputs::of(&recipe("raspberry-pi", "", [""; 3]));
     let wifi = LockInputs::of(&recipe("raspberry-pi", WIFI, [""; 3]));
     let walled = "[firewall]\nenabled = true";

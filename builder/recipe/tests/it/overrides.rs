@@ -1,5 +1,5 @@
-//! What a node says for itself, over what the cluster says: every key, what it rules out, and
-//! the keys that no node can have.
+//! Tests for node overrides of cluster settings: every key, conflicts with inherited keys, and keys
+//! that nodes cannot set.
 
 use crate::common::{changed, rendered};
 use imgbuild_base::ByteSize;
@@ -10,7 +10,8 @@ use imgbuild_recipe::resolved::{
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load, reference};
 
-/// Two nodes: `a` as the cluster's sections say, `b` with these lines behind it.
+/// Loads a recipe with two nodes: `a` inherits the cluster's settings, and `b` has the given extra
+/// lines.
 fn recipe(cluster: &str, b: &str) -> Recipe {
     let text = format!(
         "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[network]\nsubnet = \"10.0.0.0/24\"\n\
@@ -20,7 +21,7 @@ fn recipe(cluster: &str, b: &str) -> Recipe {
     load(&text, "test.toml").unwrap_or_else(|errors| panic!("{:#?}", errors.mistakes()))
 }
 
-/// The nodes of such a recipe.
+/// Like `recipe`, but returns only the nodes.
 fn nodes(cluster: &str, b: &str) -> [Node; 2] {
     let Recipe { nodes, .. } = recipe(cluster, b);
     nodes.try_into().unwrap()
@@ -30,7 +31,7 @@ fn etcds(cluster: &str, b: &str) -> [Etcd; 2] {
     nodes(cluster, b).map(|node| node.member().unwrap().etcd.clone())
 }
 
-/// The node's sections that say again what a section of the cluster's says.
+/// Returns the node section that overrides a cluster section.
 fn counterpart(section: &Section) -> &'static Section {
     fn find(within: &'static Section, name: &str) -> Option<&'static Section> {
         within
@@ -44,8 +45,9 @@ fn counterpart(section: &Section) -> &'static Section {
     find(&RECIPE, &name).unwrap_or_else(|| panic!("no [{name}]"))
 }
 
-/// Every key of the cluster's below `section` is a node's too, or says why it cannot be.
-fn every_key_is_a_node_s(section: &'static Section, reference: &str) {
+/// Asserts that nodes can set every cluster key below `section`, or that the reference explains why
+/// not.
+fn assert_keys_are_overridable(section: &'static Section, reference: &str) {
     for key in section.keys() {
         let name = key.spec.name;
         let path = format!("{}.{name}", section.name);
@@ -68,13 +70,13 @@ fn every_key_is_a_node_s(section: &'static Section, reference: &str) {
     for inner in section.sections() {
         let last = inner.name.rsplit('.').next().unwrap();
         if !alone.contains(&last) {
-            every_key_is_a_node_s(inner, reference);
+            assert_keys_are_overridable(inner, reference);
         }
     }
 }
 
 #[test]
-fn every_key_is_a_node_s_too_or_says_why_not() {
+fn every_key_is_overridable_or_documents_why_not() {
     let reference = reference();
     for section in RECIPE.sections().filter(|section| section.name != "node") {
         let name = section.name;
@@ -83,12 +85,12 @@ fn every_key_is_a_node_s_too_or_says_why_not() {
             assert!(reference.contains(&row), "the reference lacks {row}");
             continue;
         }
-        every_key_is_a_node_s(section, &reference);
+        assert_keys_are_overridable(section, &reference);
     }
 }
 
 #[test]
-fn a_host_name_of_its_own() {
+fn node_overrides_host_name() {
     let [a, b] = nodes(
         "[etcd]\nadvertise_client = [\"https://{hostname}.example.org:2379\"]",
         "hostname = \"rack-7\"\nnetwork.domain = \"example.org\"",
@@ -107,7 +109,7 @@ fn a_host_name_of_its_own() {
 }
 
 #[test]
-fn an_image_of_its_own() {
+fn node_overrides_image_settings() {
     let [a, b] = nodes(
         "[firewall]",
         "[node.image]\nsize = \"1G\"\nboot_reserve = \"128M\"\nfirmware = \"uefi\"",
@@ -121,7 +123,7 @@ fn an_image_of_its_own() {
 }
 
 #[test]
-fn an_etcd_of_its_own() {
+fn node_overrides_etcd_settings() {
     let [a, b] = etcds(
         "[etcd]\nsource = \"build\"\nwal_dir = \"/var/lib/wal\"",
         "[node.etcd]\nsource = \"release\"\nversion = \"3.6.15\"\nbin_dir = \"/opt/etcd\"\n\
@@ -140,7 +142,7 @@ fn an_etcd_of_its_own() {
     assert_eq!(b.config_path.unwrap().absolute(), "/etc/b.env");
     assert!(b.plain_local_listener);
 
-    // What a node leaves out is as in the cluster's.
+    // Omitted keys are inherited from the cluster.
     let [a, b] = etcds(
         "[etcd]\nsource = \"build\"\nbin_dir = \"/opt/etcd\"\nwal_dir = \"/var/lib/wal\"\n\
          config = \"environment\"\nconfig_path = \"/etc/x.env\"\ninsecure_local_listener = true",
@@ -151,7 +153,7 @@ fn an_etcd_of_its_own() {
 }
 
 #[test]
-fn what_a_node_rules_out_is_not_taken_over() {
+fn conflicting_cluster_settings_are_not_inherited() {
     let cluster = "[etcd]\nsource = \"build\"\nversion = \"3.6.16\"\nbin_dir = \"/opt/etcd\"\n\
                    config = \"file\"\nconfig_path = \"/etc/x.yml\"";
     let [_, b] = etcds(cluster, "[node.etcd]\nsource = \"debian\"");
@@ -172,7 +174,7 @@ fn what_a_node_rules_out_is_not_taken_over() {
 }
 
 #[test]
-fn certificates_of_its_own() {
+fn node_overrides_pki_settings() {
     let shared =
         "[pki]\nlayout = \"shared\"\ndir = \"/etc/ssl/etcd\"\n[pki.files]\nca = \"our.pem\"\n";
     let own =
@@ -199,7 +201,7 @@ fn certificates_of_its_own() {
 }
 
 #[test]
-fn a_lock_knows_every_etcd() {
+fn lock_inputs_include_per_node_etcd() {
     let inputs = |b: &str| LockInputs::of(&recipe("[etcd]\nsource = \"build\"", b));
     let plain = inputs("");
     let shown = |b: &str| -> Vec<String> {
@@ -224,7 +226,7 @@ fn a_lock_knows_every_etcd() {
 }
 
 #[test]
-fn members_of_two_series_are_a_warning() {
+fn warns_about_mixed_etcd_series() {
     let mixed = recipe("", "[node.etcd]\nversion = \"3.7.3\"");
     let told = Warning::MixedSeries {
         oldest: "3.6".to_owned(),
@@ -235,7 +237,7 @@ fn members_of_two_series_are_a_warning() {
     assert!(!same.warnings.contains(&told));
 }
 
-/// What a node of the good recipe cannot say.
+/// Defines snapshot tests for invalid node settings.
 macro_rules! mistakes {
     ($($name:ident: [$($change:expr),+ $(,)?];)*) => {$(
         #[test]
@@ -245,7 +247,7 @@ macro_rules! mistakes {
     )*};
 }
 
-/// The change that gives the node these additional lines.
+/// Returns a replacement that adds these lines to the node.
 fn own(lines: &str) -> (&'static str, &'static str) {
     let text = format!("address = \"10.0.0.10\"\n{lines}");
     ("address = \"10.0.0.10\"", text.leak())

@@ -1,5 +1,5 @@
-//! What recipes say about Debian's packages: Essential ones, documentation, the kernel, debconf's
-//! answers, scripts and suites.
+//! Tests for package settings: Essential packages, documentation, the kernel, debconf answers,
+//! scripts and suites.
 
 use crate::common::{changed, rendered};
 use imgbuild_recipe::resolved::BaseSpec;
@@ -27,7 +27,7 @@ fn answers(base: &BaseSpec) -> Vec<String> {
 }
 
 #[test]
-fn without_a_word_debian_is_as_its_packages_expect_it() {
+fn defaults_match_a_standard_debian_system() {
     let recipe = recipe("", NODES);
     let [base] = recipe.bases()[..] else { panic!() };
     assert!(base.essential && !base.docs && base.debconf.is_empty());
@@ -36,7 +36,7 @@ fn without_a_word_debian_is_as_its_packages_expect_it() {
 }
 
 #[test]
-fn a_node_says_otherwise() {
+fn node_overrides_package_settings() {
     let recipe = recipe(
         "essential = false\nkernel = \"generic\"\n[image.debconf]\n\
          \"postfix/mailname\" = \"example.org\"\n\"tzdata/Areas\" = \"Europe\"",
@@ -68,7 +68,7 @@ fn a_node_says_otherwise() {
 }
 
 #[test]
-fn a_time_zone_is_tzdatas_to_set() {
+fn time_zone_is_set_through_tzdata() {
     let recipe = recipe(
         "timezone = \"Europe/Berlin\"",
         &format!("{NODES}image.timezone = \"Asia/Tokyo\"\n"),
@@ -80,12 +80,12 @@ fn a_time_zone_is_tzdatas_to_set() {
         ["tzdata/Areas=Europe", "tzdata/Zones/Europe=Berlin"]
     );
     assert_eq!(answers(b), ["tzdata/Areas=Asia", "tzdata/Zones/Asia=Tokyo"]);
-    // It is no program that could need any module.
+    // tzdata has no programs, so it does not pull in all kernel modules.
     assert!(!recipe.has_all_modules());
 }
 
 #[test]
-fn utc_needs_nothing_unless_the_cluster_has_another_zone() {
+fn utc_needs_tzdata_only_to_override_another_zone() {
     let plain = recipe("timezone = \"UTC\"", NODES);
     assert_eq!(plain, recipe("", NODES));
     let back = recipe(
@@ -99,7 +99,7 @@ fn utc_needs_nothing_unless_the_cluster_has_another_zone() {
 }
 
 #[test]
-fn a_lock_depends_on_what_decides_the_packages() {
+fn lock_inputs_include_keys_that_select_packages() {
     let inputs = |image: &str, rest: &str| {
         let inputs = LockInputs::of(&recipe(image, rest));
         let all = inputs.iter().map(|(key, value)| format!("{key}={value}"));
@@ -110,7 +110,7 @@ fn a_lock_depends_on_what_decides_the_packages() {
         })
         .collect::<Vec<_>>()
     };
-    // As it was before there were these keys.
+    // These values match the behavior before the keys existed.
     const OLD: &str = "essential = false\nkernel = \"cloud\"\nkernel_modules = \"needed\"";
     let plain = inputs(OLD, NODES);
     assert!(
@@ -194,7 +194,7 @@ mistakes! {
 }
 
 #[test]
-fn no_cloud_kernel_on_a_raspberry_pi() {
+fn rejects_cloud_kernel_on_raspberry_pi() {
     let text = "[cluster]\nname = \"home\"\n[image]\nboard = \"raspberry-pi\"\nkernel = \"cloud\"\n\
                 [network]\nsubnet = \"10.0.0.0/24\"\n";
     insta::assert_snapshot!("cloud_on_a_pi", rendered(&format!("{text}{NODES}")));

@@ -1,5 +1,5 @@
-//! The programs that read a node's files judge the same cases as the table of `content`: Debian's cron,
-//! logrotate, sudo and sshd, in a root file system of their own, and systemd's of this machine.
+//! Runs the test cases of `content` against the real programs: Debian's cron, logrotate, sudo and
+//! sshd in a separate root file system, and the host's systemd tools.
 
 use imgbuild_base::TreePath;
 use imgbuild_recipe::content;
@@ -8,8 +8,8 @@ use std::process::Command;
 
 const CASES: &str = include_str!("../../src/content/rejected.txt");
 
-/// What no program reports, though the file does not work: it is about its name, its permissions, who is
-/// to run a command, or a letter that becomes a part of the command.
+/// Substrings of problems that break a file but that no program reports: its name, its permissions,
+/// the user that runs a command, or a character that becomes part of the command.
 const SILENT: [&str; 6] = [
     "called",
     "mode",
@@ -19,8 +19,8 @@ const SILENT: [&str; 6] = [
     "initramfs",
 ];
 
-/// Runs in the root file system, with the cases in `/cases`.
-const JUDGE: &str = r#"
+/// A script that runs inside the root file system and checks each file in `/cases`.
+const CHECK_SCRIPT: &str = r#"
     mkdir -p /run/sshd
     ssh-keygen -q -t ed25519 -N '' -f /host.key
     cd /cases
@@ -62,7 +62,7 @@ fn cases() -> Vec<Case> {
     cases.collect()
 }
 
-/// The cases of these places that a program can judge.
+/// Returns the cases under `dir` that a real program can check.
 fn judged<'a>(all: &'a [Case], dir: &'a str) -> impl Iterator<Item = &'a Case> {
     let silent = |case: &&Case| {
         let problem = case.problem.as_deref().unwrap_or_default();
@@ -76,7 +76,7 @@ mod patient {
     use super::*;
 
     #[test]
-    fn debians_programs_reject_the_same() {
+    fn debian_programs_agree_with_content_checks() {
         let dir = tempfile::tempdir().unwrap();
         let cases_dir = dir.path().join("cases");
         fs_err::create_dir(&cases_dir).unwrap();
@@ -101,7 +101,7 @@ mod patient {
             }
         }
         assert!(expected.len() > 20, "{expected:?}");
-        fs_err::write(dir.path().join("judge.sh"), JUDGE).unwrap();
+        fs_err::write(dir.path().join("judge.sh"), CHECK_SCRIPT).unwrap();
         let ran = Command::new("mmdebstrap")
             .args(["--quiet", "--variant=essential", "--format=null"])
             .arg("--include=cron,logrotate,openssh-server,sudo")
@@ -137,8 +137,8 @@ mod patient {
     }
 }
 
-/// Whether a program of systemd's finds nothing wrong with a file.
-fn is_taken(program: &str, options: &[&str], text: &str) -> bool {
+/// Whether a systemd tool accepts the file without errors.
+fn is_accepted(program: &str, options: &[&str], text: &str) -> bool {
     let root = tempfile::tempdir().unwrap();
     let file = root.path().join("own.conf");
     fs_err::write(&file, text).unwrap();
@@ -157,7 +157,7 @@ fn is_taken(program: &str, options: &[&str], text: &str) -> bool {
 }
 
 #[test]
-fn systemds_programs_reject_the_same() {
+fn systemd_tools_agree_with_content_checks() {
     let all = cases();
     let mut count = 0;
     for (place, program, options) in [
@@ -165,7 +165,7 @@ fn systemds_programs_reject_the_same() {
         ("etc/tmpfiles.d", "systemd-tmpfiles", &["--create"]),
     ] {
         for case in judged(&all, place) {
-            let taken = is_taken(program, options, &case.content);
+            let taken = is_accepted(program, options, &case.content);
             assert_eq!(
                 taken,
                 case.problem.is_none(),

@@ -1,4 +1,4 @@
-//! `image.secure_boot` and `image.encrypt`.
+//! Tests for `image.secure_boot` and `image.encrypt`.
 
 use crate::common::{changed, rendered};
 use imgbuild_recipe::resolved::{Encryption, Firmware, Warning};
@@ -9,7 +9,7 @@ fn with_image(keys: &str) -> String {
 }
 
 #[test]
-fn what_would_protect_nothing_is_refused() {
+fn rejects_ineffective_protection_settings() {
     for (keys, expected) in [
         (
             "board = 'vm'\nencrypt = 'tpm2'",
@@ -47,7 +47,7 @@ fn what_would_protect_nothing_is_refused() {
 }
 
 #[test]
-fn nodes_differ_in_encryption_and_the_lock_serves_all() {
+fn lock_covers_nodes_with_different_encryption() {
     let text = with_image("board = 'vm'\nsecure_boot = 'own'\nencrypt = 'key'")
         + "[[node]]\nname = 'b'\naddress = '10.0.0.11'\nimage.encrypt = 'tpm2'\n";
     let recipe = load(&text, "home.toml").unwrap();
@@ -70,7 +70,7 @@ fn nodes_differ_in_encryption_and_the_lock_serves_all() {
 }
 
 #[test]
-fn a_tpm_on_arm64_gets_a_warning() {
+fn warns_about_tpm_on_arm64() {
     let is_warned = |arch: &str, encrypt: &str| {
         let keys =
             format!("board = 'vm'\narch = '{arch}'\nsecure_boot = 'own'\nencrypt = '{encrypt}'");

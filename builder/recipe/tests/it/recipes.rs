@@ -1,4 +1,4 @@
-//! Recipes that load, and what their keys and defaults lead to.
+//! Tests for valid recipes and how their keys and defaults resolve.
 
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::RECIPE;
@@ -22,7 +22,7 @@ fn smallest(image: &str, rest: &str) -> Recipe {
 }
 
 #[test]
-fn keys_of_older_recipes_still_work() {
+fn accepts_former_key_names() {
     let etcd = |lines: &str| {
         let nodes = smallest("board = \"vm\"", &format!("[etcd]\n{lines}")).nodes;
         nodes[0].member().unwrap().etcd.plain_local_listener
@@ -36,7 +36,7 @@ fn keys_of_older_recipes_still_work() {
 }
 
 #[test]
-fn a_lock_knows_whether_a_bios_starts_the_image() {
+fn lock_inputs_include_bios_support() {
     let inputs = |image: &str| LockInputs::of(&smallest(image, ""));
     let plain = inputs("board = \"vm\"\nfirmware = \"uefi\"");
     let hybrid = inputs("board = \"vm\"\nfirmware = \"hybrid\"");
@@ -90,7 +90,7 @@ fn defaults_depend_on_the_machine() {
 }
 
 #[test]
-fn a_node_overrides_its_cluster() {
+fn node_overrides_cluster_settings() {
     let recipe = smallest(
         "board = \"vm\"\n[pki]\nextra_sans = [\"lb.example.org\"]\n[etcd]\nheartbeat_ms = 50",
         "extra_sans = [\"10.0.0.99\"]\n[node.network]\ninterface = \"eth3\"\ngateway = \"10.0.0.2\"\n\
@@ -144,7 +144,7 @@ fn a_node_overrides_its_cluster() {
 }
 
 #[test]
-fn a_node_s_options_come_over_the_cluster_s() {
+fn node_etcd_options_merge_over_the_cluster() {
     let recipe = smallest(
         "board = \"vm\"\n[etcd]\nwal_dir = \"/var/lib/etcd-wal\"\nconfig_path = \"/etc/etcd.yml\"\n\
          client_listeners = [\"0.0.0.0:2379\"]\nmetrics_listeners = [\"0.0.0.0:2391\"]\n\
@@ -217,7 +217,7 @@ fn a_node_s_options_come_over_the_cluster_s() {
 }
 
 #[test]
-fn certificates_of_every_kind() {
+fn resolves_every_kind_of_certificate() {
     let recipe = smallest(
         "board = \"vm\"\n[pki]\nkey = \"ed25519\"\nauthority_key = \"rsa-4096\"\n\
          [pki.files]\nca = \"our-ca.crt\"\nserver_key = \"private/server.key\"\n\
@@ -279,7 +279,7 @@ fn certificates_of_every_kind() {
 }
 
 #[test]
-fn a_raspberry_pi_has_lines_in_config_txt() {
+fn resolves_config_txt_lines_on_raspberry_pi() {
     let lines = "config_txt = [\"dtparam=spi=on\", \"dtoverlay=mine\", \"dtparam=speed=1\"]";
     let recipe = smallest(
         &format!("board = \"raspberry-pi\"\n{lines}"),
@@ -306,7 +306,7 @@ fn a_raspberry_pi_has_lines_in_config_txt() {
 }
 
 #[test]
-fn warnings_say_what_is_tolerated() {
+fn warns_about_member_count_and_open_console() {
     let nodes = |count: u8| -> String {
         (1..count)
             .map(|n| {
@@ -335,9 +335,9 @@ fn warnings_say_what_is_tolerated() {
     assert_eq!(open.warnings, [Warning::OpenConsole]);
 }
 
-/// They hold for every new system, also where nodes do not update themselves.
+/// Checks apply to every new system, even if automatic updates are off.
 #[test]
-fn a_node_adds_to_the_checks_of_all() {
+fn node_checks_extend_the_cluster_checks() {
     let recipe = smallest(
         "board = \"vm\"\n[updates]\nchecks = [\"true\"]",
         "checks = [\"test -e /srv\"]",
@@ -356,7 +356,7 @@ fn ipv6_addresses_are_bracketed() {
     assert_eq!(recipe.nodes[0].https(2380), "https://[fd00:7::10]:2380");
 }
 
-/// A file with every key whose default is a value, each set to that value.
+/// Appends each key of `section` that has a fixed default, set to that default.
 fn spelled_out(section: &'static Section, text: &mut String) {
     for key in section.keys() {
         if let DefaultSpec::Default(value) = key.absent {
@@ -381,8 +381,8 @@ fn spelling_out_a_default_changes_nothing() {
                 },
                 section,
             ),
-            // What is not a section, a file and a unit have no default: there is one or there is
-            // none.
+            // Skip top-level values and optional repeated sections such as files and units, which
+            // have no defaults.
             Shape::Text(_) => continue,
             Shape::Tables(_) if matches!(key.absent, DefaultSpec::Depends(_)) => continue,
             Shape::Tables(section) => (
@@ -436,12 +436,12 @@ fn the_reference_names_every_key() {
 
 proptest! {
     #[test]
-    fn no_text_panics(text in "\\PC{0,200}") {
+    fn arbitrary_text_never_panics(text in "\\PC{0,200}") {
         let _ = load(&text, "any.toml");
     }
 
     #[test]
-    fn no_broken_recipe_panics(at in 0_usize..600, insert in "[\\[\\]={}\",.\\n a0#'-]{0,6}", cut in 0_usize..40) {
+    fn corrupted_recipe_never_panics(at in 0_usize..600, insert in "[\\[\\]={}\",.\\n a0#'-]{0,6}", cut in 0_usize..40) {
         let text = builtin::ALL[0].text;
         let (start, end) = (at.min(text.len()), (at + cut).min(text.len()));
         if text.is_char_boundary(start) && text.is_char_boundary(end) {

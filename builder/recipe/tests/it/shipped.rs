@@ -1,4 +1,4 @@
-//! The recipes that are compiled into the program.
+//! Tests for the built-in recipes.
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::resolved::{Board, ConfigStyle, ConsoleAccess, EtcdSource, PkiLayout};
@@ -10,7 +10,7 @@ fn shipped(name: &str) -> Recipe {
 }
 
 #[test]
-fn shipped_recipes_are_what_they_say() {
+fn shipped_recipes_have_the_expected_settings() {
     let two = shipped("pi-2node");
     assert_eq!(
         (two.image.board, two.image.arch),
@@ -60,9 +60,9 @@ fn shipped_recipes_are_what_they_say() {
     }
 }
 
-/// Its nodes share all layers with those of vm-3node, and three of the four are members.
+/// backup-4node shares all layers with vm-3node, and three of its four nodes are members.
 #[test]
-fn a_node_next_to_the_members_needs_no_lock_of_its_own() {
+fn non_member_node_adds_no_lock_inputs() {
     let (members, backup) = (shipped("vm-3node"), shipped("backup-4node"));
     let own = LockInputs::of(&backup);
     let differences = own.differences(&LockInputs::of(&members));
@@ -73,7 +73,7 @@ fn a_node_next_to_the_members_needs_no_lock_of_its_own() {
     assert!(backup.nodes[3].programs().is_some());
 }
 
-/// Debian's cloud kernel lacks the drivers of many hypervisors' cards, and of screens.
+/// Debian's cloud kernel lacks drivers for displays and for many hypervisors' network cards.
 #[test]
 fn shipped_virtual_machines_have_the_generic_kernel() {
     let mut seen = 0;
@@ -94,9 +94,9 @@ fn shipped_virtual_machines_have_the_generic_kernel() {
     assert!(seen >= 8, "only {seen} recipes");
 }
 
-/// Name and address of each node, and what is particular, of the walkthroughs' recipes.
+/// Checks the node names, addresses and distinctive settings of the walkthrough recipes.
 #[test]
-fn walkthroughs_are_what_they_say() {
+fn walkthrough_recipes_have_the_expected_settings() {
     for (name, nodes, source, config, pki) in [
         (
             "kubeadm-3node",

@@ -1,5 +1,5 @@
-//! What nodes have beyond the base: every key read, inherited and overridden, and every kind of
-//! mistake in them.
+//! Tests for system customization: parsing, inheritance and overrides of every key, and every kind
+//! of error.
 
 use crate::common::{changed, rendered};
 use imgbuild_recipe::resolved::{ConsoleAccess, ContentSource, Start, UnitAction};
@@ -10,7 +10,8 @@ const HASH: &str = "$6$saltsalt$qFmFH.bQmmtXzyBY0s9v7Oicd2z4XSIecDzlB5KiA2/jctKu
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIA8K1UiXnAmkNNWx1Yy0d2sBp0aFSsYyQz3M8o2CW9p me";
 
-/// Every key of these sections, on a cluster of two of which the second differs.
+/// Returns a two-node recipe that sets every key of these sections, with overrides on the second
+/// node.
 fn everything() -> String {
     format!(
         r#"
@@ -94,7 +95,7 @@ content = "[Service]\nNice=1\n"
 }
 
 #[test]
-fn a_node_inherits_and_overrides() {
+fn nodes_inherit_and_override_system_settings() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let [a, b] = &recipe.nodes[..] else { panic!() };
     assert!(
@@ -158,7 +159,7 @@ fn a_node_inherits_and_overrides() {
 }
 
 #[test]
-fn files_and_units_are_the_clusters_with_the_nodes_own() {
+fn node_files_and_units_merge_over_the_cluster() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let [a, b] = &recipe.nodes[..] else { panic!() };
     let files = |node: &imgbuild_recipe::resolved::Node| -> Vec<String> {
@@ -230,7 +231,7 @@ fn files_and_units_are_the_clusters_with_the_nodes_own() {
 }
 
 #[test]
-fn users_are_on_all_nodes() {
+fn users_exist_on_all_nodes() {
     let user = |rest: &str| {
         let text = everything().replacen("[[file]]", &format!("{rest}\n[[file]]"), 1);
         load(&text, "users.toml").unwrap()
@@ -247,7 +248,7 @@ fn users_are_on_all_nodes() {
     assert_eq!((anna.uid, anna.home.as_str()), (1000, "var/home/anna"));
     assert!(anna.can_log_in() && !bo.can_log_in());
     assert_eq!((bo.uid, bo.home.as_str()), (2000, "var/lib/bo"));
-    // The second node has no key of root's, but a server for hers.
+    // The second node has no root keys, but runs an ssh server for the user's key.
     assert!(b.access.ssh.as_ref().is_some_and(|ssh| ssh.keys.is_empty()));
 
     let without = user("");
@@ -256,7 +257,7 @@ fn users_are_on_all_nodes() {
 }
 
 #[test]
-fn what_may_be_secret_is_not_written_out() {
+fn secrets_are_not_serialized() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let shown = toml::to_string(&recipe).unwrap() + &serde_json::to_string(&recipe).unwrap();
     let debug = format!("{recipe:?}");
@@ -268,7 +269,7 @@ fn what_may_be_secret_is_not_written_out() {
 }
 
 #[test]
-fn the_schema_knows_the_keys() {
+fn schema_includes_system_keys() {
     let schema = schema();
     let node = &schema["properties"]["node"]["items"]["properties"];
     for (section, node, key) in [
@@ -290,7 +291,7 @@ fn the_schema_knows_the_keys() {
         ),
     ] {
         assert!(section["properties"][key].is_object(), "{key}");
-        // A node's section has no defaults of its own: it inherits.
+        // Node sections have no defaults, because they inherit from the cluster.
         let mut shared = section["properties"].clone();
         for (name, own) in node["properties"].as_object().unwrap() {
             if own.get("default").is_none() {

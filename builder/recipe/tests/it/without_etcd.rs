@@ -1,15 +1,15 @@
-//! Nodes that only use the cluster, and recipes without etcd.
+//! Tests for non-member nodes and for recipes without etcd.
 
 use crate::common::{GOOD, changed};
 use imgbuild_recipe::resolved::{ClientAccess, ClusterRole};
 use imgbuild_recipe::{LockInputs, Recipe, load};
 
-/// The good recipe with a second node, which has these lines.
+/// Returns the valid recipe plus a second node with these lines.
 fn with_second(lines: &str) -> String {
     format!("{GOOD}\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n{lines}\n")
 }
 
-/// The same recipe without etcd.
+/// Returns the valid recipe with etcd disabled and `changes` applied.
 fn without_etcd(changes: &[(&str, &str)]) -> String {
     let mut all = vec![
         ("name = \"home\"", "name = \"home\"\netcd = false"),
@@ -24,7 +24,7 @@ fn read(text: &str) -> Recipe {
     load(text, "home.toml").unwrap_or_else(|errors| panic!("{:#?}", errors.mistakes()))
 }
 
-/// The only mistake of a recipe: its message and its help.
+/// Returns the message and help of a recipe's only error.
 #[track_caller]
 fn mistake(text: &str) -> (String, String) {
     let errors = load(text, "home.toml").expect_err(text);
@@ -36,7 +36,7 @@ fn mistake(text: &str) -> (String, String) {
 }
 
 #[test]
-fn a_client_has_programs_and_no_settings() {
+fn non_member_has_etcd_binaries_but_no_settings() {
     let recipe = read(&with_second("member = false"));
     let members: Vec<&str> = recipe
         .members()
@@ -54,11 +54,11 @@ fn a_client_has_programs_and_no_settings() {
     assert_eq!(files, ["etcd/healthcheck-client.crt"]);
     let asking = read(&with_second("member = false\npki.apiserver_client = true"));
     assert_eq!(asking.nodes[1].certificates().len(), 2);
-    // One member: the other node does not make the number even.
+    // The non-member does not count towards the even-members warning.
     assert_eq!(recipe.warned(), Vec::<String>::new());
     let all = read(&with_second(""));
     assert_eq!(LockInputs::of(&recipe), LockInputs::of(&all));
-    // What members have of their own need not fit it.
+    // Member-only settings need not be valid for the non-member.
     let listening = GOOD.replace(
         "source = \"build\"",
         "source = \"build\"\nclient_listeners = [\"10.0.0.10:12379\"]",
@@ -69,13 +69,13 @@ fn a_client_has_programs_and_no_settings() {
 }
 
 #[test]
-fn without_etcd_there_is_nothing_of_it() {
+fn recipe_without_etcd_has_no_etcd_settings() {
     let recipe = read(&without_etcd(&[]));
     assert_eq!(recipe.members().count(), 0);
     assert!(recipe.etcd_sources().is_empty());
     assert_eq!(recipe.nodes[0].part, ClusterRole::None {});
     assert!(recipe.nodes[0].certificates().is_empty());
-    assert_eq!(recipe.power_of("x"), ClientAccess::All);
+    assert_eq!(recipe.access_of("x"), ClientAccess::All);
     assert_eq!(recipe.warned(), Vec::<String>::new());
     let inputs = LockInputs::of(&recipe);
     assert!(inputs.iter().all(|(key, _)| !key.starts_with("etcd.")));
@@ -83,9 +83,9 @@ fn without_etcd_there_is_nothing_of_it() {
     assert!(shown.get("etcd").is_none(), "{shown}");
 }
 
-/// People switch etcd off where it is set up.
+/// Users try to disable etcd in the section that configures it.
 #[test]
-fn other_ways_to_switch_etcd_off_lead_to_the_right_keys() {
+fn wrong_ways_to_disable_etcd_suggest_the_right_keys() {
     let etcd = "[etcd]\nsource = \"build\"\n";
     for text in [
         changed(&[(etcd, ""), ("[cluster]", "etcd = false\n[cluster]")]),
@@ -107,7 +107,7 @@ fn other_ways_to_switch_etcd_off_lead_to_the_right_keys() {
 }
 
 #[test]
-fn what_has_no_effect_is_refused() {
+fn rejects_keys_that_have_no_effect() {
     let off = "[cluster] has `etcd = false`";
     let client = "the node has `member = false`";
     let node = "address = \"10.0.0.10\"";
@@ -174,7 +174,7 @@ fn what_has_no_effect_is_refused() {
 }
 
 #[test]
-fn a_cluster_has_members() {
+fn cluster_with_etcd_requires_a_member() {
     let node = "address = \"10.0.0.10\"";
     let alone = format!("{node}\nmember = false");
     let (message, help) = mistake(&changed(&[(node, &alone)]));
@@ -186,9 +186,9 @@ fn a_cluster_has_members() {
     read(&changed(&[(node, &member)]));
 }
 
-/// Nodes take turns in keys of etcd, for which a client needs rights.
+/// Nodes keep the maintenance lock in etcd, so a non-member needs access to those keys.
 #[test]
-fn a_client_that_may_not_take_turns_gets_no_updates() {
+fn warns_if_non_member_cannot_take_the_maintenance_lock() {
     let warned = |role: &str| {
         let text = with_second("member = false");
         let text = text.replace(

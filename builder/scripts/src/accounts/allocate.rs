@@ -1,17 +1,18 @@
-//! Which id a new account gets.
+//! ID allocation for new users and groups.
 
 use super::Accounts;
 
-/// In which direction free ids are looked for.
+/// The order in which to search for a free ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SearchDirection {
-    /// The lowest free one: adduser(8).
+    /// Lowest free ID first, like adduser(8).
     Upwards,
-    /// The highest free one: useradd(8) and groupadd(8) for system accounts, systemd-sysusers(8).
+    /// Highest free ID first, like systemd-sysusers(8), and like useradd(8) and groupadd(8) for
+    /// system accounts.
     Downwards,
 }
 
-/// The ids among which one is looked for, both ends included.
+/// An inclusive range of IDs to allocate from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IdRange {
     pub(crate) first: u32,
@@ -24,14 +25,14 @@ impl IdRange {
     pub(crate) const ADDUSER_SYSTEM: Self = Self::new(100, 999, SearchDirection::Upwards);
     /// login.defs(5)'s SYS_UID_MIN to SYS_UID_MAX.
     pub(crate) const SYSTEM: Self = Self::new(101, 999, SearchDirection::Downwards);
-    /// UID_MIN to UID_MAX of both.
+    /// UID_MIN to UID_MAX, shared by adduser.conf(5) and login.defs(5).
     pub(crate) const REGULAR: Self = Self::new(1000, 59_999, SearchDirection::Upwards);
 
     const fn new(first: u32, last: u32, order: SearchDirection) -> Self {
         Self { first, last, order }
     }
 
-    /// The first id in the range's order for which `free` holds.
+    /// Returns the first ID, in search order, that satisfies `free`.
     fn find(self, mut free: impl FnMut(u32) -> bool) -> Option<u32> {
         let mut range = self.first..=self.last;
         match self.order {
@@ -42,17 +43,15 @@ impl IdRange {
 }
 
 impl Accounts {
-    /// A free user id.
     pub(crate) fn free_uid(&self, range: IdRange) -> Option<u32> {
         range.find(|id| self.user_by_id(id).is_none())
     }
 
-    /// A free group id.
     pub(crate) fn free_gid(&self, range: IdRange) -> Option<u32> {
         range.find(|id| self.group_by_id(id).is_none())
     }
 
-    /// An id that is neither a user's nor a group's.
+    /// Returns an ID that is free as both a UID and a GID.
     pub(crate) fn free_id(&self, range: IdRange) -> Option<u32> {
         range.find(|id| self.user_by_id(id).is_none() && self.group_by_id(id).is_none())
     }
@@ -63,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_tool_counts_its_way() {
+    fn allocation_follows_each_tools_search_order() {
         let accounts = Accounts::parse(
             "a:x:100:101::/:/bin/sh\n",
             "a:x:101:\nb:x:999:\n",

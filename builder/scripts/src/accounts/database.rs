@@ -1,8 +1,8 @@
-//! The four account files.
+//! Parsing and editing of passwd, group, shadow and gshadow.
 
 use std::fmt::Write as _;
 
-/// A line of an account file that cannot be read.
+/// A malformed line in an account file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("/etc/{file} line {line} is {text:?}: expected {fields} fields separated by ':'")]
 pub(crate) struct AccountsError {
@@ -12,7 +12,7 @@ pub(crate) struct AccountsError {
     fields: usize,
 }
 
-/// A line of passwd(5).
+/// A passwd(5) entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PasswdEntry {
     pub(crate) name: String,
@@ -23,7 +23,7 @@ pub(crate) struct PasswdEntry {
     pub(crate) shell: String,
 }
 
-/// A line of group(5).
+/// A group(5) entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GroupEntry {
     pub(crate) name: String,
@@ -31,7 +31,7 @@ pub(crate) struct GroupEntry {
     pub(crate) members: Vec<String>,
 }
 
-/// When a password has to be changed and an account ends (shadow(5)), in days.
+/// Password aging and account expiry fields from shadow(5), in days.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Aging {
     pub(crate) minimum: Option<u32>,
@@ -43,7 +43,7 @@ pub(crate) struct Aging {
 }
 
 impl Aging {
-    /// What login.defs(5) of Debian gives to accounts that are not system accounts.
+    /// Returns Debian's login.defs(5) defaults for non-system accounts.
     pub(crate) fn login_defs() -> Self {
         Self {
             minimum: Some(0),
@@ -54,18 +54,18 @@ impl Aging {
     }
 }
 
-/// A line of shadow(5).
+/// A shadow(5) entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Password {
     pub(crate) name: String,
-    /// The hash, or what stands in its place so that nothing matches.
+    /// The password hash, or a placeholder that matches no password.
     pub(crate) hash: String,
     /// Days since 1970-01-01.
     pub(crate) changed: Option<u32>,
     pub(crate) aging: Aging,
 }
 
-/// A line of gshadow(5).
+/// A gshadow(5) entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct GroupPassword {
     name: String,
@@ -74,18 +74,18 @@ struct GroupPassword {
     members: Vec<String>,
 }
 
-/// The content of the four files, in the order of their lines.
+/// The entries of all four account files, in file order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Accounts {
     users: Vec<PasswdEntry>,
     groups: Vec<GroupEntry>,
-    /// `None` where the file does not exist: pwconv(8) has not been run.
+    /// `None` if the file does not exist because pwconv(8) has not been run.
     passwords: Option<Vec<Password>>,
     group_passwords: Option<Vec<GroupPassword>>,
 }
 
 impl Accounts {
-    /// Reads the files' texts; the last two may be missing.
+    /// Parses the account files. `shadow` and `gshadow` are optional.
     pub(crate) fn parse(
         passwd: &str,
         group: &str,
@@ -128,7 +128,7 @@ impl Accounts {
         })
     }
 
-    /// The text of passwd(5).
+    /// Renders the passwd(5) file.
     pub(crate) fn passwd(&self) -> String {
         let mut text = String::new();
         let hash = if self.passwords.is_some() { "x" } else { "*" };
@@ -146,7 +146,7 @@ impl Accounts {
         text
     }
 
-    /// The text of group(5).
+    /// Renders the group(5) file.
     pub(crate) fn group(&self) -> String {
         let mut text = String::new();
         let hash = if self.group_passwords.is_some() {
@@ -160,7 +160,7 @@ impl Accounts {
         text
     }
 
-    /// The text of shadow(5), where there is such a file.
+    /// Renders the shadow(5) file, if there is one.
     pub(crate) fn shadow(&self) -> Option<String> {
         let mut text = String::new();
         for password in self.passwords.as_ref()? {
@@ -185,7 +185,7 @@ impl Accounts {
         Some(text)
     }
 
-    /// The text of gshadow(5), where there is such a file.
+    /// Renders the gshadow(5) file, if there is one.
     pub(crate) fn gshadow(&self) -> Option<String> {
         let mut text = String::new();
         for group in self.group_passwords.as_ref()? {
@@ -200,9 +200,9 @@ impl Accounts {
         Some(text)
     }
 
-    /// Makes the shadow files where they are missing, as `shadowconfig on` of package passwd
-    /// does: no account gets a password that matches.
-    pub(crate) fn switch_shadow_on(&mut self, today: u32) {
+    /// Creates any missing shadow files, like `shadowconfig on` from the passwd package. No account
+    /// gets a usable password.
+    pub(crate) fn enable_shadow(&mut self, today: u32) {
         if self.passwords.is_none() {
             let passwords = self.users.iter().map(|user| Password {
                 name: user.name.clone(),
@@ -256,7 +256,7 @@ impl Accounts {
         passwords.iter_mut().find(|password| password.name == name)
     }
 
-    /// Adds a user that does not exist yet, and its password where passwords are kept apart.
+    /// Adds a new user, along with its shadow entry if shadow passwords are enabled.
     pub(crate) fn add_user(&mut self, user: PasswdEntry, password: Password) {
         if let Some(passwords) = &mut self.passwords {
             passwords.push(password);
@@ -264,7 +264,7 @@ impl Accounts {
         self.users.push(user);
     }
 
-    /// Adds a group that does not exist yet; `hash` stands where its password would.
+    /// Adds a new group with `hash` in its password field.
     pub(crate) fn add_group(&mut self, name: &str, gid: u32, hash: &str) {
         if let Some(passwords) = &mut self.group_passwords {
             passwords.push(GroupPassword {
@@ -281,7 +281,7 @@ impl Accounts {
         });
     }
 
-    /// Makes a user a member of a group; whether it was none before.
+    /// Adds a user to a group. Returns `true` if the membership is new.
     pub(crate) fn join(&mut self, user: &str, group: &str) -> bool {
         let Some(found) = self.groups.iter_mut().find(|found| found.name == group) else {
             return false;
@@ -297,7 +297,7 @@ impl Accounts {
         true
     }
 
-    /// Takes a user out of a group; whether it was a member.
+    /// Removes a user from a group. Returns `true` if the user was a member.
     pub(crate) fn leave(&mut self, user: &str, group: &str) -> bool {
         let mut left = false;
         for found in self.groups.iter_mut().filter(|found| found.name == group) {
@@ -312,7 +312,8 @@ impl Accounts {
         left
     }
 
-    /// Removes a user, its password and its memberships; whether there was one.
+    /// Removes a user along with its password and group memberships. Returns `true` if the user
+    /// existed.
     pub(crate) fn remove_user(&mut self, name: &str) -> bool {
         let before = self.users.len();
         self.users.retain(|user| user.name != name);
@@ -326,7 +327,7 @@ impl Accounts {
         self.users.len() != before
     }
 
-    /// Removes a group; whether there was one.
+    /// Removes a group. Returns `true` if it existed.
     pub(crate) fn remove_group(&mut self, name: &str) -> bool {
         let before = self.groups.len();
         self.groups.retain(|group| group.name != name);
@@ -397,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_is_written() {
+    fn account_files_round_trip() {
         let read = accounts();
         assert_eq!(read.passwd(), PASSWD);
         assert_eq!(read.group(), GROUP);
@@ -406,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_leaves_every_file() {
+    fn remove_user_updates_all_four_files() {
         let mut changed = accounts();
         assert!(changed.remove_user("www"));
         assert_eq!(changed.passwd(), "root:x:0:0:root:/root:/bin/bash\n");
@@ -420,20 +421,20 @@ mod tests {
     }
 
     #[test]
-    fn shadow_files_are_made_once() {
+    fn enabling_shadow_is_idempotent() {
         let mut accounts = Accounts::parse(PASSWD, GROUP, None, None).unwrap();
         assert_eq!(accounts.shadow(), None);
-        accounts.switch_shadow_on(20_000);
+        accounts.enable_shadow(20_000);
         assert_eq!(
             accounts.shadow().unwrap(),
             "root:*:20000:0:99999:7:::\nwww:*:20000:0:99999:7:::\n"
         );
-        accounts.switch_shadow_on(1);
+        accounts.enable_shadow(1);
         assert!(accounts.shadow().unwrap().contains(":20000:"));
     }
 
     #[test]
-    fn a_wrong_line_is_named() {
+    fn malformed_line_is_reported_with_its_number() {
         let error = Accounts::parse("root:x:0\n", "", None, None).unwrap_err();
         assert_eq!(
             error.to_string(),

@@ -1,5 +1,5 @@
-//! Users and groups as values: passwd(5), group(5), shadow(5) and gshadow(5), read from text
-//! and written back, with the ids that Debian's tools would give out.
+//! In-memory user and group database. Parses and renders passwd(5), group(5), shadow(5) and
+//! gshadow(5), and allocates the same IDs as Debian's tools.
 
 mod allocate;
 mod database;

@@ -1,5 +1,4 @@
-//! Alternatives as values: the link groups of update-alternatives(1), as its files in
-//! `/var/lib/dpkg/alternatives` keep them.
+//! In-memory update-alternatives(1) link groups, as stored in `/var/lib/dpkg/alternatives`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,15 +7,15 @@ use std::fmt::Write as _;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SelectionMode {
     Auto,
-    /// The administrator has set it.
+    /// Set by the administrator.
     Manual,
 }
 
-/// One alternative of a group.
+/// One alternative in a link group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AlternativeChoice {
     pub(crate) priority: i32,
-    /// What each slave link leads to, by its name; a link without a file is left out.
+    /// Slave link targets, keyed by slave name. Slaves without a target are omitted.
     pub(crate) slaves: BTreeMap<String, String>,
 }
 
@@ -24,16 +23,16 @@ pub(crate) struct AlternativeChoice {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LinkGroup {
     pub(crate) mode: SelectionMode,
-    /// The generic name's path, as in `/usr/bin/editor`.
+    /// The path of the generic name, such as `/usr/bin/editor`.
     pub(crate) link: String,
-    /// The slave links' paths by their names.
+    /// Slave link paths, keyed by slave name.
     pub(crate) slaves: BTreeMap<String, String>,
-    /// By the path that the generic name leads to.
+    /// The alternatives, keyed by the master link's target.
     pub(crate) choices: BTreeMap<String, AlternativeChoice>,
 }
 
 impl LinkGroup {
-    /// A group without alternatives.
+    /// Creates an empty group.
     pub(crate) const fn new(link: String) -> Self {
         Self {
             mode: SelectionMode::Auto,
@@ -43,7 +42,7 @@ impl LinkGroup {
         }
     }
 
-    /// Reads the file of a group; `None` when it is not one.
+    /// Parses a group's state file. Returns `None` if it is malformed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         let mode = match lines.next()? {
@@ -87,7 +86,7 @@ impl LinkGroup {
         }
     }
 
-    /// The file of the group.
+    /// Renders the group's state file.
     pub(crate) fn text(&self) -> String {
         let mode = match self.mode {
             SelectionMode::Auto => "auto",
@@ -109,8 +108,8 @@ impl LinkGroup {
         text
     }
 
-    /// The path of the highest priority, the first of several; what has just been added comes
-    /// after what was there.
+    /// Returns the path with the highest priority. Ties go to the first path, and `added` sorts
+    /// after the existing ones.
     pub(crate) fn best(&self, added: Option<&str>) -> Option<&str> {
         let mut best: Option<(&str, i32)> = None;
         let is_new = |path: &str| Some(path) == added;
@@ -124,7 +123,7 @@ impl LinkGroup {
         best.map(|(path, _)| path)
     }
 
-    /// Takes up an alternative, in place of what was known of its path.
+    /// Adds an alternative, replacing any existing entry for `path`.
     pub(crate) fn add(
         &mut self,
         path: &str,
@@ -151,7 +150,7 @@ mod tests {
         /bin/nano\n40\n/usr/share/man/man1/nano.1.gz\n\n/usr/bin/vim.basic\n50\n/usr/share/man/man1/vim.1.gz\n/usr/share/man/de/man1/vim.1.gz\n\n";
 
     #[test]
-    fn what_was_read_is_written() {
+    fn link_group_round_trips() {
         let group = LinkGroup::parse(EDITOR).unwrap();
         assert_eq!(group.text(), EDITOR);
         assert_eq!(group.best(None), Some("/usr/bin/vim.basic"));
@@ -160,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alternative_is_added() {
+    fn best_picks_highest_priority_and_keeps_existing_on_tie() {
         let mut group = LinkGroup::new("/usr/bin/editor".to_owned());
         let man = "/usr/share/man/man1/editor.1.gz".to_owned();
         let slave = (

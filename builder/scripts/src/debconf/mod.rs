@@ -1,7 +1,7 @@
-//! debconf without a question: templates give defaults, the recipe gives answers, and whoever
-//! asks is told that the question was skipped, as debconf's frontend `noninteractive` does.
+//! Non-interactive debconf. Defaults come from templates and answers come from the recipe. Every
+//! prompt is reported as skipped, as with debconf's `noninteractive` frontend.
 //!
-//! Scripts speak to it by requests of debconf's protocol (debconf-devel(7)).
+//! Scripts communicate with it through the debconf protocol (debconf-devel(7)).
 
 mod protocol;
 mod template;
@@ -11,24 +11,24 @@ pub(crate) use template::QuestionTemplateError;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The answer to a request: a code (0: done; 10 to 19: bad parameters; 20 to 29: not
-/// understood; 30: skipped) and a text.
+/// A protocol reply, consisting of a status code and a message. The codes are 0 for success, 10 to
+/// 19 for invalid parameters, 20 to 29 for syntax errors and 30 for a skipped question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) code: u8,
     pub(crate) text: String,
 }
 
-/// debconf's database: templates, and questions made from them.
+/// The debconf database of templates and the questions created from them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Debconf {
     templates: BTreeMap<String, QuestionTemplate>,
     questions: BTreeMap<String, Question>,
-    /// Every question that there ever was.
+    /// The names of all questions that have ever been registered.
     registered: BTreeSet<String>,
-    /// What the recipe answers, by question.
+    /// Answers from the recipe, keyed by question name.
     answers: BTreeMap<String, String>,
-    /// Questions put since the last `GO`.
+    /// Questions queued since the last `GO`.
     put: Vec<String>,
 }
 
@@ -41,7 +41,7 @@ struct Question {
 }
 
 impl Debconf {
-    /// An empty database that knows the recipe's answers by the names of questions.
+    /// Creates an empty database preseeded with the recipe's answers, keyed by question name.
     pub(crate) fn new(answers: BTreeMap<String, String>) -> Self {
         Self {
             answers,
@@ -49,7 +49,7 @@ impl Debconf {
         }
     }
 
-    /// Takes up a package's templates; each makes a question of its name.
+    /// Loads a package's templates and registers a question of the same name for each.
     pub(crate) fn load(&mut self, text: &str) -> Result<(), QuestionTemplateError> {
         for template in template::parse(text)? {
             let name = template.name.clone();
@@ -59,7 +59,7 @@ impl Debconf {
         Ok(())
     }
 
-    /// Answers a question beforehand, whether or not it is known already.
+    /// Preseeds an answer, whether or not the question is registered yet.
     pub(crate) fn answer(&mut self, question: &str, value: &str) {
         self.answers.insert(question.to_owned(), value.to_owned());
         if let Some(known) = self.questions.get_mut(question) {
@@ -68,7 +68,7 @@ impl Debconf {
         }
     }
 
-    /// Makes a question from a template, unless there is one of that name.
+    /// Creates a question from a template, unless the question already exists.
     fn register(&mut self, template: &str, name: &str) {
         self.registered.insert(name.to_owned());
         let answer = self.answers.get(name);
@@ -83,8 +83,8 @@ impl Debconf {
         });
     }
 
-    /// Those of the `questions` that no template was ever registered for, with the questions of the
-    /// same package: what comes before the first `/` is its name (debconf-devel(7)).
+    /// Returns the `questions` that were never registered, each with the registered questions of
+    /// the same package. The package name is the part before the first `/` (debconf-devel(7)).
     pub(crate) fn unasked<'a>(
         &self,
         questions: impl Iterator<Item = &'a String>,
@@ -100,7 +100,7 @@ impl Debconf {
         unasked.collect()
     }
 
-    /// A question's value: its answer, or its template's default.
+    /// Returns a question's answer, falling back to its template's default.
     fn value(&self, name: &str) -> Option<&str> {
         let question = self.questions.get(name)?;
         let default = || self.templates.get(&question.template)?.field("default");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_to_nobodys_questions_are_known() {
+    fn answers_to_unregistered_questions_are_reported() {
         let debconf = debconf(&[]);
         let answers = ["a/host".to_owned(), "a/hots".to_owned(), "b/x".to_owned()];
         let unasked = debconf.unasked(answers.iter());
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_choice_is_made_where_none_is_the_default() {
+    fn select_without_default_picks_first_choice() {
         let mut debconf = debconf(&[]);
         ask(&mut debconf, "SUBST a/mode more three, four");
         assert_eq!(
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn questions_are_made_from_templates_of_other_names() {
+    fn register_creates_question_from_existing_template() {
         let mut debconf = debconf(&[]);
         assert_eq!(ask(&mut debconf, "REGISTER a/host a/second").0, 0);
         assert_eq!(ask(&mut debconf, "GET a/second").1, "localhost");

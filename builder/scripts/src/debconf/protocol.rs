@@ -8,7 +8,7 @@ const NOT_UNDERSTOOD: u8 = 20;
 const SKIPPED: u8 = 30;
 
 impl Debconf {
-    /// Answers a request, as in `GET package/question`.
+    /// Handles a request such as `GET package/question`.
     pub(crate) fn request(&mut self, line: &str) -> Reply {
         let (command, rest) = word(line);
         let (first, after) = word(rest);
@@ -85,7 +85,8 @@ impl Debconf {
         reply(BAD_PARAMETERS, &format!("{question} doesn't exist"))
     }
 
-    /// There are no prompts; `GO` makes sure that what could have been asked has a value.
+    /// Queues the question without prompting. `GO` later ensures that queued questions have a
+    /// value.
     fn input(&mut self, name: &str) -> Reply {
         let name = name.trim();
         self.with(name, |debconf| {
@@ -94,8 +95,8 @@ impl Debconf {
         })
     }
 
-    /// A choice whose value is none of the choices becomes the first one, as in debconf's
-    /// frontend `noninteractive`.
+    /// Sets each queued `select` question whose value is not a valid choice to its first choice,
+    /// like debconf's `noninteractive` frontend.
     fn go(&mut self) -> Reply {
         for name in std::mem::take(&mut self.put) {
             let template = self.questions.get(&name).map(|found| &found.template);
@@ -123,7 +124,7 @@ impl Debconf {
             return reply(DONE, value);
         }
         let template = question.and_then(|question| self.templates.get(&question.template));
-        // `choices-c` is what `choices` says in no language.
+        // `choices-c` is the untranslated form of `choices`.
         let plain = field.strip_suffix("-c").unwrap_or(field);
         let found = template.and_then(|template| template.field(field).or(template.field(plain)));
         match found {
@@ -132,7 +133,7 @@ impl Debconf {
         }
     }
 
-    /// A text of the question's template with `${variables}` replaced.
+    /// Expands the question's `${variables}` in `text`.
     fn substituted(&self, name: &str, text: &str) -> String {
         let mut text = text.to_owned();
         let question = self.questions.get(name);
@@ -150,7 +151,7 @@ fn reply(code: u8, text: &str) -> Reply {
     }
 }
 
-/// The first word and what follows the blanks after it.
+/// Splits off the first word and skips the whitespace after it.
 fn word(line: &str) -> (&str, &str) {
     let line = line.trim_start();
     match line.split_once([' ', '\t', '\n']) {

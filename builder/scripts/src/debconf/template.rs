@@ -1,4 +1,4 @@
-//! Templates of questions: stanzas of fields (debconf-devel(7), "THE TEMPLATES FILE").
+//! Parser for the stanzas of debconf template files (debconf-devel(7), "THE TEMPLATES FILE").
 
 use imgbuild_debian::control::{self, ControlError};
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ pub enum QuestionTemplateError {
     Unnamed,
 }
 
-/// What a question is made from.
+/// A template from which questions are created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct QuestionTemplate {
     pub(super) name: String,
-    /// Values by the names of fields in lower case; translations are left out.
+    /// Field values keyed by lowercase field name, excluding translations.
     fields: BTreeMap<String, String>,
 }
 
@@ -25,7 +25,7 @@ impl QuestionTemplate {
     }
 }
 
-/// Reads the templates of a package.
+/// Parses a package's templates file.
 pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplateError> {
     control::stanzas(text)
         .map(|stanza| {
@@ -60,7 +60,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplat
         .collect()
 }
 
-/// A long description: lines lose their indentation, a lone full stop is an empty line.
+/// Normalizes an extended description by stripping indentation and turning each lone `.` into a
+/// blank line.
 fn paragraphs(text: &str) -> String {
     let lines = text.lines().map(str::trim);
     let lines: Vec<&str> = lines

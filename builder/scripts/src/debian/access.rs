@@ -1,24 +1,24 @@
-//! What Debian's tools do with files again and again. What cannot be done (a directory stands
-//! where a file should be) is left as it is: the tools go on then, too.
+//! File helpers shared by the Debian commands. Failures, such as a directory in place of a file,
+//! are ignored because the real tools also continue in that case.
 
 use crate::{FileSystem, Follow, decode, encode};
 use imgbuild_base::Kind;
 
-/// Where the files of a new home come from (adduser(8)).
+/// The directory that new home directories are populated from (adduser(8)).
 const SKELETON: &str = "/etc/skel";
 
-/// The text of the file at `path`; `None` when it cannot be read.
+/// Reads the file at `path` as text. Returns `None` if it cannot be read.
 pub(crate) fn text(files: &mut FileSystem, path: &str) -> Option<String> {
     let bytes = files.read(path).ok()?;
     Some(decode(&bytes).into_owned())
 }
 
-/// Whether there is something at `path` itself, be it a link that leads nowhere.
+/// Whether `path` exists, without following symlinks. A dangling symlink counts.
 pub(crate) fn lexists(files: &mut FileSystem, path: &str) -> bool {
     files.stat(path, Follow::No).is_ok()
 }
 
-/// Where the link at `path` leads, as written.
+/// Returns the unresolved target of the symlink at `path`.
 pub(crate) fn link_target(files: &mut FileSystem, path: &str) -> Option<String> {
     match files.stat(path, Follow::No).ok()?.kind {
         Kind::Symlink(target) => Some(target),
@@ -26,36 +26,36 @@ pub(crate) fn link_target(files: &mut FileSystem, path: &str) -> Option<String> 
     }
 }
 
-/// Whether `path` leads to a regular file.
+/// Whether `path` resolves to a regular file.
 pub(crate) fn is_file(files: &mut FileSystem, path: &str) -> bool {
     let entry = files.stat(path, Follow::Yes);
     entry.is_ok_and(|entry| matches!(entry.kind, Kind::File(_)))
 }
 
-/// Writes a file; a new one gets `mode`, and the directories above it are made.
+/// Writes a text file, creating parent directories as needed. `mode` applies only to a new file.
 pub(crate) fn put(files: &mut FileSystem, path: &str, text: &str, mode: u16) {
     put_bytes(files, path, encode(text).into_owned(), mode);
 }
 
-/// The same with any content.
+/// Like [`put`], but for arbitrary bytes.
 pub(crate) fn put_bytes(files: &mut FileSystem, path: &str, content: Vec<u8>, mode: u16) {
     make_parents(files, path);
     let _ = files.write(path, content, mode);
 }
 
-/// Makes a link in place of what is not a directory.
+/// Creates a symlink, replacing any existing entry other than a directory.
 pub(crate) fn put_link(files: &mut FileSystem, path: &str, target: &str) {
     make_parents(files, path);
     let _ = files.unlink(path);
     let _ = files.symlink(target, path);
 }
 
-/// Removes what is not a directory.
+/// Removes `path` unless it is a directory.
 pub(crate) fn remove(files: &mut FileSystem, path: &str) {
     let _ = files.unlink(path);
 }
 
-/// Makes a directory and those above it, as `mkdir -p` does.
+/// Creates a directory and its parents, like `mkdir -p`.
 pub(crate) fn make_directories(files: &mut FileSystem, path: &str) {
     let mut end = 0;
     while let Some(next) = path[end..].find('/').map(|at| at + end) {
@@ -78,8 +78,7 @@ fn make_parents(files: &mut FileSystem, path: &str) {
     }
 }
 
-/// Changes the owner or the group, links followed. As chown(2) does, it takes the bits off that
-/// would lend the new owner's rights.
+/// Changes the owner or group, following symlinks.
 pub(crate) fn set_owner(files: &mut FileSystem, path: &str, uid: Option<u32>, gid: Option<u32>) {
     let _ = files.change(path, Follow::Yes, |meta| {
         meta.uid = uid.unwrap_or(meta.uid);
@@ -87,12 +86,12 @@ pub(crate) fn set_owner(files: &mut FileSystem, path: &str, uid: Option<u32>, gi
     });
 }
 
-/// Changes the permissions, links followed.
+/// Changes the permissions, following symlinks.
 pub(crate) fn set_mode(files: &mut FileSystem, path: &str, mode: u16) {
     let _ = files.change(path, Follow::Yes, |meta| meta.mode = mode);
 }
 
-/// Copies `/etc/skel` into a new home.
+/// Copies `/etc/skel` into a new home directory.
 pub(crate) fn copy_skeleton(files: &mut FileSystem, home: &str, uid: u32, gid: u32) {
     for name in files.list(SKELETON).unwrap_or_default() {
         let from = format!("{SKELETON}/{name}");
@@ -103,7 +102,7 @@ pub(crate) fn copy_skeleton(files: &mut FileSystem, home: &str, uid: u32, gid: u
     }
 }
 
-/// Every path below a directory, in path order.
+/// Lists all paths under `dir` recursively, in path order.
 pub(crate) fn below(files: &mut FileSystem, dir: &str) -> Vec<String> {
     let mut found = Vec::new();
     for name in files.list(dir).unwrap_or_default() {

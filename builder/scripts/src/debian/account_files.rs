@@ -1,18 +1,18 @@
-//! `/etc/passwd` and its kin in the tree.
+//! Reading and writing `/etc/passwd` and the other account files in the tree.
 
 use super::access;
 use crate::accounts::Accounts;
 use crate::{InterpretError, Invocation, World};
 
-/// The group that may read password hashes (base-passwd).
+/// The GID of the group that can read password hashes (base-passwd).
 const SHADOW: u32 = 42;
 
-/// Reads the account files; those that do not exist are empty.
+/// Reads the account files, treating missing ones as empty.
 pub(super) fn read(call: &mut Invocation<'_>) -> Result<Accounts, InterpretError> {
     of(call.world).map_err(|error| call.impossible(error))
 }
 
-/// The accounts of the tree, or what is wrong with their files.
+/// Parses the tree's account files. Returns an error message if they are malformed.
 pub(crate) fn of(world: &mut World) -> Result<Accounts, String> {
     let mut text = |path| access::text(&mut world.files, path);
     let (passwd, group) = (text("/etc/passwd"), text("/etc/group"));
@@ -44,7 +44,7 @@ pub(crate) fn write(world: &mut World, accounts: &Accounts) {
     }
 }
 
-/// The day that is "now", in days since 1970-01-01.
+/// Returns the current date in days since 1970-01-01.
 pub(super) fn today(world: &World) -> u32 {
     u32::try_from(world.now.seconds() / 86_400).unwrap_or(u32::MAX)
 }

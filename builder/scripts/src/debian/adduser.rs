@@ -1,5 +1,5 @@
-//! adduser(8), addgroup(8), deluser(8), delgroup(8): Debian's front ends, with the defaults of
-//! adduser.conf(5).
+//! Debian's adduser(8), addgroup(8), deluser(8) and delgroup(8) front ends, using the
+//! adduser.conf(5) defaults.
 
 use super::access;
 use super::account_files::{self, today};
@@ -39,10 +39,9 @@ const KNOWN: [Known; 29] = [
     value("logmsglevel", None),
 ];
 
-/// Where accounts that never had a home are at home.
-const NOWHERE: &str = "/nonexistent";
+/// The placeholder home directory for accounts that have no home.
+const NO_HOME: &str = "/nonexistent";
 
-/// `adduser`.
 pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
@@ -61,7 +60,6 @@ pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     }
 }
 
-/// `addgroup`.
 pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
@@ -77,7 +75,6 @@ pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     }
 }
 
-/// `deluser`.
 pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
@@ -93,13 +90,12 @@ pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         None => accounts.remove_user(user),
     };
     account_files::write(call.world, &accounts);
-    // A system account that is not there is as good as removed.
+    // Removing a nonexistent system account is not an error.
     Ok(CommandStatus::of(
         done || options.has("system") || options.has("quiet"),
     ))
 }
 
-/// `delgroup`.
 pub(super) fn delgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = match CallArguments::parse(call.arguments, &KNOWN) {
         Ok(options) => options,
@@ -141,7 +137,7 @@ fn add_group(
 ) -> Result<CommandStatus, InterpretError> {
     let mut accounts = account_files::read(call)?;
     if accounts.named_group(name).is_some() {
-        // Only a system group may exist already.
+        // An existing group is an error unless `--system` is given.
         return Ok(CommandStatus::of(options.has("system")));
     }
     let range = match options.has("system") {
@@ -158,7 +154,8 @@ fn add_group(
     Ok(CommandStatus::SUCCESS)
 }
 
-/// The primary group of a new user: its id, and whether a group of the user's name is made.
+/// Returns the GID of a new user's primary group, and whether a group named after the user must be
+/// created.
 fn primary_group(
     call: &mut Invocation<'_>,
     accounts: &Accounts,
@@ -222,7 +219,7 @@ fn add_user(
     };
     let home = match options.value("home") {
         Some(home) => home.to_owned(),
-        None if system => NOWHERE.to_owned(),
+        None if system => NO_HOME.to_owned(),
         None => format!("/home/{name}"),
     };
     let default_shell = if system {
@@ -253,7 +250,7 @@ fn add_user(
         },
     );
     account_files::write(call.world, &accounts);
-    let create = !options.has("no-create-home") && home != NOWHERE;
+    let create = !options.has("no-create-home") && home != NO_HOME;
     if create && !call.world.files.exists(&home) {
         // SYS_DIR_MODE and DIR_MODE of adduser.conf(5).
         let mode = if system { 0o755 } else { 0o700 };

@@ -1,9 +1,9 @@
-//! setcap(8): the capabilities of programs, written as cap_from_text(3) reads them.
+//! setcap(8), which sets file capabilities using the cap_from_text(3) syntax.
 
 use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::{FileCapabilities, Kind};
 
-/// Capabilities by number (linux/capability.h), without their `cap_`.
+/// Capability names without the `cap_` prefix, indexed by number (linux/capability.h).
 const NAMES: [&str; 41] = [
     "chown",
     "dac_override",
@@ -48,7 +48,7 @@ const NAMES: [&str; 41] = [
     "checkpoint_restore",
 ];
 
-/// The three sets of a process, each with a bit for every capability.
+/// The three capability sets of a process, as bitmasks.
 #[derive(Clone, Copy, Default)]
 struct Sets {
     effective: u64,
@@ -57,14 +57,15 @@ struct Sets {
 }
 
 impl Sets {
-    /// Reads clauses such as `cap_net_raw,cap_net_admin=ep`; `None` when one is malformed.
+    /// Parses clauses such as `cap_net_raw,cap_net_admin=ep`. Returns `None` if any clause is
+    /// malformed.
     fn parse(text: &str) -> Option<Self> {
         let mut sets = Self::default();
         for clause in text.split_whitespace() {
             let start = clause.find(['=', '+', '-'])?;
             let (names, mut actions) = clause.split_at(start);
             let which = capabilities(names)?;
-            // Without names `=` alone has a meaning: it is the same as `all=`.
+            // The names can be omitted only before `=`, which then means `all=`.
             if names.is_empty() && !actions.starts_with('=') {
                 return None;
             }
@@ -103,7 +104,8 @@ impl Sets {
         Some(())
     }
 
-    /// What a file can store: its effective set is all of the others or nothing.
+    /// Converts to file capabilities. This requires the effective set to be either empty or the
+    /// union of the other two.
     fn of_file(self) -> Option<FileCapabilities> {
         let all = self.permitted | self.inheritable;
         let effective = self.effective != 0;
@@ -115,7 +117,7 @@ impl Sets {
     }
 }
 
-/// The bits of a list of names.
+/// Converts a comma-separated list of capability names to a bitmask.
 fn capabilities(names: &str) -> Option<u64> {
     let every = (1 << NAMES.len()) - 1;
     if names.is_empty() || names.eq_ignore_ascii_case("all") {
@@ -129,7 +131,7 @@ fn capabilities(names: &str) -> Option<u64> {
     })
 }
 
-/// `setcap [-q] CAPABILITIES FILE…`, with `-r` instead of capabilities to remove them.
+/// `setcap [-q] CAPABILITIES FILE…`. Passing `-r` instead of capabilities removes them.
 pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let arguments = call.arguments.iter().filter(|word| *word != "-q");
     let arguments: Vec<&String> = arguments.collect();

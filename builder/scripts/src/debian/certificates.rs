@@ -1,5 +1,5 @@
-//! openssl(1) `rehash`: the links by which programs find a certificate in a directory, named
-//! by the hash of its subject (openssl-rehash(1)).
+//! openssl(1) `rehash`, which creates the subject-hash symlinks that programs use to find a
+//! certificate in a directory (openssl-rehash(1)).
 
 use super::{access, first_start};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
@@ -11,10 +11,10 @@ use x509_parser::pem::Pem;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Name;
 
-/// Endings of the files that are looked at.
-const ENDINGS: [&str; 4] = ["pem", "crt", "cer", "crl"];
+/// Extensions of the files to scan.
+const EXTENSIONS: [&str; 4] = ["pem", "crt", "cer", "crl"];
 
-/// `openssl`.
+/// Implements `openssl rehash` and `openssl rand`.
 pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let Some((command, rest)) = call.arguments.split_first() else {
         return Ok(CommandStatus::FAILURE);
@@ -37,7 +37,7 @@ pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `c_rehash`, which takes directories only.
+/// Implements `c_rehash`, which accepts only directories.
 pub(super) fn c_rehash(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     for dir in call.arguments {
         let dir = call.process.absolute(dir);
@@ -54,11 +54,11 @@ fn rehash(files: &mut FileSystem, dir: &str) {
             access::remove(files, &path);
         }
     }
-    // Certificates by the hash of their subject, each once.
+    // Deduplicated certificates, keyed by subject hash.
     let mut found: BTreeMap<u32, Vec<(Vec<u8>, String)>> = BTreeMap::new();
     for name in names {
         let ending = name.rsplit('.').next().unwrap_or("");
-        if !ENDINGS.contains(&ending) {
+        if !EXTENSIONS.contains(&ending) {
             continue;
         }
         let Some(der) = certificate(files, &format!("{dir}/{name}")) else {
@@ -79,7 +79,7 @@ fn rehash(files: &mut FileSystem, dir: &str) {
     }
 }
 
-/// Whether a name is that of a link this command makes.
+/// Whether `name` looks like a hash symlink created by `rehash`.
 fn is_hash(name: &str) -> bool {
     let (hash, number) = name.split_once('.').unwrap_or((name, ""));
     let number = number.trim_start_matches('r');
@@ -97,8 +97,8 @@ fn certificate(files: &mut FileSystem, path: &str) -> Option<Vec<u8>> {
     (!another).then_some(first.contents)
 }
 
-/// OpenSSL's X509_NAME_hash(3): the first four bytes, the least first, of the SHA-1 of the
-/// subject in its canonical form.
+/// Computes OpenSSL's X509_NAME_hash(3): the first four bytes of the SHA-1 of the canonical
+/// subject, read as little-endian.
 fn subject_hash(der: &[u8]) -> Option<u32> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let digest = Sha1::digest(canonical(certificate.subject()));
@@ -106,8 +106,8 @@ fn subject_hash(der: &[u8]) -> Option<u32> {
     Some(u32::from_le_bytes(first))
 }
 
-/// A name whose texts are UTF-8 in small letters, without blanks around them and with single
-/// blanks within; the outermost header is left out.
+/// Encodes a name in canonical form: strings become lowercase UTF-8 with whitespace trimmed and
+/// collapsed, and the outermost header is omitted.
 fn canonical(name: &X509Name<'_>) -> Vec<u8> {
     let mut out = Vec::new();
     for part in name.iter_rdn() {
@@ -146,7 +146,7 @@ fn canonical(name: &X509Name<'_>) -> Vec<u8> {
     out
 }
 
-/// A DER value with its tag and length.
+/// Encodes a DER tag-length-value.
 fn tlv(tag: u8, content: &[u8]) -> Vec<u8> {
     let mut out = vec![tag];
     let length = content.len().to_be_bytes();
@@ -170,13 +170,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_links() {
+    fn recognizes_hash_link_names() {
         assert!(is_hash("1d3472b9.0") && is_hash("1d3472b9.r12"));
         assert!(!is_hash("1d3472b9") && !is_hash("1d3472bg.0") && !is_hash("ca.crt"));
     }
 
     #[test]
-    fn lengths_are_the_shortest() {
+    fn tlv_uses_shortest_length_encoding() {
         assert_eq!(tlv(4, &[7]), [4, 1, 7]);
         assert_eq!(tlv(4, &[0; 200])[..3], [4, 0x81, 200]);
         assert_eq!(tlv(4, &[0; 300])[..4], [4, 0x82, 1, 44]);

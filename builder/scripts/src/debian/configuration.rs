@@ -1,16 +1,16 @@
-//! Configuration that systemd's tools read from several directories, where a file hides others
-//! of its name in directories of lower rank.
+//! Layered systemd configuration directories, in which a file overrides files of the same name in
+//! lower-priority directories.
 
 use super::access;
 use crate::FileSystem;
 use std::collections::BTreeMap;
 
-/// The directories of a kind, as in `sysusers.d`, lowest rank first.
+/// Returns the directories for `kind`, such as `sysusers.d`, from lowest to highest priority.
 fn directories(kind: &str) -> [String; 3] {
     ["/usr/lib", "/run", "/etc"].map(|above| format!("{above}/{kind}"))
 }
 
-/// The texts of all files of a kind, in the order of their names.
+/// Returns the contents of all `kind` files, sorted by file name.
 pub(super) fn all(files: &mut FileSystem, kind: &str) -> Vec<String> {
     let mut by_name = BTreeMap::new();
     for dir in directories(kind) {
@@ -24,7 +24,7 @@ pub(super) fn all(files: &mut FileSystem, kind: &str) -> Vec<String> {
     by_name.into_values().collect()
 }
 
-/// The text of the file of that name or path.
+/// Reads a single configuration file by name or path.
 pub(super) fn named(files: &mut FileSystem, kind: &str, name: &str) -> Option<String> {
     if name.contains('/') {
         return access::text(files, name);

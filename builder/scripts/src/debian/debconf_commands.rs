@@ -1,9 +1,9 @@
-//! The functions of debconf's `confmodule` (debconf-devel(7)) and the commands around it.
+//! The shell functions in debconf's `confmodule` (debconf-devel(7)), and related commands.
 
 use crate::debconf::Reply;
 use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry, decode};
 
-/// The functions, and the request that each sends.
+/// The `confmodule` functions. Each sends the request that it is named after.
 const FUNCTIONS: [&str; 24] = [
     "db_version",
     "db_capb",
@@ -34,7 +34,7 @@ const FUNCTIONS: [&str; 24] = [
 /// The library that scripts source.
 const CONFMODULE: &str = "/usr/share/debconf/confmodule";
 
-/// Adds debconf's functions and commands.
+/// Registers debconf's functions and commands.
 pub(super) fn register(registry: &mut Registry) {
     registry.replace_sourced(CONFMODULE, load);
     registry.replace_sourced("/usr/share/debconf/confmodule.sh", load);
@@ -48,7 +48,8 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("dpkg-preconfigure", Presence::InTree, show);
 }
 
-/// `. /usr/share/debconf/confmodule`: the functions are there anyway.
+/// Handles `. /usr/share/debconf/confmodule`. The functions are always registered, so there is
+/// nothing to define.
 fn load(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let variables = &mut call.process.variables;
     variables.set("DEBIAN_HAS_FRONTEND", "1");
@@ -56,7 +57,7 @@ fn load(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Sends a request and leaves the answer in `RET`.
+/// Sends a request and stores the reply in `RET`.
 fn function(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let command = call.name.trim_start_matches("db_");
     let request = format!("{command} {}", call.arguments.join(" "));
@@ -65,7 +66,8 @@ fn function(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> 
     Ok(CommandStatus(code))
 }
 
-/// `debconf-communicate`: a request a line, an answer a line.
+/// Implements `debconf-communicate`, which reads one request per line and prints one reply per
+/// line.
 fn communicate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let input = call.input()?;
     let mut last = 0;
@@ -77,7 +79,7 @@ fn communicate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretErro
     Ok(CommandStatus(last))
 }
 
-/// `debconf-set-selections`: lines of package, question, type, value.
+/// Implements `debconf-set-selections`. Each line contains a package, question, type and value.
 fn set_selections(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let input = match call.arguments {
         [path] => call.read(path)?.unwrap_or_default(),
@@ -96,7 +98,7 @@ fn set_selections(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Nothing is shown or asked again.
+/// Does nothing, because questions are never shown or asked again.
 fn show(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }

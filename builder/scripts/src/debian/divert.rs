@@ -6,7 +6,7 @@ use crate::dpkg::diversions::{Diversion, DiversionOwner, Diversions, FILE};
 use crate::pattern::Pattern;
 use crate::{CommandStatus, InterpretError, Invocation, World};
 
-/// The diversions of the tree.
+/// Reads the tree's diversions.
 pub(crate) fn read(world: &mut World) -> Diversions {
     Diversions::parse(&access::text(&mut world.files, FILE).unwrap_or_default())
 }
@@ -15,7 +15,6 @@ fn write(world: &mut World, diversions: &Diversions) {
     access::put(&mut world.files, FILE, &diversions.text(), 0o644);
 }
 
-/// `dpkg-divert`.
 pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("add", None),

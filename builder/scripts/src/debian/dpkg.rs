@@ -1,11 +1,10 @@
-//! dpkg(1), as far as scripts ask it something.
+//! The subset of dpkg(1) that scripts use for queries.
 
 use super::query;
 use crate::pattern::Pattern;
 use crate::{CommandStatus, InterpretError, Invocation};
 use imgbuild_debian::version::Version;
 
-/// `dpkg`.
 pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<String> = call
         .arguments
@@ -54,7 +53,7 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             }
             Ok(CommandStatus::SUCCESS)
         }
-        // Every feature that a current dpkg can be asked for.
+        // A current dpkg supports every feature that can be asserted.
         assertion if assertion.starts_with("--assert-") => Ok(CommandStatus::SUCCESS),
         "--validate-version" => {
             let valid = rest
@@ -66,7 +65,7 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     }
 }
 
-/// Options that change nothing about the answer.
+/// Whether `word` is an option that does not affect the result.
 fn is_setting(word: &str) -> bool {
     word.starts_with("--admindir=") || word.starts_with("--root=") || word.starts_with("--force-")
 }
@@ -77,7 +76,7 @@ fn compare(
     relation: &str,
     right: &str,
 ) -> Result<CommandStatus, InterpretError> {
-    // An empty version is earlier than any, or later for the relations that end in -nl.
+    // An empty version sorts before all others, or after them for relations ending in `-nl`.
     let (relation, empty_is_later) = match relation.strip_suffix("-nl") {
         Some(relation) => (relation, true),
         None => (relation, false),

@@ -1,24 +1,24 @@
-//! What only a compiled program can make, or what every node must have of its own, is made by
-//! that program on the node, each time before the service that reads it starts.
+//! Defers work to the node when it needs a compiled program or its result must be unique to each
+//! node. The program runs before every start of the service that reads its output.
 
 use super::{access, account_files};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation, Presence, Registry};
 
-/// A program, the service that needs what it makes, and how it is called there.
+/// A deferred program, the service that needs its output, and the command to run on the node.
 struct Deferred {
     program: &'static str,
     unit: &'static str,
-    /// Where it finds what it works on; without that there is nothing to do.
+    /// A path that must exist. Otherwise the program is skipped.
     needs: &'static str,
     command: &'static str,
-    /// Files that it makes: empty until then, so that scripts can give them their owners.
+    /// The program's output files. They are created empty so that scripts can set their ownership.
     makes: &'static [(&'static str, u16)],
 }
 
 const DATABASE: &str = "/bin/sh -c 'test -d /var/lib/mysql/mysql || mariadb-install-db --rpm \
     --cross-bootstrap --user=mysql --disable-log-bin --skip-test-db'";
 
-/// The service that makes a certificate for whatever wants one.
+/// The service that generates a self-signed certificate for other services to use.
 const CERTIFICATE: &str = "/etc/systemd/system/ssl-cert-snakeoil.service";
 const CERTIFICATE_UNIT: &str = "[Unit]
 Description=Self-signed certificate of this machine
@@ -75,20 +75,21 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("make-ssl-cert", Presence::InTree, make_certificate);
 }
 
-/// Secrets that scripts draw: the file, the service that reads it, and what makes it.
-const DRAWN: [(&str, &str, &str); 1] = [(
+/// Random secrets that scripts generate, as (file, service that reads it, generating command).
+const RANDOM_SECRETS: [(&str, &str, &str); 1] = [(
     "/var/lib/rabbitmq/.erlang.cookie",
     "rabbitmq-server.service",
     "openssl rand -base64 42",
 )];
 
-/// `openssl rand -out FILE`: random numbers are not available, because images must be reproducible, and the same secret on all nodes would be
-/// none. Each draws its own.
+/// Implements `openssl rand -out FILE` by making each node generate its own secret. Randomness is
+/// unavailable because images must be reproducible, and a value shared by all nodes would not be
+/// secret.
 pub(super) fn random_file(
     call: &mut Invocation<'_>,
     file: Option<String>,
 ) -> Result<CommandStatus, InterpretError> {
-    let known = DRAWN
+    let known = RANDOM_SECRETS
         .iter()
         .find(|(path, ..)| file.as_deref() == Some(path));
     let Some((path, unit, command)) = known else {
@@ -101,14 +102,14 @@ pub(super) fn random_file(
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Has a service preceded by a command that has all rights.
+/// Adds a drop-in that runs `command` with full privileges before `unit` starts.
 fn before_start(files: &mut FileSystem, unit: &str, command: &str) {
     let path = format!("/etc/systemd/system/{unit}.d/first-start.conf");
     let text = format!("[Service]\nExecStartPre=+-{command}\n");
     access::put(files, &path, &text, 0o644);
 }
 
-/// Has systemd call the program, with all rights, before the service starts.
+/// Configures systemd to run the program with full privileges before its service starts.
 fn defer(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let files = &mut call.world.files;
     for deferred in DEFERRED.iter().filter(|known| known.program == call.name) {
@@ -127,7 +128,7 @@ fn make_empty(files: &mut FileSystem, made: &[(&str, u16)]) {
     }
 }
 
-/// `make-ssl-cert generate-default-snakeoil`.
+/// Implements `make-ssl-cert generate-default-snakeoil`.
 fn make_certificate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments.first().map(String::as_str) != Some("generate-default-snakeoil") {
         return Err(call.impossible("certificates are created on the node"));

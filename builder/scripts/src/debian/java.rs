@@ -1,5 +1,4 @@
-//! java(1), as ca-certificates-java calls it: to bring the system's certificates into a key store that
-//! Java reads.
+//! java(1), as used by ca-certificates-java to import the system certificates into a Java keystore.
 
 use super::access;
 use crate::{CommandStatus, InterpretError, Invocation, decode};
@@ -9,7 +8,8 @@ use x509_parser::pem::Pem;
 const PROGRAM: &str = "/usr/share/ca-certificates-java/ca-certificates-java.jar";
 const STORE: &str = "/etc/ssl/certs/java/cacerts";
 
-/// `java -version`, and the program above with `+PATH` for each certificate on its input.
+/// Implements `java -version` and the ca-certificates-java JAR, which reads one `+PATH` line per
+/// certificate from stdin.
 pub(super) fn java(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments == ["-version"] {
         return Ok(CommandStatus::SUCCESS);
@@ -43,20 +43,20 @@ pub(super) fn java(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// The first certificate of a PEM text.
+/// Returns the DER bytes of the first certificate in `pem`.
 fn der(pem: &str) -> Option<Vec<u8>> {
     let first = Pem::iter_from_buffer(pem.as_bytes()).next()?;
     first.ok().map(|pem| pem.contents)
 }
 
-/// A "JKS" key store, version 2, of trusted certificates by their aliases, all of them put in at `now`
-/// (seconds since 1970). It is not specified outside the JDK's sources (sun.security.provider.JavaKeyStore):
-/// numbers are big-endian, texts have their length before them.
+/// Builds a version 2 JKS keystore of trusted certificates, keyed by alias and timestamped `now`
+/// (seconds since 1970). The format is specified only by the JDK source
+/// (sun.security.provider.JavaKeyStore). Integers are big-endian and strings are length-prefixed.
 fn key_store(certificates: &[(String, Vec<u8>)], password: &str, now: u64) -> Vec<u8> {
     const MAGIC: u32 = 0xFEED_FEED;
     const VERSION: u32 = 2;
     const TRUSTED: u32 = 2;
-    /// What the digest behind the store begins with, besides the password.
+    /// A fixed string that is hashed after the password in the keystore's trailing digest.
     const WHITENER: &[u8] = b"Mighty Aphrodite";
     let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes();
     let mut store = [
@@ -91,9 +91,9 @@ fn key_store(certificates: &[(String, Vec<u8>)], password: &str, now: u64) -> Ve
 mod tests {
     use super::*;
 
-    /// `keytool -list` of JDK 21 reads this store.
+    /// JDK 21's `keytool -list` accepts this keystore.
     #[test]
-    fn a_store_is_as_java_writes_it() {
+    fn key_store_matches_the_jks_format() {
         let store = key_store(&[("debian:a.pem".to_owned(), vec![0x30, 0])], "changeit", 1);
         let (body, digest) = store.split_at(store.len() - 20);
         assert_eq!(body[..12], [0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2, 0, 0, 0, 1]);

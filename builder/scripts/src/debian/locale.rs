@@ -1,4 +1,4 @@
-//! locale(1), as far as scripts ask for the settings in force, and update-locale(8).
+//! update-locale(8), and the subset of locale(1) that scripts use to query the current settings.
 
 use super::access;
 use crate::{CommandStatus, InterpretError, Invocation};
@@ -19,7 +19,6 @@ const CATEGORIES: [&str; 12] = [
     "LC_IDENTIFICATION",
 ];
 
-/// `locale`.
 pub(super) fn locale(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [] => {}
@@ -45,7 +44,7 @@ pub(super) fn locale(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `update-locale [NAME[=VALUE]]…`: the settings that every session begins with.
+/// Implements `update-locale [NAME[=VALUE]]…`, which sets the default locale for all sessions.
 pub(super) fn update_locale(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const FILE: &str = "/etc/locale.conf";
     let files = &mut call.world.files;
@@ -58,7 +57,7 @@ pub(super) fn update_locale(call: &mut Invocation<'_>) -> Result<CommandStatus, 
         let mut kept = String::new();
         for line in text.lines() {
             let old = line.split_once('=').map(|(old, _)| old);
-            // What is taken back stays as a comment.
+            // Old settings are commented out rather than deleted.
             if old.is_some_and(|old| old == name || reset) {
                 kept.push('#');
             }

@@ -1,8 +1,9 @@
-//! The commands of Debian's own that maintainer scripts call.
+//! Debian-specific commands that maintainer scripts call.
 //!
-//! What they keep is kept where the real ones keep it: in the tree (`/etc/passwd`,
-//! `/var/lib/dpkg/alternatives`, …). Only dpkg's packages and triggers and debconf's database
-//! are values of [`crate::DpkgState`], because nothing in an image reads their files.
+//! Like the real tools, they keep their state in the tree (`/etc/passwd`,
+//! `/var/lib/dpkg/alternatives`, …). The exceptions are dpkg's packages and triggers and the
+//! debconf database, which live in [`crate::DpkgState`] because nothing in an image reads their
+//! files.
 
 pub(crate) mod access;
 pub(crate) mod account_files;
@@ -40,7 +41,7 @@ mod words;
 
 use crate::{CommandFn, Presence, Registry};
 
-/// Commands of Essential packages.
+/// Commands from Essential packages.
 const ESSENTIAL: [(&str, CommandFn); 22] = [
     ("dpkg-maintscript-helper", stubs::dpkg_maintscript_helper),
     ("dpkg-realpath", stubs::dpkg_realpath),
@@ -69,7 +70,7 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
     ("pam-auth-update", pam_auth_update::pam_auth_update),
 ];
 
-/// Commands that are there when their package is.
+/// Commands that are available only if their package is installed.
 const OTHERS: [(&str, CommandFn); 43] = [
     ("lsb_release", stubs::lsb_release),
     ("dbus-uuidgen", stubs::dbus_uuidgen),
@@ -116,7 +117,7 @@ const OTHERS: [(&str, CommandFn); 43] = [
     ("usermod", shadow::usermod),
 ];
 
-/// Adds every command of this module.
+/// Registers all commands in this module.
 pub fn register(registry: &mut Registry) {
     for (name, run) in ESSENTIAL {
         registry.add(name, Presence::Always, run);

@@ -1,14 +1,13 @@
-//! getent(1) and id(1): looking accounts up.
+//! Account lookups with getent(1) and id(1).
 
 use super::access;
 use super::account_files;
 use crate::accounts::{Accounts, GroupEntry, PasswdEntry};
 use crate::{CommandStatus, InterpretError, Invocation};
 
-/// A key was not found (getent(1)).
+/// Exit status for a key that was not found (getent(1)).
 const NO_SUCH_KEY: CommandStatus = CommandStatus(2);
 
-/// `getent`.
 pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<&String> = call
         .arguments
@@ -102,7 +101,6 @@ fn group_line(group: &GroupEntry) -> String {
     format!("{name}:x:{gid}:{}", members.join(","))
 }
 
-/// `id`.
 pub(super) fn id(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut letters = String::new();
     let mut name = None;
@@ -124,7 +122,7 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     }
     let accounts = account_files::read(call)?;
     let found = user(&accounts, name.unwrap_or("0"));
-    // Scripts run as root even before base-passwd has made the list of users.
+    // Scripts run as root even before base-passwd has created `/etc/passwd`.
     let (login, uid, gid) = match (found, name) {
         (Some(user), _) => (user.name.clone(), user.uid, user.gid),
         (None, None) => ("root".to_owned(), 0, 0),

@@ -1,9 +1,9 @@
-//! Commands that do nothing while an image is built, with the reason for each.
+//! Commands that are no-ops during an image build, with the reason for each.
 
 use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry};
 
-/// Name, and why it does nothing.
-const LEFT_OUT: [(&str, SkipReason); 93] = [
+/// The no-op commands and the reason that each is skipped.
+const NO_OPS: [(&str, SkipReason); 93] = [
     ("apparmor_parser", SkipReason::RunningKernel),
     ("aa-enabled", SkipReason::RunningKernel),
     ("aa-status", SkipReason::RunningKernel),
@@ -132,28 +132,28 @@ const LEFT_OUT: [(&str, SkipReason); 93] = [
     ("chronyd", SkipReason::RunningKernel),
 ];
 
-/// Why a command does nothing.
+/// The reason a command is a no-op.
 #[derive(Clone, Copy, Debug)]
 enum SkipReason {
-    /// It talks to the kernel or to services, which do not run, or asks about them.
+    /// The command controls or queries the kernel or services, which are not running.
     RunningKernel,
-    /// It makes a cache that the programs which read it do without.
+    /// The command builds an optional cache.
     Cache,
-    /// It makes what the image's own way of starting replaces.
+    /// The command generates files that the image's own boot process replaces.
     Boot,
-    /// What it makes is different on every node, which has it from its own layer.
+    /// The command generates per-node data, which the node layer provides instead.
     Node,
     /// There is no running process to notify.
     Nobody,
 }
 
 pub(super) fn register(registry: &mut Registry) {
-    for (name, why) in LEFT_OUT {
+    for (name, why) in NO_OPS {
         registry.add(
             name,
             Presence::InTree,
             match why {
-                SkipReason::RunningKernel => as_without_it,
+                SkipReason::RunningKernel => report_not_running,
                 SkipReason::Cache | SkipReason::Boot | SkipReason::Node | SkipReason::Nobody => {
                     do_nothing
                 }
@@ -166,9 +166,9 @@ fn do_nothing(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }
 
-/// As on a machine whose kernel has nothing of the kind: nothing is done, and questions whether
-/// something runs are answered by no.
-fn as_without_it(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+/// Behaves as if the kernel lacked the feature. Actions do nothing, and checks for something
+/// running fail.
+fn report_not_running(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let question = matches!(
         call.name,
         "aa-enabled"

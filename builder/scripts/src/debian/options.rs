@@ -1,16 +1,15 @@
-//! Options in the way of getopt_long(3).
+//! Option parsing in the style of getopt_long(3).
 
-/// An option a command knows.
+/// An option that a command accepts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Known {
-    /// Its long name, by which it is asked for; the letter's text where there is none.
+    /// The long name, which is used for lookups. An option without one uses its letter.
     pub(super) name: &'static str,
     pub(super) letter: Option<char>,
-    /// Whether a value belongs to it.
     pub(super) takes_value: bool,
 }
 
-/// An option without a value.
+/// Declares an option that takes no value.
 pub(super) const fn flag(name: &'static str, letter: Option<char>) -> Known {
     Known {
         name,
@@ -27,17 +26,17 @@ pub(super) const fn value(name: &'static str, letter: Option<char>) -> Known {
     }
 }
 
-/// The arguments of one call.
+/// The parsed arguments of an invocation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CallArguments {
     given: Vec<(&'static str, String)>,
-    /// What is not an option, in order.
+    /// Positional arguments, in order.
     pub(super) operands: Vec<String>,
 }
 
 impl CallArguments {
-    /// Sorts arguments into options and operands. What is not known, or lacks its value, is
-    /// the error.
+    /// Splits arguments into options and operands. On an unknown option or a missing value, returns
+    /// the offending argument as the error.
     pub(super) fn parse(arguments: &[String], known: &[Known]) -> Result<Self, String> {
         let mut options = Self::default();
         let mut rest = arguments.iter();
@@ -69,7 +68,7 @@ impl CallArguments {
         Ok(options)
     }
 
-    /// `-abc` or `-bVALUE` or `-b VALUE`.
+    /// Parses short options: `-abc`, `-bVALUE` or `-b VALUE`.
     fn letters<'a>(
         &mut self,
         argument: &str,
@@ -99,14 +98,14 @@ impl CallArguments {
         self.given.iter().any(|(given, _)| *given == name)
     }
 
-    /// The value that an option was given last.
+    /// Returns the last value given for an option.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
         let mut given = self.given.iter().rev();
         let (_, value) = given.find(|(given, _)| *given == name)?;
         Some(value)
     }
 
-    /// The operand at a place.
+    /// Returns the operand at index `at`.
     pub(super) fn operand(&self, at: usize) -> Option<&str> {
         self.operands.get(at).map(String::as_str)
     }
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn long_and_short() {
+    fn parses_long_and_short_options() {
         let options = parse(&["-rqd/a", "--home", "/b", "name", "--home=/c", "--", "-x"]).unwrap();
         assert!(options.has("quiet") && options.has("system"));
         assert_eq!(options.value("home"), Some("/c"));
@@ -136,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_unknown_is_named() {
+    fn error_names_the_offending_argument() {
         assert_eq!(parse(&["-rx"]).unwrap_err(), "-rx");
         assert_eq!(parse(&["--what=1"]).unwrap_err(), "--what=1");
         assert_eq!(parse(&["--home"]).unwrap_err(), "--home");

@@ -1,11 +1,12 @@
-//! su(1) and runuser(1): a command as another user, who owns what it makes.
+//! su(1) and runuser(1), which run a command as a different user. That user owns any files that the
+//! command creates.
 
 use super::{access, account_files};
 use crate::{CommandStatus, InterpretError, Invocation};
 use imgbuild_base::TreePath;
 use std::collections::BTreeSet;
 
-/// What is called, and as whom.
+/// A command and the user to run it as.
 #[derive(Debug, PartialEq, Eq)]
 struct UserCommand {
     user: String,
@@ -13,8 +14,9 @@ struct UserCommand {
 }
 
 impl UserCommand {
-    /// Reads `su [-] [-s SHELL] [-c COMMAND] USER` in any order, and `runuser -u USER [--] COMMAND`.
-    /// `None` for what starts a shell that asks, or has another option.
+    /// Parses `su [-] [-s SHELL] [-c COMMAND] USER` (in any order) or
+    /// `runuser -u USER [--] COMMAND`. Returns `None` for an interactive shell or an unsupported
+    /// option.
     fn read(arguments: &[String]) -> Option<Self> {
         let (mut user, mut command) = (None, None);
         let mut words = arguments.iter();
@@ -70,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn user_and_command_stand_in_any_order() {
+    fn accepts_user_and_command_in_any_order() {
         let read = |line: &str| {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
             UserCommand::read(&words).map(|wanted| (wanted.user, wanted.words.join(" ")))

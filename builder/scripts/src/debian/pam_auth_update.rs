@@ -10,7 +10,6 @@ const TEMPLATES: &str = "/usr/share/pam";
 const STACKS: &str = "/etc/pam.d";
 const SAVED: &str = "/var/lib/pam";
 
-/// `pam-auth-update`.
 pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let (mut enable, mut disable, mut remove) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let mut list: Option<&mut BTreeSet<String>> = None;
@@ -18,7 +17,7 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus
     while let Some(word) = words.next() {
         match word.as_str() {
             "--package" | "--force" => list = None,
-            // Scripts pass `$DPKG_ROOT` on, which is empty.
+            // Scripts forward `$DPKG_ROOT`, which is empty.
             "--root" if words.next().is_some_and(String::is_empty) => list = None,
             "--enable" => list = Some(&mut enable),
             "--disable" => list = Some(&mut disable),

@@ -1,4 +1,4 @@
-//! postconf(1): reads and changes `/etc/postfix/main.cf`.
+//! postconf(1), which reads and edits `/etc/postfix/main.cf`.
 
 use super::access;
 use super::options::{CallArguments, flag};
@@ -6,14 +6,14 @@ use crate::{CommandStatus, InterpretError, Invocation};
 
 const FILE: &str = "/etc/postfix/main.cf";
 
-/// Values of parameters that scripts ask for and no file sets (postconf(5)).
+/// Defaults for parameters that scripts query but no file sets (postconf(5)).
 const DEFAULTS: [(&str, &str); 3] = [
     ("alias_database", "hash:/etc/aliases"),
     ("default_transport", "smtp"),
     ("inet_protocols", "all"),
 ];
 
-/// `postconf -e NAME=VALUE…`, `postconf -# NAME…`, `postconf [-hx] NAME…`.
+/// Implements `postconf -e NAME=VALUE…`, `postconf -# NAME…` and `postconf [-hx] NAME…`.
 pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("edit", Some('e')),
@@ -46,7 +46,7 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Whether a line sets the parameter.
+/// Whether `line` sets the parameter `name`.
 fn sets(line: &str, name: &str) -> bool {
     line.split_once('=')
         .is_some_and(|(key, _)| key.trim_end() == name)
@@ -60,7 +60,8 @@ fn value(text: &str, name: &str) -> String {
         .map_or_else(String::new, |(_, value)| value.trim().to_owned())
 }
 
-/// The text with the parameter's line, and the lines that continue it, replaced.
+/// Replaces a parameter's line, including its continuation lines. Returns `None` if the parameter
+/// is not set.
 fn replaced(text: &str, name: &str, by: impl Fn(&str) -> String) -> Option<String> {
     let mut result = String::new();
     let mut found = false;
@@ -96,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_are_set_commented_and_read() {
+    fn sets_comments_out_and_reads_parameters() {
         let text = "a = 1\n# a = 2\nb = x,\n  y\nc = 3\n";
         assert_eq!(set(text, "b", "z"), "a = 1\n# a = 2\nb = z\nc = 3\n");
         assert_eq!(set("a = 1\n", "d", ""), "a = 1\nd = \n");

@@ -1,4 +1,4 @@
-//! dpkg-query(1): what is installed.
+//! dpkg-query(1), for querying installed packages.
 
 use super::options::{CallArguments, flag, value};
 use crate::dpkg::diversions::Diversions;
@@ -7,10 +7,9 @@ use crate::pattern::{Pattern, is_glob};
 use crate::{CommandStatus, InterpretError, Invocation};
 use std::fmt::Write as _;
 
-/// The format of `dpkg-query --show` without `--showformat`.
+/// The default format of `dpkg-query --show`.
 const SHOW: &str = "${binary:Package}\t${Version}\n";
 
-/// `dpkg-query`.
 pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("show", Some('W')),
@@ -48,7 +47,8 @@ pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<CommandStatus, Int
     }
 }
 
-/// The packages that names or patterns mean; a name that is unknown is complained of.
+/// Returns the packages matching the given names or patterns, and prints an error for each one that
+/// has no match.
 fn find(
     call: &mut Invocation<'_>,
     names: &[String],
@@ -77,7 +77,7 @@ fn find(
     Ok((found, CommandStatus::of(missing.is_empty())))
 }
 
-/// `--control-path PACKAGE [FILE]`: where the files of its control archive are.
+/// Implements `--control-path PACKAGE [FILE]`, which prints the paths of a package's control files.
 fn control_path(
     call: &mut Invocation<'_>,
     names: &[String],
@@ -114,7 +114,7 @@ fn show(
     Ok(status)
 }
 
-/// A format of dpkg-query(1): `${field}` or `${field;width}`, and `\n`, `\t`.
+/// Expands a dpkg-query(1) format string. Supports `${field}`, `${field;width}`, `\n` and `\t`.
 fn formatted(format: &str, package: &DpkgPackage) -> String {
     let mut text = String::new();
     let mut rest = format;
@@ -192,7 +192,7 @@ fn summary(package: &DpkgPackage) -> &str {
     package.field("Description").lines().next().unwrap_or("")
 }
 
-/// `dpkg --status`.
+/// Implements `dpkg --status`.
 pub(super) fn status(
     call: &mut Invocation<'_>,
     names: &[String],
@@ -220,7 +220,7 @@ pub(super) fn status(
     Ok(all)
 }
 
-/// `dpkg --list`.
+/// Implements `dpkg --list`.
 pub(super) fn list(
     call: &mut Invocation<'_>,
     names: &[String],
@@ -240,7 +240,7 @@ pub(super) fn list(
     Ok(status)
 }
 
-/// `dpkg --listfiles`.
+/// Implements `dpkg --listfiles`.
 pub(super) fn list_files(
     call: &mut Invocation<'_>,
     names: &[String],
@@ -275,14 +275,14 @@ fn files(package: &DpkgPackage, diversions: &Diversions) -> String {
     text
 }
 
-/// `dpkg --search`.
+/// Implements `dpkg --search`.
 pub(super) fn search(
     call: &mut Invocation<'_>,
     patterns: &[String],
 ) -> Result<CommandStatus, InterpretError> {
     let mut all = CommandStatus::SUCCESS;
     for pattern in patterns {
-        // What is not a path may stand anywhere in one.
+        // A pattern that does not start with `/` or a wildcard matches any substring of a path.
         let wanted = match pattern.starts_with(['/', '*', '?', '[']) {
             true => pattern.clone(),
             false => format!("*{pattern}*"),

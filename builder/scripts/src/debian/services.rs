@@ -4,13 +4,12 @@ use super::access;
 use super::systemctl::{self, Manager};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
-/// invoke-rc.d(8), deb-systemd-invoke(1p), service(8), start-stop-daemon(8): nothing runs while
-/// an image is made, and nothing is started, as where policy-rc.d(8) forbids it.
+/// No-op for invoke-rc.d(8), deb-systemd-invoke(1p), service(8) and start-stop-daemon(8). Services
+/// never start during an image build, as if policy-rc.d(8) denied it.
 pub(super) fn not_started(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `update-rc.d`.
 pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words: Vec<&String> = call.arguments.iter().filter(|word| *word != "-f").collect();
     let [script, action, ..] = &words[..] else {
@@ -38,7 +37,7 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
                 _ => ('S', 'K'),
             };
             for link in links(files, script) {
-                turn(files, &link, old, new);
+                switch_link_prefix(files, &link, old, new);
             }
             let native = call.process.variables.get("_SKIP_SYSTEMD_NATIVE") != Some("1");
             let unit = format!("{script}.service");
@@ -53,7 +52,7 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     }
 }
 
-/// The runlevels an init script's LSB header names after a key.
+/// Returns the runlevels listed under `key` in an init script's LSB header.
 fn runlevels(text: &str, key: &str) -> Vec<String> {
     let lines = text
         .lines()
@@ -71,7 +70,7 @@ fn runlevels(text: &str, key: &str) -> Vec<String> {
         .collect()
 }
 
-/// The links that the runlevels have to an init script.
+/// Returns the runlevel symlinks for an init script.
 fn links(files: &mut FileSystem, script: &str) -> Vec<String> {
     let mut found = Vec::new();
     for level in "0123456S".chars() {
@@ -103,8 +102,8 @@ fn make_links(files: &mut FileSystem, script: &str, start: char) {
     }
 }
 
-/// Renames a link of runlevels 2 to 5 and S.
-fn turn(files: &mut FileSystem, link: &str, old: char, new: char) {
+/// Changes a link's prefix from `old` to `new`. Only runlevels 2 to 5 and S are affected.
+fn switch_link_prefix(files: &mut FileSystem, link: &str, old: char, new: char) {
     let Some((dir, name)) = link.rsplit_once('/') else {
         return;
     };

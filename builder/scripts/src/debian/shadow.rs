@@ -1,5 +1,5 @@
-//! The tools of package passwd (useradd(8), groupadd(8), usermod(8), gpasswd(1), chage(1), …),
-//! with the defaults of Debian's login.defs(5) and /etc/default/useradd.
+//! The tools in the passwd package (useradd(8), groupadd(8), usermod(8), gpasswd(1), chage(1), …),
+//! using the defaults from Debian's login.defs(5) and /etc/default/useradd.
 
 use super::access;
 use super::account_files::{self, today};
@@ -7,11 +7,11 @@ use super::options::{CallArguments, Known, flag, value};
 use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
 use crate::{CommandStatus, InterpretError, Invocation};
 
-/// A user or group of that name is already there (useradd(8), groupadd(8)).
-const TAKEN: CommandStatus = CommandStatus(9);
-/// A user or group does not exist (useradd(8)).
+/// Exit status when the user or group name is already in use (useradd(8), groupadd(8)).
+const NAME_IN_USE: CommandStatus = CommandStatus(9);
+/// Exit status when the user or group does not exist (useradd(8)).
 const UNKNOWN: CommandStatus = CommandStatus(6);
-/// No id is free (useradd(8)).
+/// Exit status when no ID is free (useradd(8)).
 const NO_ID: CommandStatus = CommandStatus(4);
 
 const USER: [Known; 27] = [
@@ -44,7 +44,6 @@ const USER: [Known; 27] = [
     value("login", None),
 ];
 
-/// `useradd`.
 pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &USER)?;
     let Some(name) = options.operand(0) else {
@@ -53,7 +52,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     let mut accounts = account_files::read(call)?;
     if accounts.user(name).is_some() {
         call.complain(format_args!("user '{name}' already exists"))?;
-        return Ok(TAKEN);
+        return Ok(NAME_IN_USE);
     }
     let system = options.has("system");
     let range = if system {
@@ -61,7 +60,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     } else {
         IdRange::REGULAR
     };
-    // USERGROUPS_ENAB: a group of the user's name, unless another one is named.
+    // USERGROUPS_ENAB: create a group named after the user unless a group is specified.
     let own_group = options.value("gid").is_none() && !options.has("no-user-group");
     let wished = options.value("uid").and_then(|text| text.parse().ok());
     let free = || match own_group {
@@ -85,12 +84,12 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
                 call.complain(format_args!(
                     "group {name} exists - if you want to add this user to that group, use -g."
                 ))?;
-                return Ok(TAKEN);
+                return Ok(NAME_IN_USE);
             }
             accounts.add_group(name, uid, "!");
             uid
         }
-        // GROUP= of /etc/default/useradd.
+        // The `GROUP=` default in /etc/default/useradd.
         None => 100,
     };
     let home = match home(&options) {
@@ -130,7 +129,6 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `usermod`.
 pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &USER)?;
     let Some(name) = options.operand(0) else {
@@ -190,7 +188,6 @@ pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `userdel`.
 pub(super) fn userdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[flag("remove", Some('r')), flag("force", Some('f'))])?;
     let mut accounts = account_files::read(call)?;
@@ -205,7 +202,6 @@ pub(super) fn userdel(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     })
 }
 
-/// `groupadd`.
 pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("system", Some('r')),
@@ -225,7 +221,7 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
             return Ok(CommandStatus::SUCCESS);
         }
         call.complain(format_args!("group '{name}' already exists"))?;
-        return Ok(TAKEN);
+        return Ok(NAME_IN_USE);
     }
     let range = match options.has("system") {
         true => IdRange::SYSTEM,
@@ -241,7 +237,6 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `groupdel`.
 pub(super) fn groupdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[flag("force", Some('f'))])?;
     let mut accounts = account_files::read(call)?;
@@ -256,7 +251,6 @@ pub(super) fn groupdel(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     })
 }
 
-/// `gpasswd`.
 pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         value("add", Some('a')),
@@ -293,7 +287,7 @@ pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `chfn`: the parts of the comment field, separated by commas.
+/// Implements `chfn`, which edits the comma-separated parts of the GECOS field.
 pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const PARTS: [&str; 5] = ["full-name", "room", "work-phone", "home-phone", "other"];
     let known = [
@@ -325,7 +319,6 @@ pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `chsh`.
 pub(super) fn chsh(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let options = parse(call, &[value("shell", Some('s'))])?;
     let mut accounts = account_files::read(call)?;
@@ -338,7 +331,6 @@ pub(super) fn chsh(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `chage`.
 pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         value("lastday", Some('d')),
@@ -367,7 +359,7 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     ] {
         match options.value(name) {
             None => {}
-            // -1 takes the limit away (chage(1)).
+            // -1 removes the limit (chage(1)).
             Some("-1") => *field = None,
             Some(text) => match text.parse() {
                 Ok(number) => *field = Some(number),
@@ -379,7 +371,7 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `passwd`, to lock and unlock; it never asks.
+/// Implements `passwd` for locking, unlocking and deleting passwords. It never prompts.
 pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("lock", Some('l')),
@@ -416,12 +408,12 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `shadowconfig on`.
+/// Implements `shadowconfig on`.
 pub(super) fn shadowconfig(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [on] if on == "on" => {
             let mut accounts = account_files::read(call)?;
-            accounts.switch_shadow_on(today(call.world));
+            accounts.enable_shadow(today(call.world));
             account_files::write(call.world, &accounts);
             Ok(CommandStatus::SUCCESS)
         }
@@ -433,7 +425,7 @@ fn parse(call: &Invocation<'_>, known: &[Known]) -> Result<CallArguments, Interp
     CallArguments::parse(call.arguments, known).map_err(|unknown| call.unknown_argument(&unknown))
 }
 
-/// useradd's `--home-dir` is usermod's `--home`.
+/// Returns the home directory option, which is `--home-dir` in useradd and `--home` in usermod.
 fn home(options: &CallArguments) -> Option<&str> {
     options.value("home-dir").or_else(|| options.value("home"))
 }

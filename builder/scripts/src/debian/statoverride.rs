@@ -7,7 +7,7 @@ use crate::dpkg::overrides::{FILE, Override, Overrides};
 use crate::pattern::Pattern;
 use crate::{CommandStatus, InterpretError, Invocation, World};
 
-/// The overrides of the tree.
+/// Reads the tree's stat overrides.
 pub(crate) fn read(world: &mut World) -> Overrides {
     Overrides::parse(&access::text(&mut world.files, FILE).unwrap_or_default())
 }
@@ -16,7 +16,6 @@ fn write(world: &mut World, overrides: &Overrides) {
     access::put(&mut world.files, FILE, &overrides.text(), 0o644);
 }
 
-/// `dpkg-statoverride`.
 pub(super) fn dpkg_statoverride(
     call: &mut Invocation<'_>,
 ) -> Result<CommandStatus, InterpretError> {
@@ -109,7 +108,7 @@ fn list(call: &mut Invocation<'_>, pattern: &str) -> Result<CommandStatus, Inter
     Ok(CommandStatus::of(found))
 }
 
-/// The ids an override names.
+/// Resolves an override's user and group to numeric IDs.
 fn ids(world: &mut World, wanted: &Override) -> Option<(u32, u32)> {
     let accounts = account_files::of(world).ok()?;
     let number = |text: &str| text.strip_prefix('#')?.parse().ok();
@@ -118,7 +117,7 @@ fn ids(world: &mut World, wanted: &Override) -> Option<(u32, u32)> {
     Some((uid, gid))
 }
 
-/// Gives a file the owner and the mode of its override.
+/// Applies an override's owner and mode to a file.
 pub(crate) fn apply(world: &mut World, path: &str, wanted: &Override) {
     if let Some((uid, gid)) = ids(world, wanted) {
         access::set_owner(&mut world.files, path, Some(uid), Some(gid));

@@ -1,18 +1,19 @@
-//! Programs that scripts call for one purpose only, which here is served or needs no serving.
+//! Stubs for programs that scripts use for a single purpose, which is either emulated here or
+//! unnecessary.
 
 use super::access;
 use super::options::{CallArguments, flag, value};
 use crate::{CommandStatus, FileError, InterpretError, Invocation};
 
-/// dpkg-maintscript-helper(1) removes and renames what earlier versions of a package left: a
-/// first installation has nothing of the kind.
+/// No-op. dpkg-maintscript-helper(1) removes and renames files left by earlier package versions,
+/// and a fresh install has none.
 pub(super) fn dpkg_maintscript_helper(
     _: &mut Invocation<'_>,
 ) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }
 
-/// dpkg-realpath(1): a path without links.
+/// Implements dpkg-realpath(1), which resolves the symlinks in a path.
 pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("zero", Some('z')),
@@ -41,7 +42,8 @@ pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, 
     }
 }
 
-/// python3, to compile the modules of a package: Python does without the compiled copies.
+/// Stubs python3 for byte-compiling a package's modules. This is skipped because Python works
+/// without the bytecode.
 pub(super) fn python(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call
         .arguments
@@ -53,7 +55,7 @@ pub(super) fn python(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     }
 }
 
-/// setpriv(1): the command behind its options, whose rights make no difference here.
+/// Implements setpriv(1) by running the command after `--`. Privileges make no difference here.
 pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let Some(at) = call.arguments.iter().position(|word| word == "--") else {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
@@ -62,7 +64,7 @@ pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     call.launch(&words)
 }
 
-/// iconv(1) between names of UTF-8, which changes nothing.
+/// Implements iconv(1) for UTF-8 to UTF-8 only, which leaves the input unchanged.
 pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [value("from-code", Some('f')), value("to-code", Some('t'))];
     let options = match CallArguments::parse(call.arguments, &known) {
@@ -86,7 +88,8 @@ pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     Ok(CommandStatus::SUCCESS)
 }
 
-/// gpg(1): scripts that check a signature must not be told that it is good when it was not checked.
+/// Stubs gpg(1). Everything except `--version` is rejected, so that a script never treats an
+/// unchecked signature as valid.
 pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [only] if only == "--version" => {
@@ -97,14 +100,14 @@ pub(super) fn gpg(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     }
 }
 
-/// iscsi-iname(8): every node needs its own name. The line behind this one has the node make one
-/// when its service starts.
+/// Stubs iscsi-iname(8). Each node needs a unique name, so the extra `GenerateName=yes` line makes
+/// the node generate one when its service starts.
 pub(super) fn iscsi_iname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     call.print("iqn.1993-08.org.debian:01:none\nGenerateName=yes\n")?;
     Ok(CommandStatus::SUCCESS)
 }
 
-/// dbus-uuidgen(1) `--ensure`: the machine's name is systemd's.
+/// Implements dbus-uuidgen(1) `--ensure` by linking to systemd's machine ID.
 pub(super) fn dbus_uuidgen(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const OWN: &str = "/var/lib/dbus/machine-id";
     if !access::lexists(&mut call.world.files, OWN) {
@@ -113,7 +116,7 @@ pub(super) fn dbus_uuidgen(call: &mut Invocation<'_>) -> Result<CommandStatus, I
     Ok(CommandStatus::SUCCESS)
 }
 
-/// lsb_release(1): what `/etc/os-release` says.
+/// Implements lsb_release(1) using `/etc/os-release`.
 pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("short", Some('s')),
@@ -156,7 +159,8 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     Ok(CommandStatus::SUCCESS)
 }
 
-/// systemd-detect-virt(1): where packages are installed is not a virtual machine.
+/// Stubs systemd-detect-virt(1), which always reports no virtualization during package
+/// installation.
 pub(super) fn systemd_detect_virt(
     call: &mut Invocation<'_>,
 ) -> Result<CommandStatus, InterpretError> {

@@ -1,18 +1,18 @@
-//! systemctl(1) where no systemd runs: enabling and masking units.
+//! Offline systemctl(1), for enabling and masking units without a running systemd.
 
 use super::access;
 use super::options::{CallArguments, flag, value};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 use imgbuild_systemd::{Install, NameParts, Preset, Presets, UnitFile};
 
-/// Nothing runs (LSB: "program is not running").
+/// The LSB exit status for "program is not running".
 const NOT_RUNNING: CommandStatus = CommandStatus(3);
 
-/// Whose units are meant.
+/// The systemd instance that a unit belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Manager {
     System,
-    /// The managers of all users.
+    /// All per-user managers.
     User,
 }
 
@@ -24,12 +24,12 @@ impl Manager {
         }
     }
 
-    /// The directory of the administrator's units and of the links that enable.
+    /// Returns the directory that holds the administrator's units and the enablement symlinks.
     pub(super) fn own(self) -> String {
         format!("/etc/systemd/{}", self.name())
     }
 
-    /// The path of a unit's file.
+    /// Returns the path of a unit file.
     pub(super) fn find(self, files: &mut FileSystem, unit: &str) -> Option<String> {
         ["/etc/systemd", "/usr/lib/systemd"]
             .iter()
@@ -52,7 +52,6 @@ impl Manager {
     }
 }
 
-/// `systemctl`.
 pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("system", None),
@@ -137,7 +136,7 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
             Ok(CommandStatus::of(enabled))
         }
         "is-active" | "is-failed" | "status" | "is-system-running" => Ok(NOT_RUNNING),
-        // systemctl(1) skips what needs a running systemd when it is in a chroot.
+        // In a chroot, systemctl(1) skips operations that need a running systemd.
         "daemon-reload"
         | "daemon-reexec"
         | "start"
@@ -150,7 +149,7 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         | "kill"
         | "reset-failed"
         | "isolate" => Ok(CommandStatus::SUCCESS),
-        // Nothing is known of what does not run.
+        // There is nothing to report without a running systemd.
         "show" | "list-units" | "list-unit-files" | "cat" => Ok(CommandStatus::SUCCESS),
         unknown => Err(call.unknown_argument(unknown)),
     }
@@ -164,7 +163,7 @@ fn with_suffix(unit: &str) -> String {
     }
 }
 
-/// Makes the links that start a unit, and those of the units it names as well. Whether the unit
+/// Creates the enablement symlinks for a unit and its `Also=` units. Returns whether the unit
 /// exists.
 pub(super) fn enable(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
     let mut seen = Vec::new();
@@ -200,8 +199,8 @@ fn enable_all(
     true
 }
 
-/// A unit's file and `[Install]` section. An instance has its template's file; an alias is not a
-/// unit of its own.
+/// Returns a unit's file path and `[Install]` section. An instance resolves to its template's file,
+/// and an alias returns `None`.
 pub(super) fn install(
     files: &mut FileSystem,
     manager: Manager,

@@ -1,11 +1,11 @@
-//! deb-systemd-helper(1p): enables units on behalf of packages and remembers that it did, so
-//! that an administrator's choice survives upgrades.
+//! deb-systemd-helper(1p), which enables units for packages and records having done so, so that an
+//! administrator's choices survive upgrades.
 
 use super::access;
 use super::systemctl::{self, Manager};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
-/// What it remembers for one kind of manager.
+/// The helper's state directories for one kind of manager.
 struct HelperState {
     manager: Manager,
     enabled: &'static str,
@@ -28,12 +28,12 @@ impl HelperState {
         }
     }
 
-    /// The list of the links that belong to a unit.
+    /// Returns the path of the state file that lists a unit's links.
     fn state(&self, unit: &str) -> String {
         format!("{}/{unit}.dsh-also", self.enabled)
     }
 
-    /// The links of a unit and of those it is enabled with, and what each leads to.
+    /// Returns the (link, target) pairs for a unit and its `Also=` units.
     fn links(&self, files: &mut FileSystem, unit: &str) -> Vec<(String, String)> {
         let (mut links, mut open, mut seen) = (Vec::new(), vec![unit.to_owned()], Vec::new());
         while let Some(unit) = open.pop() {
@@ -76,7 +76,7 @@ impl HelperState {
         for (link, path) in links {
             let wanted = !has_systemctl || known && some;
             if wanted && access::link_target(files, &link).is_none() {
-                // It looks for units below /lib before /usr/lib.
+                // The real helper searches /lib before /usr/lib.
                 let path = path.replacen("/usr/lib/", "/lib/", 1);
                 access::put_link(files, &link, &path);
             }
@@ -104,7 +104,7 @@ impl HelperState {
         }
     }
 
-    /// Takes away only a mask that this tool made.
+    /// Removes a mask, but only if this tool created it.
     fn unmask(&self, files: &mut FileSystem, unit: &str) {
         let link = format!("{}/{unit}", self.manager.own());
         let marker = format!("{}/{unit}", self.masked);
@@ -116,7 +116,6 @@ impl HelperState {
     }
 }
 
-/// `deb-systemd-helper`.
 pub(super) fn deb_systemd_helper(
     call: &mut Invocation<'_>,
 ) -> Result<CommandStatus, InterpretError> {
@@ -134,7 +133,7 @@ pub(super) fn deb_systemd_helper(
         return Ok(CommandStatus::SUCCESS);
     };
     let files = &mut call.world.files;
-    // Questions are answered by yes when it holds for one of the units.
+    // A query succeeds if it is true for any of the units.
     let mut yes = false;
     for unit in units {
         let unit = unit.rsplit('/').next().unwrap_or(unit);

@@ -6,12 +6,11 @@ use super::{configuration, words};
 use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
 use crate::{CommandStatus, InterpretError, Invocation, World, decode};
 
-/// The kind of configuration.
+/// The name of the configuration directory.
 const KIND: &str = "sysusers.d";
-/// The password of a group or user it makes: nothing matches.
+/// The password hash for new users and groups. It matches no password.
 const LOCKED: &str = "!*";
 
-/// `systemd-sysusers`.
 pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("inline", None),
@@ -60,7 +59,7 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatu
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Makes the accounts that lines of sysusers.d(5) name, or says what is wrong with them.
+/// Creates the accounts declared in sysusers.d(5) text. Returns an error message if it is invalid.
 pub(crate) fn make(world: &mut World, text: &str) -> Result<(), String> {
     let entries: Vec<Vec<String>> = text.lines().map(words::split).collect();
     let mut accounts = account_files::of(world)?;
@@ -70,9 +69,9 @@ pub(crate) fn make(world: &mut World, text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Groups come first, then users, then members, whatever the order of the lines.
+/// Creates groups, then users, then memberships, regardless of line order.
 fn apply(accounts: &mut Accounts, entries: &[Vec<String>], day: u32) -> Result<(), String> {
-    accounts.switch_shadow_on(day);
+    accounts.enable_shadow(day);
     let of = |kind: &'static str| {
         entries.iter().filter(move |words| {
             words
@@ -133,7 +132,7 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
         None => accounts.named_group(name).map(|group| group.gid),
     };
     let uid = uid.filter(|&uid: &u32| accounts.user_by_id(uid).is_none());
-    // A group of the user's name lends its id.
+    // If a group has the user's name, reuse its ID.
     let uid =
         uid.or_else(|| other.filter(|&gid| group.is_none() && accounts.user_by_id(gid).is_none()));
     let uid = uid.or_else(|| accounts.free_id(IdRange::SYSTEM));
@@ -172,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_before_users_before_members() {
+    fn creates_groups_then_users_then_memberships() {
         let mut accounts =
             Accounts::parse("root:x:0:0:root:/root:/bin/sh\n", "root:x:0:\n", None, None).unwrap();
         let lines = [

@@ -1,4 +1,4 @@
-//! Debian's commands, called by scripts over small trees.
+//! Tests that run the Debian commands from scripts against small trees.
 
 use crate::{Call, Follow, Interpreter, Registry, Script, ScriptOutcome, World, debian, utilities};
 use bytes::Bytes;
@@ -11,7 +11,7 @@ const ACCOUNTS: [(&str, &str); 4] = [
     ("etc/gshadow", "root:*::\nnogroup:*::\nadm:*::\n"),
 ];
 
-/// A world with these files and with programs of these names.
+/// Creates a world containing the given files and programs.
 fn world(files: &[(&str, &str)], programs: &[&str]) -> World {
     let mut tree = Tree::new();
     for (path, text) in ACCOUNTS.iter().chain(files) {
@@ -25,7 +25,7 @@ fn world(files: &[(&str, &str)], programs: &[&str]) -> World {
     World::new(tree, Epoch::from_u32(86_400 * 20_000), Arch::Amd64)
 }
 
-/// Runs a script as package `demo` would; its status and its output.
+/// Runs a script as the `demo` package and returns its exit status and output.
 fn run(world: &mut World, source: &str) -> (u8, String) {
     let mut registry = Registry::default();
     utilities::register(&mut registry);
@@ -55,7 +55,7 @@ fn link(world: &mut World, path: &str) -> Option<String> {
 }
 
 #[test]
-fn accounts_are_made_and_found() {
+fn creates_and_looks_up_accounts() {
     let mut world = world(
         &[],
         &["adduser", "addgroup", "useradd", "usermod", "gpasswd"],
@@ -92,7 +92,7 @@ fn accounts_are_made_and_found() {
 }
 
 #[test]
-fn a_command_is_there_with_its_package() {
+fn command_is_unavailable_without_its_package() {
     let mut world = world(&[], &[]);
     let (status, output) = run(
         &mut world,
@@ -102,7 +102,7 @@ fn a_command_is_there_with_its_package() {
 }
 
 #[test]
-fn files_are_diverted_and_owners_overridden() {
+fn diverts_files_and_overrides_owners() {
     let mut world = world(&[("usr/sbin/halt", "real")], &[]);
     let script = "set -e\n\
         dpkg-divert --add --rename --divert /usr/sbin/halt.real /usr/sbin/halt\n\
@@ -131,7 +131,7 @@ fn files_are_diverted_and_owners_overridden() {
 }
 
 #[test]
-fn alternatives_lead_to_the_best() {
+fn alternatives_link_to_the_highest_priority() {
     let mut world = world(&[("usr/share/man/nano.1", "")], &["nano", "vim"]);
     let script = "set -e\n\
         update-alternatives --install /usr/bin/editor editor /usr/bin/nano 40 \
@@ -175,7 +175,7 @@ fn alternatives_lead_to_the_best() {
 }
 
 #[test]
-fn units_are_enabled_unless_a_preset_or_a_mask_says_otherwise() {
+fn enables_units_unless_disabled_by_preset_or_masked() {
     let unit = "[Install]\nWantedBy=multi-user.target\nAlias=other.service\n";
     let files = [
         ("usr/lib/systemd/system/demo.service", unit),
@@ -229,7 +229,7 @@ fn units_are_enabled_unless_a_preset_or_a_mask_says_otherwise() {
 }
 
 #[test]
-fn configuration_is_put_in_place_and_kept() {
+fn ucf_installs_new_files_and_keeps_existing_ones() {
     let files = [("usr/share/demo/demo.conf", "new"), ("etc/old.conf", "own")];
     let mut world = world(&files, &["ucf", "ucfr"]);
     let script = "set -e\n\
@@ -249,7 +249,7 @@ fn configuration_is_put_in_place_and_kept() {
 }
 
 #[test]
-fn debconf_answers_and_asks_nobody() {
+fn debconf_returns_answers_without_prompting() {
     let mut world = world(&[], &["debconf-set-selections"]);
     let templates = "Template: demo/port\nType: string\nDefault: 80\n";
     world.state.debconf.load(templates).unwrap();
@@ -262,7 +262,7 @@ fn debconf_answers_and_asks_nobody() {
 }
 
 #[test]
-fn systemd_makes_users_and_directories() {
+fn sysusers_and_tmpfiles_create_users_and_directories() {
     let files = [
         (
             "usr/lib/sysusers.d/demo.conf",
@@ -287,9 +287,9 @@ fn systemd_makes_users_and_directories() {
     assert!(!world.files.exists("/etc/motd"));
 }
 
-/// dpkg itself is the judge.
+/// Uses the real dpkg as the oracle.
 #[test]
-fn versions_compare_as_dpkg_compares_them() {
+fn version_comparison_matches_dpkg() {
     let mut world = world(&[], &[]);
     for (left, right) in [
         ("1.0", "1.0-1"),
@@ -312,9 +312,9 @@ fn versions_compare_as_dpkg_compares_them() {
     }
 }
 
-/// The right values are those that the real setcap leaves.
+/// The expected values come from the real setcap.
 #[test]
-fn programs_get_capabilities() {
+fn setcap_sets_file_capabilities() {
     let (admin, raw, kill) = (1 << 12, 1 << 13, 1 << 5);
     let set = |permitted, inheritable| {
         Some(FileCapabilities {

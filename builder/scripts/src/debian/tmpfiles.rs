@@ -7,10 +7,9 @@ use crate::pattern::{Pattern, is_glob};
 use crate::{CommandStatus, FileSystem, Follow, InterpretError, Invocation, decode};
 use imgbuild_base::Kind;
 
-/// The kind of configuration.
+/// The name of the configuration directory.
 const KIND: &str = "tmpfiles.d";
 
-/// `systemd-tmpfiles`.
 pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("create", None),
@@ -59,14 +58,14 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
         let boot = entry.first().is_some_and(|kind| kind.contains('!'));
         let prefix = options.value("prefix").unwrap_or("");
         let path = entry.get(1).map_or("", String::as_str);
-        // `^` takes what a credential holds, and there are none.
+        // `^` reads from a credential, and none are available.
         let credential = entry.first().is_some_and(|kind| kind.contains('^'));
         !credential
             && !path.is_empty()
             && (!boot || options.has("boot"))
             && path.starts_with(prefix)
     });
-    // Directories come before what lies in them.
+    // Sort directories before their contents.
     entries.sort_by(|one, other| one[1].cmp(&other[1]));
     let mut good = true;
     for entry in &entries {
@@ -75,23 +74,24 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
     Ok(CommandStatus::of(good))
 }
 
-/// What a line asks for.
+/// A parsed tmpfiles.d line.
 struct TmpfilesLine<'a> {
     kind: char,
-    /// Whether what is there may be replaced or added to (`+`), taken as it is (`?`), …
+    /// Type modifiers, such as `+` (replace or append to an existing file) and `?`.
     modifiers: &'a str,
     path: String,
     mode: Option<u16>,
-    /// Only for what is created again (`:`).
+    /// Whether the mode applies only to newly created entries (`:`).
     mode_at_creation: bool,
     uid: Option<u32>,
     gid: Option<u32>,
     argument: &'a str,
 }
 
-/// Whether the line was understood and its owners exist.
+/// Applies one entry. Returns `false` if the line is unsupported or its owner or group does not
+/// exist.
 fn create(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool {
-    // Only the running system knows what these stand for.
+    // These specifiers can only be expanded on a running system.
     if ["%b", "%m", "%H", "%v", "%l", "%q"]
         .iter()
         .any(|name| entry[1].contains(name))
@@ -208,15 +208,15 @@ impl TmpfilesLine<'_> {
                     }
                 }
             }
-            // Exceptions from cleaning and removals do nothing here; attributes and access lists
-            // have no place in a tree; pipes and devices are made when the system starts.
+            // Cleanup exclusions and removals are no-ops here. A tree cannot store attributes or
+            // ACLs, and FIFOs and devices are created at boot.
             'x' | 'X' | 'r' | 'R' | 'a' | 'A' | 't' | 'T' | 'h' | 'H' | 'p' | 'b' | 'c' => {}
             _ => return false,
         }
         true
     }
 
-    /// Owner and mode; `default` where the line leaves the mode of something new open.
+    /// Sets the owner and mode. A new entry gets `default` if the line specifies no mode.
     fn set(&self, files: &mut FileSystem, path: &str, default: u16, new: bool) {
         let link = files.stat(path, Follow::No);
         if link.is_ok_and(|entry| matches!(entry.kind, Kind::Symlink(_))) && !new {
@@ -231,7 +231,7 @@ impl TmpfilesLine<'_> {
     }
 }
 
-/// The paths that a pattern means.
+/// Expands a glob pattern to existing paths.
 fn matching(files: &mut FileSystem, pattern: &str) -> Vec<String> {
     if !is_glob(pattern) {
         let there = access::lexists(files, pattern);

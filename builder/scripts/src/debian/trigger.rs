@@ -3,7 +3,6 @@
 use super::options::{CallArguments, flag, value};
 use crate::{CommandStatus, InterpretError, Invocation};
 
-/// `dpkg-trigger`.
 pub(super) fn dpkg_trigger(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("check-supported", None),

@@ -1,20 +1,20 @@
-//! ucf(1) and ucfr(1): configuration files that packages make rather than ship.
+//! ucf(1) and ucfr(1), which manage configuration files that packages generate rather than ship.
 
 use super::access;
 use super::options::{CallArguments, flag, value};
 use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use md5::{Digest, Md5};
 
-/// The files it has put in place, with the sums of what they were made from.
+/// The list of installed files and the checksums of their sources.
 const SUMS: &str = "/var/lib/ucf/hashfile";
 const OWNERS: &str = "/var/lib/ucf/registry";
-/// Copies of what they were made from.
+/// The cache of source files.
 const COPIES: &str = "/var/lib/ucf/cache";
 
-/// Larger files are not copied unless a three-way merge is wanted.
+/// Larger files are cached only if a three-way merge is requested.
 const LARGEST_COPY: usize = 25_600;
 
-/// `ucf`: puts a new configuration file in place, unless there is one that differs.
+/// Implements `ucf`, which installs a configuration file unless one already exists.
 pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("debconf-ok", None),
@@ -63,7 +63,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         entry.meta.mtime = call.world.now;
         let _ = files.create(&old, entry.clone());
     }
-    // A file of the administrator's own stays: there are no prompts.
+    // An existing local file is always kept, because prompting is impossible.
     if options.has("three-way") || content.len() < LARGEST_COPY {
         let copy = format!("{COPIES}/{}", old.replace('/', ":"));
         access::make_directories(files, COPIES);
@@ -75,7 +75,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `ucfr`: notes whose a configuration file is.
+/// Implements `ucfr`, which records the package that owns a configuration file.
 pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
         flag("force", Some('f')),
@@ -99,7 +99,8 @@ pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `ucfq --with-colons FILE...`: a file's package, and whether it exists. None has been modified yet.
+/// Implements `ucfq --with-colons FILE...`, which prints each file's package and whether the file
+/// exists. Files are always reported as unmodified.
 pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [flag("with-colons", Some('w'))];
     let options = match CallArguments::parse(call.arguments, &known) {
@@ -122,7 +123,7 @@ pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Keeps the lines of a file for which `keep` holds and adds one.
+/// Rewrites a file with only the lines that satisfy `keep`, then appends `added`.
 fn rewrite(
     call: &mut Invocation<'_>,
     path: &str,

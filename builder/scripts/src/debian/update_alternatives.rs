@@ -5,12 +5,11 @@ use crate::alternatives::{AlternativeChoice, LinkGroup, SelectionMode};
 use crate::{CommandStatus, InterpretError, Invocation, World};
 use std::collections::BTreeMap;
 
-/// Where the groups are kept.
+/// The directory of link group state files.
 const ADMIN: &str = "/var/lib/dpkg/alternatives";
-/// Where the links lead through.
+/// The directory of intermediate symlinks.
 const CHOSEN: &str = "/etc/alternatives";
 
-/// `update-alternatives`.
 pub(super) fn update_alternatives(
     call: &mut Invocation<'_>,
 ) -> Result<CommandStatus, InterpretError> {
@@ -123,7 +122,7 @@ fn install(
     }
     let mut group = group(call.world, name).unwrap_or_else(|| LinkGroup::new(link.to_owned()));
     if group.link != link {
-        // What led there moves.
+        // The master link moved, so remove the old one.
         unlink(call.world, name, &group.link);
         link.clone_into(&mut group.link);
     }
@@ -141,8 +140,8 @@ fn install(
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Changes a group and puts the links right; `false` when there is no such group or `edit`
-/// refuses.
+/// Edits a group and updates its links. Returns `false` if the group does not exist or `edit`
+/// fails.
 fn change(
     call: &mut Invocation<'_>,
     name: &str,
@@ -181,7 +180,7 @@ fn save(world: &mut World, name: &str, group: &LinkGroup) {
     access::put(&mut world.files, &admin(name), &group.text(), 0o644);
 }
 
-/// Has the links of a group lead to one of its alternatives.
+/// Points a group's links at the alternative `path`.
 fn switch(world: &mut World, name: &str, path: &str, force: bool) {
     let Some(group) = group(world, name) else {
         return;
@@ -189,18 +188,19 @@ fn switch(world: &mut World, name: &str, path: &str, force: bool) {
     let Some(choice) = group.choices.get(path) else {
         return;
     };
-    lead(world, name, &group.link, path, force);
+    create_link_chain(world, name, &group.link, path, force);
     let AlternativeChoice { slaves, .. } = choice;
     for (name, link) in &group.slaves {
         match slaves.get(name).filter(|file| world.files.exists(file)) {
-            Some(file) => lead(world, name, link, file, force),
+            Some(file) => create_link_chain(world, name, link, file, force),
             None => unlink(world, name, link),
         }
     }
 }
 
-/// `link` → `/etc/alternatives/name` → `file`; a file that is not a link is left alone.
-fn lead(world: &mut World, name: &str, link: &str, file: &str, force: bool) {
+/// Creates the chain `link` → `/etc/alternatives/name` → `file`. A non-symlink at `link` is
+/// replaced only with `force`.
+fn create_link_chain(world: &mut World, name: &str, link: &str, file: &str, force: bool) {
     let through = format!("{CHOSEN}/{name}");
     access::put_link(&mut world.files, &through, file);
     let occupied = access::lexists(&mut world.files, link)
@@ -217,7 +217,7 @@ fn unlink(world: &mut World, name: &str, link: &str) {
     }
 }
 
-/// The output of `--query` (its format is described in update-alternatives(1)).
+/// Implements `--query`, in the format described in update-alternatives(1).
 fn query(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, InterpretError> {
     let Some(group) = group(call.world, name) else {
         call.complain(format_args!("error: no alternatives for {name}"))?;

@@ -1,4 +1,5 @@
-//! update-passwd(8) of base-passwd: the accounts of its masters are there, with their ids.
+//! update-passwd(8) from base-passwd, which adds any missing accounts from the master files with
+//! their fixed IDs.
 
 use super::access;
 use super::account_files::{self, today};
@@ -8,7 +9,6 @@ use crate::{CommandStatus, InterpretError, Invocation};
 const PASSWD: &str = "/usr/share/base-passwd/passwd.master";
 const GROUP: &str = "/usr/share/base-passwd/group.master";
 
-/// `update-passwd`.
 pub(super) fn update_passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let files = &mut call.world.files;
     let passwd = access::text(files, PASSWD).unwrap_or_default();

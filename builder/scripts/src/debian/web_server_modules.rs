@@ -1,14 +1,14 @@
-//! Commands that switch parts of a web server on and off by links from `…-enabled` to
-//! `…-available`: a2enmod(8) with its relatives, and lighty-enable-mod(1).
+//! Commands that enable and disable web server components through symlinks from `…-enabled` to
+//! `…-available`: the a2enmod(8) family and lighty-enable-mod(1).
 
 use super::access;
 use crate::{CommandStatus, InterpretError, Invocation};
 
-/// What one of Apache's commands works on.
+/// The kind of Apache component that a command manages.
 struct ConfigKind {
-    /// As in `mods-available`.
+    /// The directory prefix, such as `mods` in `mods-available`.
     directory: &'static str,
-    /// As in `/var/lib/apache2/module`.
+    /// The state directory name, such as `module` in `/var/lib/apache2/module`.
     record: &'static str,
     suffix: &'static str,
 }
@@ -29,7 +29,7 @@ const SITE: ConfigKind = ConfigKind {
     suffix: ".conf",
 };
 
-/// `a2enmod`, `a2dismod`, `a2enconf`, `a2disconf`, `a2ensite`, `a2dissite`.
+/// Implements `a2enmod`, `a2dismod`, `a2enconf`, `a2disconf`, `a2ensite` and `a2dissite`.
 pub(super) fn apache(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let sort = match &call.name[call.name.len() - 3..] {
         "mod" => MODULE,
@@ -59,7 +59,7 @@ pub(super) fn apache(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     Ok(CommandStatus::of(good))
 }
 
-/// Enables a part and, for a module, what it depends on first.
+/// Enables a component. For a module, its dependencies are enabled first.
 fn enable_apache(
     call: &mut Invocation<'_>,
     sort: &ConfigKind,
@@ -107,7 +107,8 @@ fn disable_apache(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, who:
     record(call, sort, name, &format!("disabled_by_{who}"));
 }
 
-/// a2query(1): whether a part is enabled, or all that are; `-M` names the way of processing.
+/// Implements a2query(1), which checks whether a component is enabled or lists all enabled ones.
+/// `-M` prints the multi-processing module.
 pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter().filter(|word| *word != "-q");
     let (option, name) = (words.next().map(String::as_str), words.next());
@@ -147,7 +148,7 @@ pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     })
 }
 
-/// Remembers who decided last.
+/// Records who last enabled or disabled a component.
 fn record(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, decision: &str) {
     let files = &mut call.world.files;
     let directory = format!("/var/lib/apache2/{}", sort.record);
@@ -157,7 +158,8 @@ fn record(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, decision: &s
     access::put(files, &format!("{directory}/{decision}/{name}"), "", 0o644);
 }
 
-/// `lighty-enable-mod NAME…` and `lighty-disable-mod`; the files have a number before the name.
+/// Implements `lighty-enable-mod NAME…` and `lighty-disable-mod`. The file names have a numeric
+/// prefix before `NAME`.
 pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const AVAILABLE: &str = "/etc/lighttpd/conf-available";
     const ENABLED: &str = "/etc/lighttpd/conf-enabled";

@@ -1,7 +1,7 @@
-//! Lines of systemd's configuration: words between blanks, held together by quotes
+//! Splits systemd configuration lines into whitespace-separated, optionally quoted words
 //! (sysusers.d(5), tmpfiles.d(5)).
 
-/// The words of a line; none for a comment.
+/// Splits a line into words. A comment line yields none.
 pub(super) fn split(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let line = line.trim();
@@ -35,7 +35,7 @@ pub(super) fn split(line: &str) -> Vec<String> {
     words
 }
 
-/// A field that is neither missing nor `-`.
+/// Returns the field at index `at`, or `None` if it is missing, empty or `-`.
 pub(super) fn field(words: &[String], at: usize) -> Option<&str> {
     let text = words.get(at)?.as_str();
     (text != "-" && !text.is_empty()).then_some(text)
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_and_comments() {
+    fn split_handles_quotes_and_comments() {
         assert_eq!(
             split("u! net - \"Network  Management\" 'a'b \"\""),
             ["u!", "net", "-", "Network  Management", "ab", ""]

@@ -1,29 +1,28 @@
-//! Diversions: files that a package wants under another name than the package that ships them
-//! (dpkg-divert(1)).
+//! Diversions, which make dpkg install a package's file under a different name (dpkg-divert(1)).
 
 use std::fmt::Write as _;
 
-/// Where dpkg keeps them: three lines each, the path, its other name, and the package (`:` for
-/// the administrator).
+/// dpkg's diversions file. Each diversion takes three lines: the original path, the diverted path
+/// and the owning package (`:` for the administrator).
 pub(crate) const FILE: &str = "/var/lib/dpkg/diversions";
 
 /// The owner of a diversion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DiversionOwner {
     Local,
-    /// A package, which itself may use the path.
+    /// The owning package, whose own file is not diverted.
     Package(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diversion {
-    /// The path as others ship it, absolute.
+    /// The absolute path as shipped by other packages.
     pub(crate) path: String,
     pub(crate) to: String,
     pub(crate) owner: DiversionOwner,
 }
 
-/// All diversions, in the order in which they came.
+/// All diversions, in insertion order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Diversions(Vec<Diversion>);
 
@@ -69,7 +68,7 @@ impl Diversions {
         self.0.retain(|diversion| diversion.path != path);
     }
 
-    /// Where a file that `package` ships at `path` (absolute) is laid.
+    /// Returns the install location of the file that `package` ships at the absolute `path`.
     pub(crate) fn target<'a>(&'a self, path: &'a str, package: &str) -> &'a str {
         match self.of(path) {
             Some(Diversion {
@@ -87,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn others_files_are_diverted() {
+    fn diverts_only_files_of_other_packages() {
         let text =
             "/usr/sbin/reboot\n/usr/sbin/reboot.no-molly-guard\nmolly-guard\n/etc/a\n/etc/b\n:\n";
         let diversions = Diversions::parse(text);

@@ -1,4 +1,4 @@
-//! What dpkg keeps: its packages, diversions, overrides and triggers, as values.
+//! In-memory dpkg state: packages, diversions, overrides and triggers.
 
 pub(crate) mod diversions;
 pub(crate) mod overrides;

@@ -1,27 +1,27 @@
-//! Owners and modes that differ from those a package ships (dpkg-statoverride(1)).
+//! Overrides for the owner and mode of packaged files (dpkg-statoverride(1)).
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Where dpkg keeps them: a line each, `USER GROUP MODE PATH`.
+/// dpkg's override file, with one `USER GROUP MODE PATH` line per entry.
 pub(crate) const FILE: &str = "/var/lib/dpkg/statoverride";
 
-/// What a path is to have.
+/// The owner and mode to apply to a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Override {
-    /// A name, or `#` and a number.
+    /// A user name or `#UID`.
     pub(crate) user: String,
-    /// A name, or `#` and a number.
+    /// A group name or `#GID`.
     pub(crate) group: String,
     pub(crate) mode: u16,
 }
 
-/// All overrides by absolute path.
+/// All overrides, keyed by absolute path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Overrides(BTreeMap<String, Override>);
 
 impl Overrides {
-    /// Reads dpkg's file; a line that is none is left out.
+    /// Parses dpkg's override file, skipping malformed lines.
     pub(crate) fn parse(text: &str) -> Self {
         let lines = text.lines().filter_map(|line| {
             let mut words = line.splitn(4, ' ');
@@ -57,14 +57,14 @@ impl Overrides {
         self.0.insert(path.to_owned(), wanted);
     }
 
-    /// Whether there was one.
+    /// Removes the override for `path`. Returns `true` if it existed.
     pub(crate) fn remove(&mut self, path: &str) -> bool {
         self.0.remove(path).is_some()
     }
 }
 
 impl Override {
-    /// Its line in dpkg's file.
+    /// Formats the override as a line of dpkg's override file.
     pub(crate) fn line(&self, path: &str) -> String {
         let Self { user, group, mode } = self;
         format!("{user} {group} {mode:o} {path}")
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_read_is_written() {
+    fn overrides_round_trip() {
         let text = "root messagebus 4754 /usr/lib/dbus-1.0/dbus-daemon-launch-helper\n";
         assert_eq!(Overrides::parse(text).text(), text);
     }

@@ -1,34 +1,34 @@
-//! The packages that have been unpacked so far, as dpkg's database knows them.
+//! dpkg's database of the packages unpacked so far.
 
 use imgbuild_base::TreePath;
 use imgbuild_debian::control::Stanza;
 use std::collections::BTreeMap;
 
-/// How far a package has come.
+/// A package's installation state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InstallStatus {
     Unpacked,
     Installed,
 }
 
-/// A package of the database.
+/// A package in the database.
 #[derive(Clone, Debug)]
 pub(crate) struct DpkgPackage {
     pub(crate) control: Stanza,
     pub(crate) progress: InstallStatus,
-    /// The paths it ships, before diversions.
+    /// The shipped paths, before diversions are applied.
     pub(crate) paths: Vec<TreePath>,
-    /// Its configuration files and the MD5 sums they came with.
+    /// The conffiles and their original MD5 checksums.
     pub(crate) conffiles: Vec<(TreePath, String)>,
 }
 
 impl DpkgPackage {
-    /// A field of its control stanza; empty where there is none.
+    /// Returns a control field, or an empty string if it is absent.
     pub(crate) fn field(&self, name: &str) -> &str {
         self.control.get(name).unwrap_or("")
     }
 
-    /// Its name, with the architecture when several architectures of it may be installed.
+    /// Returns the package name, qualified with the architecture for `Multi-Arch: same` packages.
     pub(crate) fn qualified_name(&self) -> String {
         let name = self.field("Package");
         match self.field("Multi-Arch") {
@@ -37,7 +37,7 @@ impl DpkgPackage {
         }
     }
 
-    /// The third word of dpkg's `Status`.
+    /// Returns the third word of dpkg's `Status` field.
     pub(crate) const fn status(&self) -> &'static str {
         match self.progress {
             InstallStatus::Unpacked => "unpacked",
@@ -52,31 +52,31 @@ pub(crate) struct Packages {
 }
 
 impl Packages {
-    /// The package of a name, which may carry an architecture.
+    /// Looks up a package by name, ignoring any architecture qualifier.
     pub(crate) fn get(&self, name: &str) -> Option<&DpkgPackage> {
         self.by_name.get(plain(name))
     }
 
-    /// Takes up a package that was unpacked.
+    /// Records an unpacked package.
     pub(crate) fn put(&mut self, package: DpkgPackage) {
         self.by_name
             .insert(package.field("Package").to_owned(), package);
     }
 
-    /// A package's postinst has run.
+    /// Marks a package as installed after its postinst has run.
     pub(crate) fn installed(&mut self, name: &str) {
         if let Some(package) = self.by_name.get_mut(plain(name)) {
             package.progress = InstallStatus::Installed;
         }
     }
 
-    /// All packages in the order of their names.
+    /// Iterates over all packages, sorted by name.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &DpkgPackage> {
         self.by_name.values()
     }
 }
 
-/// A package's name without its architecture.
+/// Strips the architecture qualifier from a package name.
 fn plain(name: &str) -> &str {
     name.split_once(':').map_or(name, |(name, _)| name)
 }

@@ -1,9 +1,8 @@
-//! Triggers: who waits for what to change, and what has changed (deb-triggers(5), dpkg's
-//! triggers.txt).
+//! Trigger interests and pending activations (deb-triggers(5), dpkg's triggers.txt).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A line of deb-triggers(5) that cannot be read.
+/// A malformed line in a deb-triggers(5) file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "line {line} of the package's triggers is {text:?}: expected `interest NAME` or `activate NAME`"
@@ -13,18 +12,18 @@ pub struct TriggersError {
     text: String,
 }
 
-/// What a package's control file `triggers` says. Whether others wait for the outcome (`-await`
-/// or `-noawait`) makes no difference here, where every trigger is processed in the end.
+/// A package's parsed `triggers` control file. The `-await` and `-noawait` variants are equivalent
+/// here, because every trigger is eventually processed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeclaredTriggers {
-    /// What it wants to hear of.
+    /// Triggers that the package is interested in.
     pub(crate) interests: Vec<String>,
-    /// What it sets off when it is unpacked and configured.
+    /// Triggers that the package activates when it is unpacked and configured.
     pub(crate) activates: Vec<String>,
 }
 
 impl DeclaredTriggers {
-    /// Reads a control file `triggers`.
+    /// Parses a `triggers` control file.
     pub(crate) fn parse(text: &str) -> Result<Self, TriggersError> {
         let mut declared = Self::default();
         for (line, number) in text.lines().zip(1..) {
@@ -48,18 +47,18 @@ impl DeclaredTriggers {
     }
 }
 
-/// Interests of unpacked packages, and pending activations.
+/// The trigger interests of unpacked packages, and the pending activations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Triggers {
     interests: BTreeMap<String, BTreeSet<String>>,
-    /// By package, in the order in which each was first activated.
+    /// Pending triggers for each package, in order of first activation.
     pending: Vec<(String, Vec<String>)>,
-    /// Packages that are configured: only they can be triggered.
+    /// Configured packages. Only these can be triggered.
     configured: BTreeSet<String>,
 }
 
 impl Triggers {
-    /// A package was unpacked that wants to hear of something.
+    /// Registers the interests of an unpacked package.
     pub(crate) fn interest(&mut self, package: &str, declared: &DeclaredTriggers) {
         for trigger in &declared.interests {
             let interested = self.interests.entry(trigger.clone()).or_default();
@@ -82,8 +81,7 @@ impl Triggers {
         }
     }
 
-    /// A file at `path` (absolute) was unpacked: it sets off triggers that are named as the
-    /// file or as a directory above it.
+    /// Activates the file triggers for the absolute `path` and its parent directories.
     pub(crate) fn activate_path(&mut self, path: &str) {
         let mut end = path.len();
         loop {
@@ -98,13 +96,13 @@ impl Triggers {
         }
     }
 
-    /// A package was configured, and with that has seen to all that triggered it before.
+    /// Marks a package as configured, which also clears its pending triggers.
     pub(crate) fn configured(&mut self, package: &str) {
         self.pending.retain(|(name, _)| name != package);
         self.configured.insert(package.to_owned());
     }
 
-    /// The next package to be triggered, and by what.
+    /// Pops the next triggered package along with its pending triggers.
     pub(crate) fn next(&mut self) -> Option<(String, Vec<String>)> {
         (!self.pending.is_empty()).then(|| self.pending.remove(0))
     }
@@ -124,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_package_is_triggered_once_it_is_configured() {
+    fn only_configured_packages_are_triggered() {
         let mut triggers = triggers();
         triggers.activate_path("/usr/share/man/man1/a.1.gz");
         assert_eq!(triggers.next(), None);
@@ -140,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_named() {
+    fn malformed_line_is_reported_with_its_number() {
         let error = DeclaredTriggers::parse("interest a\nwait b\n").unwrap_err();
         assert_eq!(
             error.to_string(),

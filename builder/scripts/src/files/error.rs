@@ -1,6 +1,6 @@
-//! Errors of the kernel.
+//! Emulated kernel errors.
 
-/// Why a file operation fails; the text is that of `strerror`.
+/// A file operation error. The messages match `strerror`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FileError {
     #[error("No such file or directory")]
@@ -19,21 +19,21 @@ pub enum FileError {
     NameTooLong,
     #[error("Invalid argument")]
     Invalid,
-    /// EBUSY: the root directory, or a device.
+    /// EBUSY, for the root directory or a device.
     #[error("Device or resource busy")]
     Busy,
-    /// EPERM: what even root may not do.
+    /// EPERM, for operations that are forbidden even to root.
     #[error("Operation not permitted")]
     NotPermitted,
     #[error("Bad file descriptor")]
     BadDescriptor,
-    /// ENOSPC, of `/dev/full`.
+    /// ENOSPC, from `/dev/full`.
     #[error("No space left on device")]
     NoSpace,
-    /// ENXIO, of `/dev/tty` where there is no terminal.
+    /// ENXIO, from `/dev/tty` because there is no terminal.
     #[error("No such device or address")]
     NoDevice,
-    /// Not an error of the kernel: a device that gives bytes without end.
+    /// The device produces endless output. This has no kernel equivalent.
     #[error("{0} is endless")]
     Endless(&'static str),
 }

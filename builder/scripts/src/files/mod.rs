@@ -1,7 +1,7 @@
-//! The tree as a file system: paths with links, and the operations of system calls.
+//! A file system view of the tree, with symlink resolution and syscall-like operations.
 //!
-//! Paths are absolute. Errors are those the kernel would give to root. Hard links are not
-//! modelled: `link` makes a second file of the same content.
+//! Paths are absolute, and errors match those that the kernel returns to root. Hard links are not
+//! modelled, so `link` creates a copy.
 
 mod error;
 mod resolve;
@@ -12,20 +12,20 @@ pub use resolve::{Follow, ResolvedPath, StandardDevice};
 use bytes::Bytes;
 use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
 
-/// The tree of files, with what system calls do to it.
+/// A file tree with syscall-like operations.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
     tree: Tree,
     root: Entry,
     now: Epoch,
-    /// Content that a stream is still appending to; every other access writes it first.
+    /// Buffered content that a stream is still appending to. Any other access flushes it first.
     pending: Option<(TreePath, Vec<u8>)>,
-    /// Bytes of paths that were looked up since the last call of [`FileSystem::take_compared`].
+    /// Path bytes looked up since the last call to [`FileSystem::take_compared`].
     compared: usize,
 }
 
 impl FileSystem {
-    /// The file system that `tree` describes; changes are dated `now`.
+    /// Creates a file system backed by `tree`. Changes are timestamped `now`.
     #[must_use]
     pub fn new(tree: Tree, now: Epoch) -> Self {
         let root = Entry {
@@ -41,32 +41,32 @@ impl FileSystem {
         }
     }
 
-    /// How many bytes of paths were looked up since this was last asked. Each directory on the way to
-    /// a file is looked up by its whole path, so deep ones cost the square of their depth.
+    /// Returns and resets the number of path bytes looked up. Each ancestor directory is looked up
+    /// by its full path, so the cost is quadratic in the depth.
     pub fn take_compared(&mut self) -> usize {
         std::mem::take(&mut self.compared)
     }
 
-    /// The tree as it is now.
+    /// Flushes pending writes and returns the tree.
     pub fn tree(&mut self) -> &Tree {
-        self.settle();
+        self.flush_pending();
         &self.tree
     }
 
-    /// The tree, to be changed directly.
+    /// Flushes pending writes and returns the tree for direct modification.
     pub fn tree_mut(&mut self) -> &mut Tree {
-        self.settle();
+        self.flush_pending();
         &mut self.tree
     }
 
-    /// The tree in the end.
+    /// Flushes pending writes and converts into the underlying tree.
     #[must_use]
     pub fn into_tree(mut self) -> Tree {
-        self.settle();
+        self.flush_pending();
         self.tree
     }
 
-    fn settle(&mut self) {
+    fn flush_pending(&mut self) {
         if let Some((path, content)) = self.pending.take() {
             self.put_content(&path, content.into());
         }
@@ -77,22 +77,22 @@ impl FileSystem {
         if let Some(entry) = self.tree.get_mut(path) {
             entry.kind = Kind::File(Body::new(content));
             entry.meta.mtime = now;
-            // The kernel takes them from a program that is written to.
+            // The kernel clears a file's capabilities on write.
             entry.meta.capabilities = None;
         }
     }
 
-    /// What the absolute `path` leads to.
+    /// Resolves the absolute `path`.
     ///
     /// # Errors
-    /// [`FileError`] when a component before the last is missing or no directory, when links
-    /// go round, or when a name is too long. A trailing slash asks for a directory.
+    /// Returns [`FileError`] if an intermediate component is missing or not a directory, if
+    /// symlinks loop, or if a name is too long. A trailing slash requires a directory.
     pub fn locate(&mut self, path: &str, follow: Follow) -> Result<ResolvedPath, FileError> {
-        self.settle();
+        self.flush_pending();
         resolve::locate(&self.tree, path, follow, &mut self.compared)
     }
 
-    /// The path without links, `.` and `..`; the last component need not exist.
+    /// Resolves symlinks, `.` and `..` in `path`. The last component need not exist.
     pub fn canonical(&mut self, path: &str) -> Result<String, FileError> {
         Ok(match self.locate(path, Follow::Yes)? {
             ResolvedPath::Root => "/".to_owned(),
@@ -101,7 +101,7 @@ impl FileSystem {
         })
     }
 
-    /// The entry at `path`.
+    /// Returns the entry at `path`.
     pub fn stat(&mut self, path: &str, follow: Follow) -> Result<Entry, FileError> {
         match self.locate(path, follow)? {
             ResolvedPath::Root => Ok(self.root.clone()),
@@ -111,18 +111,18 @@ impl FileSystem {
         }
     }
 
-    /// Whether there is something at `path`, links followed.
+    /// Whether `path` exists, following symlinks.
     pub fn exists(&mut self, path: &str) -> bool {
         self.stat(path, Follow::Yes).is_ok()
     }
 
-    /// Whether `path` leads to a directory.
+    /// Whether `path` resolves to a directory.
     pub fn is_directory(&mut self, path: &str) -> bool {
         let entry = self.stat(path, Follow::Yes);
         entry.is_ok_and(|entry| matches!(entry.kind, Kind::Directory))
     }
 
-    /// The content of the file at `path`.
+    /// Reads the file at `path`.
     pub fn read(&mut self, path: &str) -> Result<Bytes, FileError> {
         match self.locate(path, Follow::Yes)? {
             ResolvedPath::Root => Err(FileError::IsDirectory),
@@ -132,9 +132,9 @@ impl FileSystem {
         }
     }
 
-    /// The content of the file that is exactly at `path`.
+    /// Reads the file at `path` without resolving symlinks.
     pub fn content(&mut self, path: &TreePath) -> Result<Bytes, FileError> {
-        self.settle();
+        self.flush_pending();
         match &self.tree.get(path).ok_or(FileError::NotFound)?.kind {
             Kind::File(body) => Ok(body.bytes().clone()),
             Kind::Directory => Err(FileError::IsDirectory),
@@ -143,7 +143,7 @@ impl FileSystem {
         }
     }
 
-    /// Writes a whole file; a new one gets `mode`.
+    /// Replaces a file's contents. `mode` applies only to a new file.
     pub fn write(
         &mut self,
         path: &str,
@@ -156,8 +156,8 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Makes the file at `path` ready to be written: creates it with `mode`, or empties it when
-    /// `truncate`. `None` is a device that takes everything.
+    /// Opens the file at `path` for writing, creating it with `mode` if needed and emptying it if
+    /// `truncate` is set. Returns `None` for a device that discards writes.
     pub fn open_for_writing(
         &mut self,
         path: &str,
@@ -185,9 +185,9 @@ impl FileSystem {
         }
     }
 
-    /// Writes at `at`, or at the end when `None`, into the file at `path`; a file that has been
-    /// removed meanwhile takes nothing. Returns how many bytes were already there and had to be
-    /// copied: a script pays for them too.
+    /// Writes to the file at offset `at`, or appends if `at` is `None`. Writes to a file that has
+    /// since been removed are discarded. Returns the number of existing bytes that had to be
+    /// copied, which also count against the script's budget.
     pub fn write_at(&mut self, path: &TreePath, at: Option<usize>, bytes: &[u8]) -> usize {
         let (mut content, copied) = match self.pending.take() {
             Some((pending, content)) if pending == *path => (content, 0),
@@ -209,7 +209,7 @@ impl FileSystem {
         copied
     }
 
-    /// The names in a directory, in the order of their bytes.
+    /// Returns the names in a directory, sorted bytewise.
     pub fn list(&mut self, path: &str) -> Result<Vec<String>, FileError> {
         let dir = match self.locate(path, Follow::Yes)? {
             ResolvedPath::Root => None,
@@ -228,14 +228,14 @@ impl FileSystem {
         Ok(children.map(|(path, _)| path.name().to_owned()).collect())
     }
 
-    /// Makes a directory.
+    /// Creates a directory.
     pub fn make_directory(&mut self, path: &str, mode: u16) -> Result<(), FileError> {
         let path = self.vacancy(path)?;
         self.tree.put_dir(path, Meta::root(mode, self.now));
         Ok(())
     }
 
-    /// Makes a symbolic link to `target`.
+    /// Creates a symlink to `target`.
     pub fn symlink(&mut self, target: &str, path: &str) -> Result<(), FileError> {
         if target.is_empty() {
             return Err(FileError::NotFound);
@@ -248,7 +248,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Puts an entry where there is nothing: a copy of a file, a device.
+    /// Creates an arbitrary entry, such as a copied file or a device. `path` must not exist.
     pub fn create(&mut self, path: &str, entry: Entry) -> Result<(), FileError> {
         let path = self.vacancy(path)?;
         self.tree.put(path, entry);
@@ -264,7 +264,7 @@ impl FileSystem {
         }
     }
 
-    /// Removes what is not a directory.
+    /// Removes a non-directory entry.
     pub fn unlink(&mut self, path: &str) -> Result<(), FileError> {
         let path = match self.locate(path, Follow::No)? {
             ResolvedPath::Root => return Err(FileError::IsDirectory),
@@ -303,7 +303,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Removes what is at `path` with everything below it.
+    /// Removes `path` recursively.
     pub fn remove_all(&mut self, path: &str) -> Result<(), FileError> {
         match self.locate(path, Follow::No)? {
             ResolvedPath::Root | ResolvedPath::Device(_) => Err(FileError::Busy),
@@ -322,7 +322,7 @@ impl FileSystem {
         self.tree.below(dir).map(|(path, _)| path.clone()).collect()
     }
 
-    /// rename(2).
+    /// Renames an entry, with the semantics of rename(2).
     pub fn rename(&mut self, from: &str, to: &str) -> Result<(), FileError> {
         let from = match self.locate(from, Follow::No)? {
             ResolvedPath::Found(path) => path,
@@ -365,7 +365,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Changes owner, mode or time of the entry at `path`.
+    /// Changes the owner, mode or mtime of the entry at `path`.
     pub fn change(
         &mut self,
         path: &str,

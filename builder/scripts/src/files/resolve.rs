@@ -1,45 +1,45 @@
-//! From a path as written to the entry it means (path_resolution(7)).
+//! Path resolution, following path_resolution(7).
 
 use super::error::FileError;
 use bytes::Bytes;
 use imgbuild_base::{Entry, Epoch, Kind, Meta, Tree, TreePath};
 
-/// Linux follows no more links than this in one path.
-const MOST_LINKS: usize = 40;
+/// The maximum number of symlinks that Linux follows in one path.
+const MAX_SYMLINKS: usize = 40;
 
-/// No path is longer, in bytes: PATH_MAX with the NUL behind it.
+/// PATH_MAX in bytes, including the terminating NUL.
 const LONGEST_PATH: usize = 4096;
 
-/// Whether a link in the last component is followed.
+/// Whether to follow a symlink in the last component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Follow {
-    /// Yes, as stat(2) does.
+    /// Follow the link, like stat(2).
     Yes,
-    /// No, as lstat(2) does.
+    /// Do not follow the link, like lstat(2).
     No,
 }
 
-/// What a path leads to.
+/// The result of resolving a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResolvedPath {
     Root,
     Found(TreePath),
-    /// Nothing, in a directory that exists.
+    /// The entry does not exist, but its parent directory does.
     Missing(TreePath),
-    /// A device that is there even when the tree does not have it.
+    /// A device that exists even if the tree has no node for it.
     Device(StandardDevice),
 }
 
-/// The devices every system has, whether or not the tree holds a node for them.
+/// Devices that every system has, whether or not the tree has nodes for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StandardDevice {
     /// `/dev/null`.
     Null,
     /// `/dev/full`.
     Full,
-    /// `/dev/tty`: there is no terminal.
+    /// `/dev/tty`, with no terminal attached.
     Terminal,
-    /// `/dev/zero`, `/dev/random` or `/dev/urandom`, which give bytes without end.
+    /// `/dev/zero`, `/dev/random` or `/dev/urandom`, which produce endless output.
     Endless(&'static str),
 }
 
@@ -56,7 +56,7 @@ impl StandardDevice {
         })
     }
 
-    /// As an entry of a tree, with the numbers of Linux's `devices.txt`.
+    /// Returns the device as a tree entry, using the numbers from Linux's `devices.txt`.
     #[must_use]
     pub fn entry(self, mtime: Epoch) -> Entry {
         let (major, minor) = match self {
@@ -91,7 +91,7 @@ impl StandardDevice {
     }
 }
 
-/// What the absolute `path` leads to; adds to `compared` how many bytes of paths are looked up.
+/// Resolves the absolute `path` and adds the number of path bytes looked up to `compared`.
 pub(super) fn locate(
     tree: &Tree,
     path: &str,
@@ -108,7 +108,7 @@ pub(super) fn locate(
         return Err(FileError::NameTooLong);
     }
     let wants_directory = path.ends_with('/') || path.ends_with("/.");
-    // Components still to be walked, the next one last.
+    // Stack of the components that remain to be resolved.
     let mut ahead: Vec<String> = components(path);
     let mut at = String::new();
     let mut links = 0;
@@ -141,7 +141,7 @@ pub(super) fn locate(
             None => return Err(FileError::NotFound),
             Some(Kind::Symlink(target)) if !last || wants_directory || follow == Follow::Yes => {
                 links += 1;
-                if links > MOST_LINKS {
+                if links > MAX_SYMLINKS {
                     return Err(FileError::Loop);
                 }
                 at.truncate(if target.starts_with('/') { 0 } else { length });
@@ -158,7 +158,7 @@ pub(super) fn locate(
     }
 }
 
-/// The components of a path, last first, without those that mean nothing.
+/// Returns a path's components in reverse order, skipping empty ones and `.`.
 fn components(path: &str) -> Vec<String> {
     let parts = path.rsplit('/').filter(|part| !matches!(*part, "" | "."));
     parts.map(str::to_owned).collect()

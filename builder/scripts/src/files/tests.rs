@@ -13,7 +13,7 @@ fn files() -> FileSystem {
 }
 
 #[test]
-fn links_are_followed_like_the_kernel_does() {
+fn symlinks_resolve_as_in_the_kernel() {
     let mut files = files();
     assert_eq!(files.read("/etc/link").unwrap(), "a\n");
     assert_eq!(files.read("/bin/sh").unwrap(), "sh");
@@ -33,7 +33,7 @@ fn links_are_followed_like_the_kernel_does() {
 }
 
 #[test]
-fn devices_are_there_without_nodes() {
+fn standard_devices_exist_without_nodes() {
     let mut files = files();
     assert_eq!(files.read("/dev/null").unwrap(), "");
     assert_eq!(
@@ -46,7 +46,7 @@ fn devices_are_there_without_nodes() {
 }
 
 #[test]
-fn directories_move_with_what_they_hold() {
+fn rename_moves_directory_contents() {
     let mut files = files();
     files.make_directory("/new", 0o700).unwrap();
     files.rename("/etc", "/new").unwrap();
@@ -65,7 +65,7 @@ fn directories_move_with_what_they_hold() {
 }
 
 #[test]
-fn what_is_appended_is_seen_by_every_reader() {
+fn appended_data_is_visible_to_all_readers() {
     let mut files = files();
     let path = files
         .open_for_writing("/etc/link", 0o644, false)

@@ -1,6 +1,6 @@
-//! A first installation, as dpkg would do it (Debian Policy 6.5): for each package in its turn
-//! the preinst, the files past diversions and overrides, the configuration files, the postinst;
-//! then the triggers.
+//! Fresh installation of packages, following dpkg (Debian Policy 6.5). For each package, this runs
+//! the preinst, unpacks the files subject to diversions and overrides, installs the conffiles and
+//! runs the postinst. Triggers are processed afterwards.
 
 mod order;
 mod stand_ins;
@@ -23,29 +23,29 @@ use order::{InstallAction, OrderError, order};
 use std::collections::{BTreeMap, BTreeSet};
 use unpack::Unpacker;
 
-/// A trigger may set off others; more rounds than this are a circle.
-const MOST_TRIGGERINGS: usize = 10_000;
+/// Triggers can activate each other. More rounds than this indicate a cycle.
+const MAX_TRIGGER_ROUNDS: usize = 10_000;
 
-/// Bytes of what a script complained of that are kept.
-const MOST_COMPLAINT: usize = 2_000;
+/// The maximum number of bytes kept from a script's stderr.
+const MAX_STDERR_BYTES: usize = 2_000;
 
-/// The package that makes the first accounts.
+/// The package that creates the initial accounts.
 const ACCOUNTS: &str = "base-passwd";
 
-/// What is installed, and how.
+/// The packages to install and the installation settings.
 #[derive(Clone, Copy, Debug)]
 pub struct InstallRequest<'a> {
-    /// The packages, whole: everything a script may ask for is there.
+    /// The unfiltered packages, so that scripts find every file they might need.
     pub packages: &'a [UnpackedDeb],
     pub arch: Arch,
-    /// The instant that is "now" for every script.
+    /// The current time as seen by scripts.
     pub now: Epoch,
-    /// Answers to debconf's questions, by question.
+    /// debconf answers, keyed by question name.
     pub answers: &'a BTreeMap<String, String>,
-    /// Packages whose scripts are not interpreted, because the recipe says so.
+    /// Packages whose scripts the recipe skips.
     pub skip: &'a BTreeSet<String>,
-    /// Accounts that are made before any package makes one of its own, so that their ids never
-    /// depend on the packages: lines of sysusers.d(5).
+    /// sysusers.d(5) lines for accounts that are created before any package adds its own, so that
+    /// their IDs do not depend on the package set.
     pub accounts: &'a str,
 }
 
@@ -67,36 +67,36 @@ pub enum InstallError {
     },
 }
 
-/// Why a part of an installation did not do what it should.
+/// The reason an installation step failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Cause {
     #[error(transparent)]
     Stopped(#[from] InterpretError),
     #[error("is a script for {0}, which imgbuild does not interpret")]
     Language(String),
-    /// Two packages ship different things at one path, and neither replaces the other.
+    /// Two packages ship different files at the same path, and neither replaces the other.
     #[error("overwrites what package {other} ships: {collision}")]
     Overwrites {
-        /// The package that was there before.
+        /// The package that already owns the path.
         other: String,
         collision: Collision,
     },
-    #[error("ended with status {status}{}", said(complaint))]
+    #[error("ended with status {status}{}", stderr_suffix(complaint))]
     Failed {
         status: u8,
-        /// The end of what it wrote to its error output.
+        /// The tail of the script's stderr.
         complaint: String,
     },
 }
 
-fn said(complaint: &str) -> String {
+fn stderr_suffix(complaint: &str) -> String {
     match complaint.trim() {
         "" => String::new(),
         text => format!(", after complaining:\n{text}"),
     }
 }
 
-/// A part of an installation that did not do what it should.
+/// A failed installation step.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{part} of package {package}: {cause}")]
 pub struct Problem {
@@ -110,17 +110,18 @@ pub struct Problem {
 #[derive(Clone, Debug)]
 pub struct Installed {
     pub tree: Tree,
-    /// What did not work; the rest was done all the same, so that everything is known at once.
+    /// The steps that failed. Installation continues after a failure, so that all problems are
+    /// reported at once.
     pub problems: Vec<Problem>,
-    /// Answers to questions that no package has, with the questions that there are of that package.
+    /// Answers that match no question, each with the questions that its package does have.
     pub unasked: BTreeMap<String, Vec<String>>,
 }
 
 /// Installs packages into an empty tree.
 ///
 /// # Errors
-/// [`InstallError`] when the packages contradict each other; what scripts cannot do is in
-/// [`Installed::problems`].
+/// Returns [`InstallError`] if the packages are inconsistent. Script failures are reported in
+/// [`Installed::problems`] instead.
 pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> {
     let stanzas: Vec<&Stanza> = request.packages.iter().map(UnpackedDeb::control).collect();
     let actions = order(&stanzas)?;
@@ -147,12 +148,12 @@ pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> 
     })
 }
 
-/// Makes additional accounts where packages were installed: lines of sysusers.d(5).
+/// Adds the accounts in the sysusers.d(5) `lines` to an installed tree.
 ///
 /// # Errors
-/// What is wrong with the lines, or with the account files of the tree.
+/// Returns a message if `lines` or the tree's account files are invalid.
 pub fn add_accounts(tree: Tree, now: Epoch, lines: &str) -> Result<Tree, String> {
-    // No account depends on the architecture.
+    // The architecture does not affect accounts.
     let mut world = World::new(tree, now, Arch::Amd64);
     sysusers::make(&mut world, lines)?;
     Ok(world.files.into_tree())
@@ -233,7 +234,7 @@ impl<'a> Installation<'a> {
     }
 
     fn process_triggers(&mut self, packages: &[UnpackedDeb]) {
-        for _ in 0..MOST_TRIGGERINGS {
+        for _ in 0..MAX_TRIGGER_ROUNDS {
             let Some((package, triggers)) = self.world.state.triggers.next() else {
                 return;
             };
@@ -255,7 +256,7 @@ impl<'a> Installation<'a> {
         })
     }
 
-    /// Interprets a script of a package, where it has one.
+    /// Runs one of a package's maintainer scripts, if present.
     fn run(&mut self, deb: &UnpackedDeb, file: ControlFile, arguments: &[&str]) {
         let name = deb.name();
         let Some(text) = deb.control_file(file) else {
@@ -311,7 +312,7 @@ impl<'a> Installation<'a> {
     }
 }
 
-/// What is interpreted instead of a script in another language.
+/// Returns the shell replacement for a script written in an unsupported language.
 fn stand_in(package: &str, file: ControlFile) -> Option<&'static str> {
     match (package, file) {
         ("postfix", ControlFile::Config) => Some(include_str!("postfix.config.sh")),
@@ -319,7 +320,7 @@ fn stand_in(package: &str, file: ControlFile) -> Option<&'static str> {
     }
 }
 
-/// The interpreter that a script's first line names, when it is not a shell.
+/// Returns the interpreter from a script's shebang line, unless it is a shell.
 fn other_language(text: &[u8]) -> Option<String> {
     let first = decode(text.split(|&byte| byte == b'\n').next()?).into_owned();
     let program = first.strip_prefix("#!")?.trim();
@@ -336,7 +337,7 @@ fn declared(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
     })
 }
 
-/// Where dpkg runs a script from (`$0`).
+/// Returns the path that dpkg runs a script from (`$0`).
 fn path(deb: &UnpackedDeb, file: ControlFile) -> String {
     let name = deb.name();
     match (file, deb.control().get("Multi-Arch")) {
@@ -349,7 +350,7 @@ fn path(deb: &UnpackedDeb, file: ControlFile) -> String {
     }
 }
 
-/// What dpkg tells scripts (dpkg(1), "INTERNAL ENVIRONMENT").
+/// Returns the environment that dpkg passes to scripts (dpkg(1), "INTERNAL ENVIRONMENT").
 fn environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
     let field = |name| deb.control().get(name).unwrap_or("");
     let variables = [
@@ -370,6 +371,6 @@ fn environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
 }
 
 fn ending(bytes: &[u8]) -> String {
-    let from = bytes.len().saturating_sub(MOST_COMPLAINT);
+    let from = bytes.len().saturating_sub(MAX_STDERR_BYTES);
     String::from_utf8_lossy(&bytes[from..]).into_owned()
 }

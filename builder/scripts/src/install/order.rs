@@ -1,21 +1,20 @@
-//! In which order packages are unpacked and configured (Debian Policy 7.2 and 6.5, dpkg(1)).
+//! The order in which packages are unpacked and configured (Debian Policy 7.2 and 6.5, dpkg(1)).
 //!
-//! What is essential comes first, as a whole: every other package may rely on it without
-//! saying so. Of the rest each is unpacked when what it pre-depends on is configured, and
-//! configured when what it depends on is. Where dependencies run in a circle, the package that
-//! is met first goes last.
+//! All Essential packages are installed first, because any other package may depend on them
+//! implicitly. Each remaining package is unpacked once its `Pre-Depends` are configured, and
+//! configured once its `Depends` are. In a dependency cycle, the first package visited goes last.
 
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::relation::{Dependency, RelationError, parse_list};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One thing to do; packages are named by their place in the list that was ordered.
+/// An installation step. Packages are identified by their index in the input list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InstallAction {
-    /// Run the preinst and lay the files.
+    /// Run the preinst and unpack the files.
     Unpack(usize),
     Configure(usize),
-    /// Let packages see to what triggered them.
+    /// Process pending triggers.
     ProcessTriggers,
 }
 
@@ -27,7 +26,7 @@ pub struct OrderError {
     source: RelationError,
 }
 
-/// The order for packages with these control stanzas.
+/// Computes the installation order from the packages' control stanzas.
 pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<InstallAction>, OrderError> {
     let graph = DependencyGraph::new(packages)?;
     let mut walk = OrderWalk::new(&graph);
@@ -38,11 +37,11 @@ pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<InstallAction>, OrderErr
     Ok(walk.actions)
 }
 
-/// For each package the packages that meet its dependencies.
+/// Maps each package to the packages that satisfy its dependencies.
 struct DependencyGraph {
     by_name: BTreeMap<String, usize>,
     pre_depends: Vec<Vec<usize>>,
-    /// With those it pre-depends on.
+    /// Includes pre-dependencies.
     depends: Vec<Vec<usize>>,
 }
 
@@ -82,7 +81,7 @@ impl DependencyGraph {
         })
     }
 
-    /// The essential packages and what they need, by name.
+    /// Returns the Essential packages and their transitive dependencies, sorted by name.
     fn essential(&self, packages: &[&Stanza]) -> Vec<usize> {
         let mut found = BTreeSet::new();
         let is_essential = |at: &&usize| packages[**at].get("Essential") == Some("yes");
@@ -114,8 +113,8 @@ fn relations(package: &Stanza, field: &'static str) -> Result<Vec<Dependency>, O
     })
 }
 
-/// The packages that meet a dependency: the first alternative that is among them, by its own
-/// name or provided.
+/// Returns the packages that satisfy a dependency, using the first alternative that is available
+/// directly or through `Provides`.
 fn provider(
     dependency: &Dependency,
     by_name: &BTreeMap<String, usize>,
@@ -136,7 +135,7 @@ fn provider(
     Vec::new()
 }
 
-/// Packages on their way.
+/// Traversal state for computing the installation order.
 struct OrderWalk<'a> {
     graph: &'a DependencyGraph,
     unpacked: Vec<bool>,
@@ -155,7 +154,7 @@ impl<'a> OrderWalk<'a> {
         }
     }
 
-    /// Unpacks all of these that are not yet, then configures all of them.
+    /// Unpacks any of `packages` that are not yet unpacked, then configures them all.
     fn install(&mut self, packages: &[usize]) {
         for &at in packages {
             self.unpack(at);
@@ -197,7 +196,7 @@ impl<'a> OrderWalk<'a> {
 mod tests {
     use super::*;
 
-    /// The actions as words, as in `unpack a`.
+    /// Returns the ordered actions as strings, such as `unpack a`.
     fn words(packages: &[&str]) -> Vec<String> {
         let stanzas: Vec<Stanza> = packages
             .iter()
@@ -215,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn essential_packages_and_what_they_need_come_first() {
+    fn essential_packages_and_their_dependencies_come_first() {
         let told = words(&[
             "Package: aa\nDepends: zz\n",
             "Package: sh\nEssential: yes\nDepends: libc\n",
@@ -240,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_pre_depended_on_is_configured_before_unpacking() {
+    fn pre_dependencies_are_configured_before_unpacking() {
         let told = words(&[
             "Package: aa\nPre-Depends: adduser\n",
             "Package: adduser\nDepends: missing | passwd-tool\n",
@@ -262,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_cut() {
+    fn breaks_dependency_cycles() {
         let told = words(&["Package: aa\nDepends: bb\n", "Package: bb\nDepends: aa\n"]);
         assert_eq!(
             told[1..],

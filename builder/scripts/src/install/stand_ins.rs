@@ -1,9 +1,9 @@
-//! Programs that scripts may call though the package that has them is not installed.
+//! Placeholders for programs that scripts may call even though their package is not installed.
 //!
-//! An image can do without a package that others depend on for the sake of their scripts alone:
-//! adduser, debconf. dpkg would not configure them without it, so that their scripts call its
-//! programs without asking. While packages are installed an empty program lies in each one's place,
-//! and the built-in command of its name answers.
+//! An image can omit packages such as adduser and debconf, which others depend on only for their
+//! maintainer scripts. dpkg guarantees those dependencies, so the scripts call the programs
+//! unconditionally. During installation, a placeholder stands in for each program and the built-in
+//! command of the same name handles the call.
 
 use crate::World;
 use crate::debian::access;
@@ -11,7 +11,7 @@ use imgbuild_debian::control::Stanza;
 use imgbuild_debian::relation::parse_list;
 use std::collections::BTreeSet;
 
-/// Packages and the programs of theirs that scripts call.
+/// The programs that scripts call, grouped by package.
 const PROGRAMS: [(&str, &[&str]); 8] = [
     ("adduser", &["addgroup", "adduser", "delgroup", "deluser"]),
     (
@@ -45,10 +45,10 @@ const PROGRAMS: [(&str, &[&str]); 8] = [
     ("linux-base", &["linux-run-hooks", "linux-update-symlinks"]),
 ];
 
-/// What stands in each place.
+/// The contents of each placeholder.
 const CONTENT: &str = "replaces a program while packages are installed\n";
 
-/// Puts a program for each that the packages depend on and do not have.
+/// Creates placeholders for the programs of missing dependencies.
 pub(super) fn put(world: &mut World, packages: &[&Stanza]) {
     let missing = missing(packages);
     for program in programs(|package| missing.contains(package)) {
@@ -56,7 +56,7 @@ pub(super) fn put(world: &mut World, packages: &[&Stanza]) {
     }
 }
 
-/// Takes away those that no package has replaced.
+/// Removes the placeholders that no package has overwritten.
 pub(super) fn remove(world: &mut World) {
     for program in programs(|_| true) {
         if access::text(&mut world.files, &program).is_some_and(|text| text == CONTENT) {
@@ -72,7 +72,7 @@ fn programs(is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
     wanted.flat_map(|(_, names)| names.iter().map(|name| format!("/usr/sbin/{name}")))
 }
 
-/// What packages depend on that is not among them.
+/// Returns the dependencies that are not in `packages`.
 fn missing(packages: &[&Stanza]) -> BTreeSet<String> {
     let named = packages.iter().filter_map(|package| package.get("Package"));
     let named: BTreeSet<&str> = named.collect();
@@ -97,7 +97,7 @@ mod tests {
     use imgbuild_base::{Arch, Epoch, Tree};
 
     #[test]
-    fn programs_of_packages_that_are_cut_are_there_for_a_while() {
+    fn placeholders_for_omitted_packages_are_temporary() {
         let stanza = |text: &str| Stanza::parse(text.as_bytes()).unwrap();
         let packages = [
             stanza("Package: a\nDepends: adduser, debconf (>= 1) | debconf-2.0, ucf\n"),

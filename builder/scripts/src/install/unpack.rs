@@ -1,5 +1,5 @@
-//! Laying the files of packages into the tree: past diversions, with overrides, under links
-//! that stand for directories.
+//! Unpacks package files into the tree, honouring diversions, overrides and symlinks to
+//! directories.
 
 use crate::debian::{access, statoverride};
 use crate::dpkg::diversions::{self, Diversions};
@@ -12,14 +12,13 @@ use imgbuild_debian::relation::parse_list;
 use md5::{Digest, Md5};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// While packages are installed, a script that would start a service is told that it may not
-/// (policy-rc.d(8)).
+/// Prevents scripts from starting services during installation (policy-rc.d(8)).
 const POLICY: &str = "/usr/sbin/policy-rc.d";
 
-/// Scripts find a resolver's configuration, without a word in it.
+/// The resolver configuration, which is an empty file during installation.
 const RESOLVER: &str = "/etc/resolv.conf";
 
-/// Takes away what [`prepare`] put there for the time of the installation.
+/// Removes the temporary files created by [`prepare`].
 pub(super) fn finish(world: &mut World) {
     access::remove(&mut world.files, POLICY);
     if access::text(&mut world.files, RESOLVER).is_some_and(|text| text.is_empty()) {
@@ -27,7 +26,7 @@ pub(super) fn finish(world: &mut World) {
     }
 }
 
-/// What dpkg itself finds when it begins.
+/// Creates the files and directories that exist before dpkg starts.
 pub(super) fn prepare(world: &mut World) {
     for dir in ["info", "alternatives", "updates", "triggers", "parts"] {
         access::make_directories(&mut world.files, &format!("/var/lib/dpkg/{dir}"));
@@ -44,7 +43,7 @@ pub(super) fn prepare(world: &mut World) {
     }
 }
 
-/// The configuration files of a package with the MD5 sums they came with.
+/// Returns a package's conffiles with their original MD5 checksums.
 pub(super) fn conffile_sums(deb: &UnpackedDeb) -> Vec<(TreePath, String)> {
     let tree = deb.tree();
     let sum = |path: &TreePath| {
@@ -54,22 +53,22 @@ pub(super) fn conffile_sums(deb: &UnpackedDeb) -> Vec<(TreePath, String)> {
     deb.conffiles().iter().filter_map(sum).collect()
 }
 
-/// Lays files, and remembers whose they are.
+/// Unpacks files and tracks which package owns each one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Unpacker {
     owners: BTreeMap<TreePath, OwningPackage>,
 }
 
-/// The package whose file lies at a path.
+/// The package that owns a path.
 #[derive(Clone, Debug)]
 struct OwningPackage {
     package: String,
-    /// What it may take over from others (`Replaces`).
+    /// The packages whose files it may overwrite (`Replaces`).
     replaces: BTreeSet<String>,
 }
 
 impl Unpacker {
-    /// Everything of a package but its configuration files.
+    /// Unpacks all of a package's files except its conffiles.
     pub(super) fn lay_files(
         &mut self,
         world: &mut World,
@@ -81,7 +80,7 @@ impl Unpacker {
         self.lay(world, deb, tree)
     }
 
-    /// A package's configuration files, where scripts have not put others there.
+    /// Installs a package's conffiles, skipping those that scripts have already created.
     pub(super) fn lay_conffiles(
         &mut self,
         world: &mut World,
@@ -95,7 +94,7 @@ impl Unpacker {
                 tree.put(path.clone(), entry.clone());
             }
         }
-        // Directories that were only made up for these files already exist.
+        // The implicitly added parent directories already exist.
         tree.retain(|_, entry| !matches!(entry.kind, Kind::Directory));
         self.lay(world, deb, tree)
     }
@@ -156,7 +155,7 @@ impl Unpacker {
             Ok(ResolvedPath::Root | ResolvedPath::Device(_)) | Err(_) => return Ok(()),
         };
         if let Some(old) = old {
-            // Directories stay as they are, and so does a link that leads to one.
+            // Keep existing directories and symlinks to directories.
             if directory && world.files.is_directory(target) {
                 return Ok(());
             }
@@ -185,7 +184,7 @@ impl Unpacker {
     }
 }
 
-/// Whether the entries of two packages are identical.
+/// Whether two packages' entries are identical.
 fn same(one: &Entry, other: &Entry) -> bool {
     let digest = |entry: &Entry| match &entry.kind {
         Kind::File(body) => Some(Body::digest(body)),
@@ -197,7 +196,7 @@ fn same(one: &Entry, other: &Entry) -> bool {
     }
 }
 
-/// The packages whose files a package may take over.
+/// Returns the packages whose files `deb` may overwrite.
 fn replaced(deb: &UnpackedDeb) -> BTreeSet<String> {
     let field = deb.control().get("Replaces").unwrap_or("");
     let relations = parse_list(field).unwrap_or_default();

@@ -1,10 +1,10 @@
-//! PAM's common stacks, as pam-auth-update(8) puts them together from the profiles that
-//! packages ship in `/usr/share/pam-configs`.
+//! Generates the common PAM stacks from the package profiles in `/usr/share/pam-configs`, like
+//! pam-auth-update(8).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// The stacks, as in `/etc/pam.d/common-auth`.
+/// Stack names, such as `auth` for `/etc/pam.d/common-auth`.
 pub(crate) const STACKS: [&str; 5] = [
     "auth",
     "account",
@@ -17,7 +17,7 @@ pub(crate) const STACKS: [&str; 5] = [
 const PRIMARY: &str = "Primary";
 const ADDITIONAL: &str = "Additional";
 
-/// The lines of the stacks' templates that open the blocks, and those that close them.
+/// The opening marker, name and closing marker of each block in a stack template.
 const BLOCKS: [(&str, &str, &str); 2] = [
     (
         "# here are the per-package modules (the \"Primary\" block)",
@@ -31,7 +31,7 @@ const BLOCKS: [(&str, &str, &str); 2] = [
     ),
 ];
 
-/// What a package wants in the stacks.
+/// A package's entries for the PAM stacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PamProfile {
     pub(crate) name: String,
@@ -39,7 +39,7 @@ pub(crate) struct PamProfile {
 }
 
 impl PamProfile {
-    /// Reads a profile: fields, and lines that belong to the field above them.
+    /// Parses a profile, which consists of fields with optional continuation lines.
     pub(crate) fn parse(name: &str, text: &str) -> Self {
         let mut profile = Self {
             name: name.to_owned(),
@@ -86,7 +86,7 @@ impl PamProfile {
         self.field("Priority").parse().unwrap_or(0)
     }
 
-    /// Whether it is in use by default.
+    /// Whether the profile is enabled by default.
     pub(crate) fn is_default(&self) -> bool {
         self.field("Default") == "yes"
     }
@@ -97,7 +97,8 @@ impl PamProfile {
             .any(|name| name.trim() == other.name)
     }
 
-    /// Its lines in a block of a stack, the first of which may need others than the rest.
+    /// Returns the profile's lines for one block of a stack. The first profile in a block uses its
+    /// `-Initial` variant, if it has one.
     fn lines(&self, stack: &str, block: &str, first: bool) -> Option<&str> {
         let stack = capitalised(stack);
         if self.field(&format!("{stack}-Type")) != block {
@@ -116,13 +117,13 @@ fn capitalised(stack: &str) -> String {
     format!("{}{rest}", first.to_ascii_uppercase())
 }
 
-/// Puts profiles into the order in which they count.
+/// Sorts profiles by descending priority.
 pub(crate) fn sort(profiles: &mut [PamProfile]) {
     profiles.sort_by(|a, b| b.priority().cmp(&a.priority()).then(b.name.cmp(&a.name)));
 }
 
-/// The profiles in the order in which they count, without those that one of higher priority
-/// conflicts with.
+/// Sorts profiles by descending priority and drops any that a higher-priority profile conflicts
+/// with.
 pub(crate) fn ordered(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
     sort(&mut profiles);
     let mut refused = BTreeSet::new();
@@ -137,7 +138,7 @@ pub(crate) fn ordered(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
     profiles
 }
 
-/// The lines of a block: the profile's name and its line.
+/// Returns the entries of a block as (profile name, lines) pairs.
 fn block<'a>(profiles: &'a [PamProfile], stack: &str, block: &str) -> Vec<(&'a str, &'a str)> {
     let mut lines = Vec::new();
     let mut first = true;
@@ -150,7 +151,7 @@ fn block<'a>(profiles: &'a [PamProfile], stack: &str, block: &str) -> Vec<(&'a s
     lines
 }
 
-/// A stack made from its template; `None` when the template lacks the blocks.
+/// Renders a stack from its template. Returns `None` if the template lacks the block markers.
 pub(crate) fn stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Option<String> {
     let kind = stack.strip_suffix("-noninteractive").unwrap_or(stack);
     let mut text = String::new();
@@ -183,8 +184,8 @@ fn block_text(kind: &str, block: &str, profiles: &[(&str, &str)]) -> String {
     if block == PRIMARY && lines.is_empty() {
         return format!("{kind}\t[default=1]\t\t\tpam_permit.so\n");
     }
-    // `end` jumps behind the block: over the lines that are left, of which the second block
-    // has no one more to fall into.
+    // `end` jumps past the block by skipping its remaining lines. The Additional block has no
+    // fallback line, so its jump is one shorter.
     let mut left = lines.len();
     if block == ADDITIONAL {
         left = left.saturating_sub(1);
@@ -200,7 +201,7 @@ fn block_text(kind: &str, block: &str, profiles: &[(&str, &str)]) -> String {
     text
 }
 
-/// A line's control and module, and its options.
+/// Splits a line into its control and module part, and its options.
 fn module_and_options(line: &str) -> (&str, &str) {
     let control = match line.starts_with('[') {
         true => line.find(']').map_or(line.len(), |at| at + 1),
@@ -213,7 +214,7 @@ fn module_and_options(line: &str) -> (&str, &str) {
     (&line[..end], &line[end..])
 }
 
-/// What pam-auth-update remembers of a stack in `/var/lib/pam`.
+/// Renders the state that pam-auth-update saves for a stack in `/var/lib/pam`.
 pub(crate) fn saved(stack: &str, profiles: &[PamProfile]) -> String {
     let mut text = String::new();
     let primary = block(profiles, stack, PRIMARY);
@@ -248,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_filled_and_jumps_counted() {
+    fn fills_blocks_and_computes_jumps() {
         let text = stack(TEMPLATE, "auth", &profiles()).unwrap();
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(
@@ -262,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_block_permits() {
+    fn empty_primary_block_uses_pam_permit() {
         let text = stack(TEMPLATE, "session-noninteractive", &profiles()).unwrap();
         assert!(
             text.contains("session\t[default=1]\t\t\tpam_permit.so\n"),
@@ -277,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn the_higher_priority_wins_a_conflict() {
+    fn higher_priority_wins_a_conflict() {
         let strong = PamProfile::parse("strong", "Priority: 9\nConflicts: weak, other\n");
         let weak = PamProfile::parse("weak", "Priority: 1\nConflicts: strong\n");
         let kept = ordered(vec![weak, strong]);

@@ -1,13 +1,13 @@
-//! Arithmetic (POSIX 2.6.4): 64-bit integers, C's operators, variables by name.
+//! Arithmetic expansion (POSIX 2.6.4), with 64-bit integers, C operators and variable references.
 
 use super::state::{Shell, Unwind};
 use crate::syntax::ast::{ShellWord, is_name, is_name_char};
 
-/// Deeper expressions are an error.
-const MOST_NESTED: u32 = 100;
+/// The maximum nesting depth of an expression.
+const MAX_DEPTH: u32 = 100;
 
 impl Shell<'_> {
-    /// The value of an expression.
+    /// Evaluates an arithmetic expression.
     pub(super) fn arithmetic(&mut self, word: &ShellWord) -> Result<i64, Unwind> {
         let text = self.expand_text(word)?;
         self.arithmetic_text(&text)
@@ -20,7 +20,8 @@ impl Shell<'_> {
             chars,
             at: 0,
             depth: 0,
-            // What is skipped, as the right side of `0 && x`, is not evaluated.
+            // Nonzero inside a short-circuited operand, such as `x` in `0 && x`, which is not
+            // evaluated.
             skipping: 0,
         };
         expression.blanks();
@@ -45,7 +46,7 @@ struct ArithmeticParser<'s, 'a> {
     skipping: u32,
 }
 
-/// Binary operators from the loosest to the tightest; `&&`, `||` and `?:` are apart.
+/// Binary operators from lowest to highest precedence. `&&`, `||` and `?:` are handled separately.
 const LEVELS: [&[&str]; 8] = [
     &["|"],
     &["^"],
@@ -89,7 +90,7 @@ impl ArithmeticParser<'_, '_> {
         there
     }
 
-    /// Eats a binary operator that is not the beginning of a longer one.
+    /// Consumes a binary operator, unless it is the prefix of a longer one.
     fn eat_operator(&mut self, operator: &str) -> bool {
         self.blanks();
         let next = self.chars.get(self.at + operator.len()).copied();
@@ -104,7 +105,7 @@ impl ArithmeticParser<'_, '_> {
 
     fn assignment(&mut self) -> Result<i64, Unwind> {
         self.depth += 1;
-        if self.depth > MOST_NESTED {
+        if self.depth > MAX_DEPTH {
             return self.error("nested too deeply");
         }
         self.blanks();
@@ -134,7 +135,7 @@ impl ArithmeticParser<'_, '_> {
         Ok(value)
     }
 
-    /// The operator of an assignment to `name`, if one comes.
+    /// Consumes the assignment operator that follows `name`, if any.
     fn assigning(&mut self, name: &str) -> Option<Option<&'static str>> {
         if name.is_empty() {
             return None;
@@ -246,7 +247,7 @@ impl ArithmeticParser<'_, '_> {
 
     fn unary(&mut self) -> Result<i64, Unwind> {
         self.depth += 1;
-        if self.depth > MOST_NESTED {
+        if self.depth > MAX_DEPTH {
             return self.error("nested too deeply");
         }
         let value = if self.eat("!") {
@@ -321,7 +322,7 @@ impl ArithmeticParser<'_, '_> {
     }
 }
 
-/// A constant of C: decimal, octal after `0`, hexadecimal after `0x`.
+/// Parses a C integer literal: decimal, octal with a leading `0`, or hexadecimal with `0x`.
 fn number(text: &str) -> Option<i64> {
     let (digits, radix) = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(digits) => (digits, 16),
@@ -331,6 +332,6 @@ fn number(text: &str) -> Option<i64> {
     if digits.is_empty() || !digits.chars().all(|char| char.is_digit(radix)) {
         return None;
     }
-    // Too large a number is the largest, as strtoimax(3) has it.
+    // Saturate on overflow, like strtoimax(3).
     Some(i64::from_str_radix(digits, radix).unwrap_or(i64::MAX))
 }

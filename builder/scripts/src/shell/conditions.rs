@@ -1,4 +1,4 @@
-//! What bash's `[[ ]]` asks.
+//! Evaluation of bash's `[[ ]]` conditions.
 
 use super::state::{Shell, Unwind};
 use crate::pattern::Pattern;
@@ -7,7 +7,7 @@ use crate::utilities::test;
 use regex::Regex;
 
 impl Shell<'_> {
-    /// Whether a condition holds.
+    /// Evaluates a condition.
     pub(super) fn condition(&mut self, condition: &Condition) -> Result<bool, Unwind> {
         Ok(match condition {
             Condition::Not(inner) => !self.condition(inner)?,

@@ -1,7 +1,7 @@
 //! Lists, pipelines and compound commands (POSIX 2.9).
 //!
-//! `tested` is dash's `EV_TESTED`: the status of the command is looked at, so that `set -e` does
-//! not apply to it (POSIX 2.8.1 and `set -e`).
+//! `tested` corresponds to dash's `EV_TESTED`. It means that the command's exit status is checked,
+//! so `set -e` does not apply (POSIX 2.8.1 and `set -e`).
 
 use super::state::{Flow, Shell, Unwind};
 use crate::pattern::Pattern;
@@ -11,11 +11,11 @@ use crate::syntax::ast::{
 use crate::{CommandStatus, InterpretError, Stream};
 use std::rc::Rc;
 
-/// So many bytes of paths may be looked up for one step.
-const COMPARED_A_STEP: usize = 1024;
+/// The number of looked-up path bytes that cost one step.
+const PATH_BYTES_PER_STEP: usize = 1024;
 
 impl Shell<'_> {
-    /// Commands one after another.
+    /// Runs a list of commands in sequence.
     pub(super) fn list(&mut self, list: &CommandList, tested: bool) -> Flow {
         let mut status = CommandStatus::SUCCESS;
         for item in &list.0 {
@@ -41,8 +41,8 @@ impl Shell<'_> {
         Ok(status)
     }
 
-    /// There is only one thing at a time: what goes to the background ends before the next
-    /// command begins.
+    /// Runs a background job. There is no concurrency, so the job finishes before the next command
+    /// starts.
     fn background(&mut self, item: &ListItem) -> Flow {
         let next = self.background.unwrap_or(super::state::PROCESS_ID) + 1;
         self.subshell(|shell| {
@@ -68,7 +68,7 @@ impl Shell<'_> {
         })
     }
 
-    /// Each command's whole output becomes the next one's input.
+    /// Runs a pipeline sequentially, buffering each command's output as the next one's input.
     fn pipe(&mut self, commands: &[ShellCommand], tested: bool) -> Flow {
         let mut status = CommandStatus::SUCCESS;
         let mut failed = None;
@@ -96,7 +96,7 @@ impl Shell<'_> {
         })
     }
 
-    /// Executes in a copy of this shell.
+    /// Runs `inner` in a copy of this shell.
     pub(super) fn subshell(
         &mut self,
         inner: impl FnOnce(&mut Shell<'_>) -> Flow,
@@ -108,7 +108,7 @@ impl Shell<'_> {
         })
     }
 
-    /// Leaves the shell when `set -e` says so.
+    /// Exits the shell if `set -e` applies to `status`.
     pub(super) fn check_exit(&mut self, status: CommandStatus, tested: bool) -> Flow {
         self.status = status;
         match self.options.errexit && !tested && !status.success() {
@@ -119,8 +119,8 @@ impl Shell<'_> {
 
     pub(super) fn command(&mut self, command: &ShellCommand, tested: bool) -> Flow {
         self.process.at.line = command.line;
-        // Deep directories make every command in them dear.
-        let compared = self.world.files.take_compared() / COMPARED_A_STEP;
+        // Charge for path lookups, which are expensive in deep directories.
+        let compared = self.world.files.take_compared() / PATH_BYTES_PER_STEP;
         self.world.budget.step(1 + compared, &self.process.at)?;
         match &command.kind {
             CommandKind::Simple { assignments, words } => {
@@ -288,7 +288,7 @@ impl Shell<'_> {
         })
     }
 
-    /// The output of commands, without the newlines at its end.
+    /// Runs a command substitution and returns its output without trailing newlines.
     pub(super) fn substitute(&mut self, list: &CommandList) -> Result<String, Unwind> {
         let output = Stream::sink();
         let status = self.subshell(|shell| {

@@ -1,22 +1,22 @@
-//! Expansion of words (POSIX 2.6).
+//! Word expansion (POSIX 2.6).
 
 use super::fields::{ExpandedField, FieldCollector};
 use super::parameters::Expansion;
 use super::state::{Shell, Unwind};
 use crate::syntax::ast::{Operation, ShellWord, WordPart};
 
-/// How the parts of a word become fields.
+/// Controls how the parts of a word are split into fields.
 #[derive(Clone, Copy)]
 struct Splitting {
     quoted: bool,
-    /// Results of expansions are split.
+    /// Whether to split the results of expansions.
     split: bool,
-    /// Literals are split as well: they are the word of `${x-word}`.
+    /// Whether to split literals too, as for `word` in `${x-word}`.
     split_literals: bool,
 }
 
 impl Shell<'_> {
-    /// The fields of words: split, and with patterns replaced by the files they fit.
+    /// Expands words into fields, with field splitting and pathname expansion.
     pub(super) fn expand_words(&mut self, words: &[ShellWord]) -> Result<Vec<String>, Unwind> {
         let mut result = Vec::with_capacity(words.len());
         for word in words {
@@ -57,7 +57,8 @@ impl Shell<'_> {
         Ok(fields.finish())
     }
 
-    /// A word as one text: assigned values, targets of redirections, here-documents.
+    /// Expands a word to a single string. Used for assignment values, redirection targets and
+    /// here-documents.
     pub(super) fn expand_text(&mut self, word: &ShellWord) -> Result<String, Unwind> {
         if let Some(text) = word.literal() {
             return Ok(text.to_owned());
@@ -65,7 +66,7 @@ impl Shell<'_> {
         Ok(self.unsplit(word)?.text)
     }
 
-    /// A word as a pattern, in which quoted characters mean themselves.
+    /// Expands a word to a pattern in which quoted characters match literally.
     pub(super) fn expand_pattern(&mut self, word: &ShellWord) -> Result<String, Unwind> {
         Ok(self.unsplit(word)?.pattern)
     }
@@ -97,7 +98,7 @@ impl Shell<'_> {
                 WordPart::Literal(text) => to.unquoted(text),
                 WordPart::Quoted(text) => to.quoted(text),
                 WordPart::Double(inner) => {
-                    if !self.is_nothing(inner) {
+                    if !self.is_empty_list_expansion(inner) {
                         to.quoted("");
                     }
                     let quoted = true;
@@ -139,13 +140,13 @@ impl Shell<'_> {
                 };
                 self.deeper(|shell| shell.parts(&word.0, manner, to))?;
             }
-            // "$@" and unquoted $@ and $*: a field each.
+            // "$@", and unquoted $@ and $*, produce one field per value.
             Expansion::Fields(values) if manner.split => {
                 for (position, value) in values.iter().enumerate() {
                     if position > 0 {
                         match manner.quoted {
                             true => to.end(),
-                            false => to.end_if_there(),
+                            false => to.end_if_started(),
                         }
                     }
                     self.add_text(value, manner, to);
@@ -169,8 +170,8 @@ impl Shell<'_> {
         }
     }
 
-    /// Whether double quotes hold only `$@` with nothing in it, and so make no field.
-    fn is_nothing(&self, parts: &[WordPart]) -> bool {
+    /// Whether a double-quoted string contains only an empty `$@`, and so produces no field.
+    fn is_empty_list_expansion(&self, parts: &[WordPart]) -> bool {
         let is_empty_list = |part: &WordPart| match part {
             WordPart::Parameter(parameter) if matches!(parameter.operation, Operation::Plain) => {
                 match (&parameter.index, parameter.name.as_str()) {
@@ -194,7 +195,7 @@ impl Shell<'_> {
             .to_owned()
     }
 
-    /// The home directory of a user, or the tilde-prefix itself when there is none.
+    /// Returns a user's home directory, or the unexpanded tilde-prefix if it is unknown.
     fn home(&mut self, user: &str) -> String {
         if user.is_empty() {
             return self.process.variables.get("HOME").unwrap_or("~").to_owned();

@@ -1,8 +1,8 @@
-//! From expanded parts to fields (POSIX 2.6.5).
+//! Field splitting (POSIX 2.6.5).
 
 use crate::pattern;
 
-/// A field: its text, and the pattern of file names it is when not everything was quoted.
+/// A field's text, and its glob pattern in case it has unquoted metacharacters.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpandedField {
     pub(super) text: String,
@@ -15,14 +15,15 @@ pub(super) struct ExpandedField {
 pub(super) struct FieldCollector {
     done: Vec<ExpandedField>,
     current: ExpandedField,
-    /// Whether the current field is there even when it is empty.
+    /// Whether the current field should be emitted even if it is empty.
     exists: bool,
-    /// White space of IFS has just ended a field: a separator that follows belongs to it.
+    /// Whether IFS whitespace just ended a field. If so, a following separator is part of the same
+    /// delimiter.
     after_blank: bool,
 }
 
 impl FieldCollector {
-    /// Text that no longer means anything but itself. Even the empty text makes a field.
+    /// Appends literal text. Even an empty string creates a field.
     pub(super) fn quoted(&mut self, text: &str) {
         self.exists = true;
         self.after_blank = false;
@@ -30,7 +31,7 @@ impl FieldCollector {
         pattern::escape(text, &mut self.current.pattern);
     }
 
-    /// Text whose `*`, `?` and `[` are active, but which is not split.
+    /// Appends text without splitting it, leaving `*`, `?` and `[` active.
     pub(super) fn unquoted(&mut self, text: &str) {
         if text.is_empty() {
             return;
@@ -42,7 +43,7 @@ impl FieldCollector {
         self.current.is_glob |= pattern::is_glob(text);
     }
 
-    /// The result of an expansion, split at the characters of `separators`.
+    /// Appends the result of an expansion, splitting it on `separators`.
     pub(super) fn split(&mut self, text: &str, separators: &str) {
         let mut start = 0;
         for (at, char) in text.char_indices() {
@@ -65,26 +66,26 @@ impl FieldCollector {
         self.unquoted(&text[start..]);
     }
 
-    /// The current field ends, even when it is empty.
+    /// Ends the current field, even if it is empty.
     pub(super) fn end(&mut self) {
         self.done.push(std::mem::take(&mut self.current));
         self.exists = false;
         self.after_blank = false;
     }
 
-    /// The current field ends if it is there.
-    pub(super) fn end_if_there(&mut self) {
+    /// Ends the current field, if one has been started.
+    pub(super) fn end_if_started(&mut self) {
         if self.exists {
             self.end();
         }
     }
 
     pub(super) fn finish(mut self) -> Vec<ExpandedField> {
-        self.end_if_there();
+        self.end_if_started();
         self.done
     }
 
-    /// Everything as one field, where nothing is split.
+    /// Returns the single field produced when splitting is disabled.
     pub(super) fn joined(self) -> ExpandedField {
         self.current
     }
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_end_at_separators() {
+    fn splits_fields_on_separators() {
         assert_eq!(split("  a  b ", " \t\n"), ["a", "b"]);
         assert_eq!(split("a::b:", ":"), ["a", "", "b"]);
         assert_eq!(split(" :a : b", " :"), ["", "a", "b"]);

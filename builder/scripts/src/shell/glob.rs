@@ -1,11 +1,11 @@
-//! Patterns of file names (POSIX 2.6.6, 2.13.3).
+//! Pathname expansion (POSIX 2.6.6, 2.13.3).
 
 use super::state::{Shell, Unwind};
 use crate::Follow;
 use crate::pattern::{Pattern, is_glob};
 
 impl Shell<'_> {
-    /// The files that a pattern fits, in the order of their bytes; none when nothing does.
+    /// Returns the paths that match `pattern`, sorted bytewise. The result may be empty.
     pub(super) fn glob(&mut self, pattern: &str) -> Result<Vec<String>, Unwind> {
         let (root, relative) = match pattern.strip_prefix('/') {
             Some(rest) => ("/", rest),

@@ -1,4 +1,4 @@
-//! The interpreter of parsed commands.
+//! The shell interpreter, which executes parsed commands.
 
 mod arithmetic;
 mod builtins;

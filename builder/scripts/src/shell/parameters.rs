@@ -1,4 +1,4 @@
-//! Parameters and what is done with their values (POSIX 2.5, 2.6.2).
+//! Parameter expansion (POSIX 2.5, 2.6.2).
 
 use super::state::{PROCESS_ID, Shell, Unwind};
 use crate::encode;
@@ -6,11 +6,11 @@ use crate::pattern::Pattern;
 use crate::syntax::Dialect;
 use crate::syntax::ast::{Fallback, Operation, Parameter, ShellWord};
 
-/// What a parameter expands to.
+/// The result of a parameter expansion.
 pub(super) enum Expansion<'w> {
     Text(String),
     Fields(Vec<String>),
-    /// The word of `${x-word}`, still to be expanded.
+    /// The unexpanded `word` of `${x-word}`.
     Word(&'w ShellWord),
 }
 
@@ -152,7 +152,7 @@ impl Shell<'_> {
         })
     }
 
-    /// An element of one of bash's arrays, or all of them.
+    /// Returns one or all elements of a bash array.
     fn element(
         &mut self,
         name: &str,
@@ -178,7 +178,7 @@ impl Shell<'_> {
         Ok(value.map_or(ParameterValue::Unset, ParameterValue::Text))
     }
 
-    /// `"$*"`: joined by the first character of IFS.
+    /// Joins values with the first character of IFS, as in `"$*"`.
     pub(super) fn joined(&self, values: &[String]) -> String {
         let separator = self
             .process
@@ -188,7 +188,7 @@ impl Shell<'_> {
         values.join(separator.map(String::from).as_deref().unwrap_or(""))
     }
 
-    /// The value of a variable, positional or special parameter that is set.
+    /// Returns the value of a variable, positional parameter or special parameter, if it is set.
     pub(super) fn text(&self, name: &str) -> Option<String> {
         Some(match name {
             "#" => self.positional.len().to_string(),
@@ -252,7 +252,7 @@ impl Shell<'_> {
     }
 }
 
-/// From where to where an offset and a length reach, negative ones counted from the end.
+/// Converts an offset and a length to a range. Negative values count from the end.
 fn window(count: usize, offset: i64, length: Option<i64>) -> (usize, usize) {
     let count = i64::try_from(count).unwrap_or(i64::MAX);
     let start = if offset < 0 {

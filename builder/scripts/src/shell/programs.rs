@@ -1,5 +1,5 @@
-//! Finding and calling what is not part of the shell: commands of the registry, and scripts that
-//! lie in the tree.
+//! Lookup and execution of external programs, which are either registry commands or scripts in the
+//! tree.
 
 use super::interpreter::Interpreter;
 use super::run::{TextOrigin, stop};
@@ -10,7 +10,7 @@ use crate::{
 };
 use imgbuild_base::Kind;
 
-/// Directories whose programs are known by name alone.
+/// Directories in which programs are matched to the registry by file name.
 const PROGRAM_DIRECTORIES: [&str; 6] = [
     "/usr/local/sbin",
     "/usr/local/bin",
@@ -20,8 +20,8 @@ const PROGRAM_DIRECTORIES: [&str; 6] = [
     "/bin",
 ];
 
-/// Programs of Debian's Essential packages: scripts rely on them without asking, so that one this
-/// crate does not have is reported and not merely "not found".
+/// Programs from Debian's Essential packages. Scripts use them unconditionally, so one that this
+/// crate does not implement is reported as unsupported rather than "not found".
 const ESSENTIAL: [&str; 43] = [
     "dash",
     "sh",
@@ -68,17 +68,17 @@ const ESSENTIAL: [&str; 43] = [
     "unexpand",
 ];
 
-/// Where a command was found.
+/// The result of a command lookup.
 pub(super) enum CommandLocation {
-    /// A command of the registry, under the path a script would see.
+    /// A registry command and the path at which scripts see it.
     Command(crate::Command, String),
     File(String),
-    /// An Essential program that this crate does not have.
+    /// An Essential program that this crate does not implement.
     Unknown,
 }
 
 impl CommandLocation {
-    /// The path a script sees.
+    /// Returns the path as seen by scripts.
     pub(super) fn path(self, name: &str) -> String {
         match self {
             Self::Command(_, path) | Self::File(path) => path,
@@ -88,7 +88,7 @@ impl CommandLocation {
 }
 
 impl Interpreter {
-    /// What `name` calls.
+    /// Resolves a command name.
     pub(super) fn find(
         &self,
         world: &mut World,
@@ -194,8 +194,8 @@ impl Interpreter {
         status
     }
 
-    /// `sh [OPTIONS] FILE ARGUMENTS`, `sh -c COMMANDS NAME ARGUMENTS`, or `sh` with its commands as
-    /// input.
+    /// Implements `sh [OPTIONS] FILE ARGUMENTS`, `sh -c COMMANDS NAME ARGUMENTS`, and `sh` reading
+    /// from stdin.
     fn launch_shell(
         &self,
         world: &mut World,
@@ -225,7 +225,7 @@ impl Interpreter {
                 }
             }
         }
-        // A script that a command of ours stands for, called as `bash /usr/bin/NAME`.
+        // Handle `bash /usr/bin/NAME` where a registry command replaces that script.
         if !commands
             && !from_input
             && rest.first().is_some_and(|script| script.contains('/'))
@@ -294,7 +294,7 @@ impl Interpreter {
         status
     }
 
-    /// Calls a file of the tree, which must be a shell script.
+    /// Runs a file from the tree, which must be a shell script.
     fn launch_file(
         &self,
         world: &mut World,
@@ -309,7 +309,7 @@ impl Interpreter {
             Ok(_) => Some(FileError::Exists),
             Err(error) => Some(error),
         };
-        // What exists and is executable goes on; everything else is "Permission denied".
+        // Anything other than an existing executable file is "Permission denied".
         if refused != Some(FileError::Exists) {
             complain(world, process, &format!("{name}: Permission denied"))?;
             return Ok(CommandStatus(126));
@@ -347,14 +347,14 @@ impl Interpreter {
 }
 
 impl Shell<'_> {
-    /// Calls what is neither a function nor part of the shell.
+    /// Runs a command that is neither a function nor a builtin.
     pub(super) fn program(&mut self, words: &[String]) -> Flow {
         Ok(self
             .interpreter
             .launch_program(self.world, &mut self.process, words)?)
     }
 
-    /// Calls a command of the registry by its name, wherever the tree has it.
+    /// Runs a registry command by name, regardless of its location in the tree.
     pub(super) fn registered(&mut self, name: &str, arguments: &[String]) -> Flow {
         match self.interpreter.registry.get(name) {
             Some(command) => {
@@ -380,7 +380,7 @@ fn complain(world: &mut World, process: &Process, message: &str) -> Result<(), I
         .map(drop)
 }
 
-/// The executable file of that name in the directories of `PATH`.
+/// Searches `PATH` for an executable file.
 fn program_in_path(world: &mut World, process: &Process, name: &str) -> Option<String> {
     let path = process.variables.get("PATH").unwrap_or_default().to_owned();
     path.split(':')
@@ -393,7 +393,7 @@ fn program_in_path(world: &mut World, process: &Process, name: &str) -> Option<S
         })
 }
 
-/// What a program is written in.
+/// The language that a program is written in.
 enum Language {
     Shell,
     Compiled,
@@ -406,7 +406,7 @@ fn language(content: &[u8]) -> Language {
         .next()
         .unwrap_or_default();
     let Some(line) = first.strip_prefix(b"#!") else {
-        // The kernel refuses a text without `#!`, and the shell then reads it itself.
+        // The kernel rejects a text file without `#!`, so the shell falls back to interpreting it.
         let is_text = !content.iter().take(512).any(|byte| *byte == 0);
         return if is_text {
             Language::Shell

@@ -4,10 +4,10 @@ use super::state::{Shell, Unwind};
 use crate::syntax::ast::{Redirection, RedirectionKind};
 use crate::{CommandStatus, FileDescriptor, FileError, RefusalReason, ResolvedPath, Stream};
 
-/// What descriptors were before a redirection, in the order they were changed.
+/// The descriptors' streams before redirection, in the order that they were changed.
 pub(super) type Saved = Vec<(FileDescriptor, Option<Stream>)>;
 
-/// Why a redirection did not come about.
+/// The reason a redirection failed.
 enum RedirectFailure {
     Message(String),
     Unwind(Unwind),
@@ -20,8 +20,8 @@ impl From<Unwind> for RedirectFailure {
 }
 
 impl Shell<'_> {
-    /// Opens files; the caller gives what comes back to [`Shell::restore`]. When one cannot be
-    /// opened, everything is as before and the inner error is the status.
+    /// Applies redirections. The caller must pass the result to [`Shell::restore`]. If a file
+    /// cannot be opened, all changes are undone and the inner error holds the exit status.
     pub(super) fn redirect(
         &mut self,
         redirections: &[Redirection],
@@ -132,7 +132,7 @@ impl Shell<'_> {
         }
     }
 
-    /// A path that means a descriptor of this process.
+    /// Duplicates the descriptor that a path such as `/dev/stdin` or `/dev/fd/N` refers to.
     fn own_descriptor(&self, path: &str) -> Option<Result<Stream, RedirectFailure>> {
         let number = match path {
             "/dev/stdin" => "0",
@@ -151,7 +151,7 @@ impl Shell<'_> {
         }
         match self.world.files.read(&self.process.absolute(path)) {
             Ok(content) => Ok(Stream::reader(content)),
-            // Opening is harmless; reading ends the script.
+            // Opening the device is harmless. Only reading from it aborts the script.
             Err(FileError::Endless(device)) => Ok(Stream::endless(device)),
             Err(FileError::IsDirectory) => Ok(Stream::null()),
             Err(error) => Err(RedirectFailure::Message(format!(
@@ -195,7 +195,7 @@ impl Shell<'_> {
         }
     }
 
-    /// `read` and utilities may not read what never ends.
+    /// Rejects reads from an endless device.
     pub(super) fn check_endless(&self, stream: &Stream) -> Result<(), Unwind> {
         match stream.endless_device() {
             Some(device) => {
@@ -217,7 +217,7 @@ enum OpenMode {
     ReadWrite,
 }
 
-/// dash's words for why a file cannot be opened.
+/// Returns dash's message for a failure to open a file.
 fn short(error: FileError) -> String {
     match error {
         FileError::NotFound => "No such file".to_owned(),

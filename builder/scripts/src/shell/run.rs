@@ -1,4 +1,4 @@
-//! Running a script: its arguments, and what came of it.
+//! The entry point for running a script, with its input and result types.
 
 use super::interpreter::Interpreter;
 use super::state::{Shell, ShellOptions, Unwind};
@@ -10,38 +10,39 @@ use crate::{
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// The stack of the thread that interprets: the deepest script that [`crate::ScriptLimits`] allow fits.
+/// Stack size of the interpreter thread. It fits the deepest nesting that [`crate::ScriptLimits`]
+/// allows.
 const STACK: usize = 512 << 20;
 
-/// A call of a script.
+/// A script invocation.
 #[derive(Clone, Debug)]
 pub struct Call<'a> {
-    /// Which script it is, for messages.
+    /// Identifies the script in error messages.
     pub script: Script,
     pub source: &'a [u8],
-    /// `$1` and those that follow.
+    /// Positional parameters, starting at `$1`.
     pub arguments: &'a [String],
-    /// Variables it inherits beside PATH, HOME and the locale.
+    /// Environment variables in addition to PATH, HOME and the locale.
     pub environment: &'a [(String, String)],
     pub input: Bytes,
 }
 
-/// What came of a script that ended.
+/// The result of a script that ran to completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptOutcome {
     pub status: CommandStatus,
-    /// What it wrote to its output.
+    /// Captured stdout.
     pub output: Vec<u8>,
-    /// What it wrote to its errors.
+    /// Captured stderr.
     pub errors: Vec<u8>,
 }
 
 impl Interpreter {
-    /// Interprets a script over `world`. Every call starts with a full [`crate::Budget`].
+    /// Runs a script against `world`. Each call starts with a fresh [`crate::Budget`].
     ///
     /// # Errors
-    /// [`InterpretError`] when the script calls what imgbuild cannot do or uses more than its limits.
-    /// The world then holds what the script had done so far.
+    /// Returns [`InterpretError`] if the script uses something that imgbuild does not support or
+    /// exceeds its limits. Changes made up to that point remain in `world`.
     pub fn run(&self, world: &mut World, call: &Call<'_>) -> Result<ScriptOutcome, InterpretError> {
         world.budget = crate::Budget::new(world.budget.limits());
         std::thread::scope(|scope| {
@@ -94,7 +95,7 @@ impl Interpreter {
         })
     }
 
-    /// Interprets a script as its own process.
+    /// Runs a script in a new shell.
     pub(super) fn script(
         &self,
         world: &mut World,
@@ -146,15 +147,15 @@ impl Interpreter {
     }
 }
 
-/// Where a text comes from: a mistake in a package's file ends interpretation, one in an argument
-/// of `sh -c` is an error of the script that calls it.
+/// The origin of shell source. A syntax error in a package's file aborts interpretation, whereas
+/// one in an `sh -c` argument is an ordinary failure in the calling script.
 #[derive(Clone, Copy)]
 pub(super) enum TextOrigin<'a> {
     Script(&'a [u8]),
     Command(&'a [u8]),
 }
 
-/// The dialect and the options that a script's first line asks for.
+/// Parses the dialect and shell options from a shebang line.
 fn shebang(line: &str) -> (Dialect, String) {
     let Some(interpreter) = line.strip_prefix("#!") else {
         return (Dialect::Posix, String::new());
@@ -192,8 +193,7 @@ impl Launcher for Interpreter {
 }
 
 impl Shell<'_> {
-    /// Interprets a text command by command. A text that is not valid shell cannot be
-    /// interpreted further.
+    /// Runs `source` one command at a time. A syntax error aborts interpretation.
     pub(super) fn source(&mut self, source: &str, line: u32, tested: bool) -> super::state::Flow {
         match self.evaluate(source, line, tested)? {
             Ok(status) => Ok(status),
@@ -205,7 +205,7 @@ impl Shell<'_> {
         }
     }
 
-    /// Interprets a text command by command; a mistake in it is the inner error.
+    /// Runs `source` one command at a time. A syntax error is returned as the inner error.
     pub(super) fn evaluate(
         &mut self,
         source: &str,
@@ -223,12 +223,12 @@ impl Shell<'_> {
         }
     }
 
-    /// Ends a shell: its exit trap runs, and what is left is a status.
+    /// Runs the exit trap and returns the shell's final exit status.
     pub(super) fn finish(
         &mut self,
         flow: super::state::Flow,
     ) -> Result<CommandStatus, InterpretError> {
-        let status = self.left_with(flow)?;
+        let status = self.final_status(flow)?;
         let Some(trap) = self.exit_trap.take() else {
             return Ok(status);
         };
@@ -238,13 +238,13 @@ impl Shell<'_> {
         match self.evaluate(&trap, line, false) {
             Ok(_) => Ok(status),
             flow @ Err(Unwind::Exit(_) | Unwind::Error(_) | Unwind::Stop(_)) => {
-                self.left_with(flow.map(|_| status))
+                self.final_status(flow.map(|_| status))
             }
             Err(_) => Ok(status),
         }
     }
 
-    fn left_with(&mut self, flow: super::state::Flow) -> Result<CommandStatus, InterpretError> {
+    fn final_status(&mut self, flow: super::state::Flow) -> Result<CommandStatus, InterpretError> {
         match flow {
             Ok(status)
             | Err(Unwind::Exit(status) | Unwind::Error(status) | Unwind::Return(status)) => {

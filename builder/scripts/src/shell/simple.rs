@@ -1,4 +1,4 @@
-//! Simple commands: assignments, redirections, and what the first word calls (POSIX 2.9.1).
+//! Simple commands: assignments, redirections and command dispatch (POSIX 2.9.1).
 
 use super::builtins::{self, Builtin};
 use super::state::{Flow, Shell, Unwind};
@@ -66,7 +66,7 @@ impl Shell<'_> {
         Ok(self.substituted.unwrap_or(CommandStatus::SUCCESS))
     }
 
-    /// Special builtins keep their assignments, and an error in their redirections ends the shell.
+    /// Runs a special builtin. Its assignments persist, and a redirection error is fatal.
     fn special(
         &mut self,
         run: builtins::Run,
@@ -90,14 +90,14 @@ impl Shell<'_> {
         if flow.is_ok() {
             flow = run(self, arguments, tested);
         }
-        // `exec` without a command keeps what it opened.
+        // `exec` without a command makes its redirections permanent.
         if !(name == "exec" && arguments.is_empty()) {
             self.restore(saved);
         }
         flow
     }
 
-    /// Does what `inner` does while variables have other values, which commands inherit.
+    /// Runs `inner` with `assignments` temporarily applied and exported.
     fn with_assignments(
         &mut self,
         assignments: &[Assignment],

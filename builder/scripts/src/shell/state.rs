@@ -1,4 +1,4 @@
-//! What a shell knows: variables, functions, options, and how it leaves a command.
+//! Shell state (variables, functions and options) and control flow types.
 
 use super::interpreter::Interpreter;
 use crate::syntax::Dialect;
@@ -22,18 +22,18 @@ pub(super) struct Shell<'a> {
     pub(super) status: CommandStatus,
     /// The status of the last command substitution in the command being expanded.
     pub(super) substituted: Option<CommandStatus>,
-    /// `$!`, once something ran in the background.
+    /// `$!`, which is set after the first background job.
     pub(super) background: Option<u32>,
-    /// For each function being executed, what its `local` variables were before.
+    /// For each active function call, the previous values of its `local` variables.
     pub(super) locals: Vec<Vec<(String, Option<Variable>)>>,
-    /// Loops around the current command, within its function.
+    /// The number of enclosing loops within the current function.
     pub(super) loops: u32,
     pub(super) exit_trap: Option<String>,
-    /// Where `getopts` is in the current argument.
+    /// The position of `getopts` within the current argument.
     pub(super) option_offset: usize,
 }
 
-/// The options of `set`.
+/// Options controlled by `set`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ShellOptions {
     pub(super) all_export: bool,
@@ -47,18 +47,18 @@ pub(super) struct ShellOptions {
     pub(super) xtrace: bool,
 }
 
-/// Why a command does not simply end with a status.
+/// Non-local control flow out of a command.
 #[derive(Debug)]
 pub(super) enum Unwind {
-    /// `break` out of so many loops.
+    /// `break` out of the given number of loops.
     Break(u32),
-    /// `continue` the loop that many levels up.
+    /// `continue` the enclosing loop at the given level.
     Continue(u32),
     /// `return`.
     Return(CommandStatus),
     /// `exit`, or `set -e`.
     Exit(CommandStatus),
-    /// An error that ends a shell unless `command` protects it (POSIX 2.8.1).
+    /// An error that exits the shell unless it occurs under `command` (POSIX 2.8.1).
     Error(CommandStatus),
     Stop(InterpretError),
 }
@@ -69,14 +69,14 @@ impl From<InterpretError> for Unwind {
     }
 }
 
-/// How a command ended.
+/// The result of running a command.
 pub(super) type Flow = Result<CommandStatus, Unwind>;
 
-/// `$$` of every shell: there are no processes to tell apart.
+/// The value of `$$`. All shells share it because there are no real processes.
 pub(super) const PROCESS_ID: u32 = 1000;
 
 impl Shell<'_> {
-    /// A copy for a subshell, which changes the same tree.
+    /// Clones the shell for a subshell. The copy shares the same tree.
     pub(super) fn fork(&mut self) -> Shell<'_> {
         Shell {
             interpreter: self.interpreter,
@@ -98,7 +98,7 @@ impl Shell<'_> {
         }
     }
 
-    /// Writes to a descriptor; what is closed takes nothing.
+    /// Writes to a descriptor. Writes to a closed descriptor are discarded.
     pub(super) fn write(&mut self, descriptor: u32, text: &str) -> Result<(), InterpretError> {
         let World { files, budget, .. } = &mut *self.world;
         let at = &self.process.at;
@@ -108,20 +108,20 @@ impl Shell<'_> {
             .map(drop)
     }
 
-    /// Writes `$0: line: message` to the errors.
+    /// Writes `$0: line: message` to stderr.
     pub(super) fn complain(&mut self, message: &str) -> Result<(), InterpretError> {
         let line = self.process.at.line;
         let text = format!("{}: {line}: {message}\n", self.name);
         self.write(2, &text)
     }
 
-    /// An error that ends the shell, with its message written.
+    /// Prints `message` and returns a fatal shell error.
     pub(super) fn fail<T>(&mut self, message: &str) -> Result<T, Unwind> {
         self.complain(message)?;
         Err(Unwind::Error(CommandStatus::USAGE))
     }
 
-    /// Sets a variable; one that is read-only ends the shell.
+    /// Sets a variable. Assigning to a read-only variable is fatal.
     pub(super) fn assign(&mut self, name: &str, value: String) -> Result<(), Unwind> {
         self.world.budget.bytes(value.len(), &self.process.at)?;
         if name == "OPTIND" {
@@ -143,7 +143,7 @@ impl Shell<'_> {
         Ok(())
     }
 
-    /// Goes one level deeper for `inner`; the budget bounds the levels.
+    /// Runs `inner` one nesting level deeper, subject to the budget's depth limit.
     pub(super) fn deeper<T>(
         &mut self,
         inner: impl FnOnce(&mut Self) -> Result<T, Unwind>,

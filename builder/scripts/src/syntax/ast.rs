@@ -1,18 +1,18 @@
-//! Commands and words as they are written.
+//! The shell's abstract syntax tree.
 
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-/// Commands one after another.
+/// A sequence of commands.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CommandList(pub(crate) Vec<ListItem>);
 
-/// One `and-or` of a list.
+/// An AND-OR list within a command list.
 #[derive(Clone, Debug)]
 pub(crate) struct ListItem {
     pub(crate) first: Pipeline,
     pub(crate) rest: Vec<(Connector, Pipeline)>,
-    /// Whether `&` ends it.
+    /// Whether the item is terminated by `&`.
     pub(crate) background: bool,
 }
 
@@ -22,7 +22,7 @@ pub(crate) enum Connector {
     Or,
 }
 
-/// Commands whose output is the next one's input.
+/// Commands connected by pipes.
 #[derive(Clone, Debug)]
 pub(crate) struct Pipeline {
     pub(crate) negated: bool,
@@ -56,7 +56,7 @@ pub(crate) enum CommandKind {
     },
     For {
         variable: String,
-        /// `None`: the positional parameters.
+        /// `None` iterates over the positional parameters.
         words: Option<Vec<ShellWord>>,
         body: CommandList,
     },
@@ -95,13 +95,13 @@ pub(crate) enum AssignedValue {
     Array(Vec<ShellWord>),
 }
 
-/// What `[[ ]]` asks.
+/// A `[[ ]]` expression.
 #[derive(Clone, Debug)]
 pub(crate) enum Condition {
     Not(Box<Self>),
     And(Box<Self>, Box<Self>),
     Or(Box<Self>, Box<Self>),
-    /// An operator of test(1), with its operands.
+    /// A test(1) operator and its operands.
     Test(Vec<ShellWord>),
     /// `word == pattern`, or `!=` when negated.
     Matches {
@@ -118,17 +118,16 @@ pub(crate) enum Condition {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Redirection {
-    /// The descriptor as written; by default 0 for input, 1 for output.
+    /// The explicit descriptor, if any. The default is 0 for input and 1 for output.
     pub(crate) descriptor: Option<u32>,
     pub(crate) kind: RedirectionKind,
 }
 
-/// What a redirection does.
 #[derive(Clone, Debug)]
 pub(crate) enum RedirectionKind {
     /// `<`
     Read(ShellWord),
-    /// `>`, or `>|` when it may always overwrite.
+    /// `>`, or `>|` to overwrite regardless of `noclobber`.
     Write { to: ShellWord, clobber: bool },
     /// `>>`
     Append(ShellWord),
@@ -136,7 +135,7 @@ pub(crate) enum RedirectionKind {
     ReadWrite(ShellWord),
     /// `<&` and `>&`
     Duplicate { from: ShellWord, output: bool },
-    /// `<<`; the body is read after the line, and quoted when the delimiter was.
+    /// `<<`. The body is read after the current line, and is literal if the delimiter was quoted.
     Document(Rc<OnceCell<ShellWord>>),
     /// bash's `<<<`
     Text(ShellWord),
@@ -144,15 +143,14 @@ pub(crate) enum RedirectionKind {
     WriteBoth { to: ShellWord, append: bool },
 }
 
-/// A word: parts that are expanded and joined.
+/// A word, made of parts that are expanded and concatenated.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShellWord(pub(crate) Vec<WordPart>);
 
-/// A part of a word.
 #[derive(Clone, Debug)]
 pub(crate) enum WordPart {
     Literal(String),
-    /// Text from single quotes or after a backslash.
+    /// Single-quoted or backslash-escaped text.
     Quoted(String),
     Double(Vec<WordPart>),
     /// `~` or `~user`.
@@ -173,13 +171,13 @@ pub(crate) struct Parameter {
     pub(crate) operation: Operation,
 }
 
-/// What is done with the parameter's value.
+/// The operation applied in a parameter expansion.
 #[derive(Clone, Debug)]
 pub(crate) enum Operation {
     Plain,
     /// `${#x}`
     Length,
-    /// `${x-word}`, `=`, `?`, `+`; with a colon null counts as unset.
+    /// `${x-word}`, and likewise `=`, `?` and `+`. With a colon, an empty value counts as unset.
     Fallback {
         kind: Fallback,
         colon: bool,
@@ -202,16 +200,16 @@ pub(crate) enum Operation {
         pattern: ShellWord,
         text: ShellWord,
     },
-    /// bash's `${x^^}` and `${x,,}`; only the first character when not `all`.
+    /// bash's `${x^^}` and `${x,,}`. Only the first character is converted unless `all` is set.
     Case {
         upper: bool,
         all: bool,
     },
-    /// Something else between the braces: an error when it is expanded.
+    /// An unrecognized form, which is an error only when expanded.
     Bad,
 }
 
-/// The four operations with a word.
+/// The `-`, `=`, `?` and `+` operators of a parameter expansion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fallback {
     Use,
@@ -221,7 +219,7 @@ pub(crate) enum Fallback {
 }
 
 impl ShellWord {
-    /// The text of a word that is one unquoted literal: a keyword, a name.
+    /// Returns the text if the word is a single unquoted literal, such as a keyword or name.
     pub(crate) fn literal(&self) -> Option<&str> {
         match self.0.as_slice() {
             [WordPart::Literal(text)] => Some(text),
@@ -230,14 +228,14 @@ impl ShellWord {
     }
 }
 
-/// Whether `text` can be the name of a variable.
+/// Whether `text` is a valid variable name.
 pub(crate) fn is_name(text: &str) -> bool {
     !text.starts_with(|first: char| first.is_ascii_digit())
         && !text.is_empty()
         && text.chars().all(is_name_char)
 }
 
-/// Whether `char` can stand in a name.
+/// Whether `char` is valid in a variable name.
 pub(crate) fn is_name_char(char: char) -> bool {
     char.is_ascii_alphanumeric() || char == '_'
 }

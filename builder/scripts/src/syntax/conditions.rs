@@ -5,7 +5,7 @@ use super::grammar::ConstructParser;
 use super::lexer::{ShellToken, SyntaxError};
 
 impl ConstructParser<'_> {
-    /// What stands between `[[`, which has been read, and `]]`.
+    /// Parses a condition and the closing `]]`. The opening `[[` has already been consumed.
     pub(super) fn condition(&mut self) -> Result<Condition, SyntaxError> {
         let condition = self.alternatives()?;
         match self.eat_keyword("]]")? {

@@ -7,21 +7,21 @@ use super::ast::{
 use super::lexer::{Dialect, Lexer, ShellToken, SyntaxError};
 use std::rc::Rc;
 
-/// Reads a script command by command.
+/// Parses a script one command at a time.
 pub(crate) struct ScriptParser {
     lexer: Lexer,
 }
 
 impl ScriptParser {
-    /// A parser of `source`, whose first line has the number `line`.
+    /// Creates a parser for `source`, numbering lines from `line`.
     pub(crate) fn new(source: &str, line: u32, dialect: Dialect) -> Self {
         Self {
             lexer: Lexer::new(source, line, dialect, 0),
         }
     }
 
-    /// The next complete command: what stands on a line, with all the lines it needs. `None` at
-    /// the end.
+    /// Parses the next complete command, which may span several lines. Returns `None` at the end of
+    /// input.
     pub(crate) fn next_command(&mut self) -> Result<Option<CommandList>, SyntaxError> {
         let mut grammar = ConstructParser::new(&mut self.lexer);
         grammar.skip_newlines()?;
@@ -36,7 +36,7 @@ impl ScriptParser {
     }
 }
 
-/// The commands of `(...)`, whose opening parenthesis has been read; reads the closing one.
+/// Parses a parenthesized list and its closing `)`. The opening `(` has already been consumed.
 pub(super) fn list_in_parentheses(lexer: &mut Lexer) -> Result<CommandList, SyntaxError> {
     let mut grammar = ConstructParser::new(lexer);
     let list = grammar.list(true)?;
@@ -44,7 +44,7 @@ pub(super) fn list_in_parentheses(lexer: &mut Lexer) -> Result<CommandList, Synt
     Ok(list)
 }
 
-/// The commands of a text inside a script, such as what stands between backquotes.
+/// Parses source embedded in a script, such as a backquote substitution.
 pub(super) fn nested_list(
     source: &str,
     line: u32,
@@ -60,7 +60,7 @@ pub(super) fn nested_list(
     }
 }
 
-/// The parser of one construct: a lexer and the token that was looked at but not taken.
+/// A parser for a single construct, with one token of lookahead.
 pub(super) struct ConstructParser<'l> {
     pub(super) lexer: &'l mut Lexer,
     peeked: Option<ShellToken>,
@@ -168,7 +168,7 @@ impl<'l> ConstructParser<'l> {
         })
     }
 
-    /// Commands separated by `;`, `&` and, when `many_lines`, newlines.
+    /// Parses commands separated by `;` or `&`, and also by newlines if `many_lines` is set.
     fn list(&mut self, many_lines: bool) -> Result<CommandList, SyntaxError> {
         self.lexer.enter()?;
         let mut items = Vec::new();
@@ -192,7 +192,7 @@ impl<'l> ConstructParser<'l> {
         Ok(CommandList(items))
     }
 
-    /// A list that must not be empty, up to `keyword`.
+    /// Parses a non-empty list terminated by `keyword`.
     fn list_until(&mut self, keyword: &str) -> Result<CommandList, SyntaxError> {
         let list = self.body()?;
         self.expect_keyword(keyword)?;
@@ -437,7 +437,7 @@ impl<'l> ConstructParser<'l> {
         }
     }
 
-    /// A redirection, if one comes next.
+    /// Parses a redirection, if one is next.
     pub(super) fn redirection(&mut self) -> Result<Option<Redirection>, SyntaxError> {
         let descriptor = match self.peek()? {
             ShellToken::Descriptor(descriptor) => {

@@ -1,22 +1,22 @@
-//! Tokens: operators, words, here-documents.
+//! The shell lexer, which produces operators, words and here-documents.
 
 use super::ast::{ShellWord, WordPart};
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-/// Which shell a script is written for.
+/// The shell dialect that a script is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Dialect {
     Posix,
-    /// bash, for scripts that name it.
+    /// Used for scripts whose shebang names bash.
     Bash,
 }
 
-/// The script is not valid shell.
+/// A shell syntax error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Syntax error: {message}")]
 pub(crate) struct SyntaxError {
-    /// The line where it was noticed.
+    /// The line on which the error was detected.
     pub(crate) line: u32,
     pub(crate) message: String,
 }
@@ -31,7 +31,7 @@ pub(super) enum ShellToken {
     End,
 }
 
-/// A here-document whose body comes after the line.
+/// A here-document whose body starts after the current line.
 struct PendingHereDocument {
     delimiter: String,
     quoted: bool,
@@ -39,27 +39,27 @@ struct PendingHereDocument {
     body: Rc<OnceCell<ShellWord>>,
 }
 
-/// Reads tokens out of a script.
+/// Splits a script into tokens.
 pub(super) struct Lexer {
     source: Rc<[char]>,
     pub(super) at: usize,
     pub(super) line: u32,
     pub(super) dialect: Dialect,
-    /// How deep constructs are nested, over all parsers involved.
+    /// The current nesting depth, including enclosing parsers.
     pub(super) depth: u32,
     pending: Vec<PendingHereDocument>,
 }
 
-/// Longest first.
+/// Shell operators, longest first.
 const OPERATORS: [&str; 20] = [
     "<<-", "&&", "||", ";;", "<<", ">>", "<&", ">&", "<>", ">|", ";", "&", "|", "(", ")", "<", ">",
-    // bash; tried first in that dialect.
+    // bash-only operators, which are tried first in that dialect.
     "&>>", "<<<", "&>",
 ];
 const BASH_OPERATORS: usize = 17;
 
-/// No script nests deeper; keeps the parser's own stack small.
-const MOST_NESTED: u32 = 150;
+/// The maximum nesting depth. It is enough for real scripts and bounds the parser's stack usage.
+const MAX_DEPTH: u32 = 150;
 
 impl Lexer {
     pub(super) fn new(source: &str, line: u32, dialect: Dialect, depth: u32) -> Self {
@@ -112,15 +112,15 @@ impl Lexer {
         there
     }
 
-    /// The text from `start` up to here.
+    /// Returns the source text from `start` to the current position.
     pub(super) fn text_from(&self, start: usize) -> String {
         self.source[start..self.at].iter().collect()
     }
 
-    /// Goes one construct deeper; the caller comes back by subtracting.
+    /// Enters a nested construct. The caller must decrement `depth` when it leaves.
     pub(super) fn enter(&mut self) -> Result<(), SyntaxError> {
         self.depth += 1;
-        if self.depth > MOST_NESTED {
+        if self.depth > MAX_DEPTH {
             return self.error("commands are nested too deeply");
         }
         Ok(())
@@ -193,7 +193,7 @@ impl Lexer {
         Some(operator)
     }
 
-    /// Notes a here-document; its body follows the current line.
+    /// Registers a here-document whose body follows the current line.
     pub(super) fn expect_document(
         &mut self,
         delimiter: &ShellWord,
@@ -226,7 +226,7 @@ impl Lexer {
         Ok(())
     }
 
-    /// The lines up to the delimiter.
+    /// Reads a here-document's lines up to its delimiter.
     fn document_text(&mut self, document: &PendingHereDocument) -> String {
         let mut text = String::new();
         while self.peek().is_some() {
@@ -234,7 +234,8 @@ impl Lexer {
             while let Some(char) = self.next() {
                 line.push(char);
                 if char == '\n' {
-                    // In an unquoted document a backslash joins lines before they are compared.
+                    // In an unquoted here-document, continuation lines are joined before checking
+                    // for the delimiter.
                     let slashes = line.trim_end_matches('\n').chars().rev();
                     let slashes = slashes.take_while(|char| *char == '\\').count();
                     if document.quoted || slashes % 2 == 0 {
@@ -256,7 +257,7 @@ impl Lexer {
     }
 }
 
-/// The text of a here-document's delimiter, and whether any of it is quoted.
+/// Appends a here-document's delimiter to `text`. Returns whether any part of it is quoted.
 fn flatten(parts: &[WordPart], text: &mut String) -> bool {
     let mut quoted = false;
     for part in parts {

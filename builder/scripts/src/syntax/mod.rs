@@ -1,8 +1,8 @@
-//! The grammar of the shell: from text to commands.
+//! The shell parser.
 //!
-//! Source: POSIX.1-2017, Shell Command Language, 2.2 to 2.10, as dash(1) reads it; for scripts that
-//! name bash, what Debian's scripts use of bash(1) next to it. The parser reads one complete
-//! command at a time, because a shell executes each before it reads the next.
+//! It follows POSIX.1-2017, Shell Command Language, 2.2 to 2.10, as implemented by dash(1). For
+//! bash scripts, it also supports the bash(1) extensions that Debian's scripts use. Commands are
+//! parsed one at a time, because a shell executes each complete command before reading the next.
 
 pub(crate) mod ast;
 mod conditions;

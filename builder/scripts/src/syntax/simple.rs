@@ -8,7 +8,7 @@ use super::lexer::{Dialect, ShellToken, SyntaxError};
 use super::tilde::with_tilde;
 
 impl ConstructParser<'_> {
-    /// A simple command with its redirections, or a function.
+    /// Parses a simple command with its redirections, or a function definition.
     pub(super) fn simple(&mut self) -> Result<(CommandKind, Vec<Redirection>), SyntaxError> {
         let mut assignments = Vec::new();
         let mut words: Vec<ShellWord> = Vec::new();
@@ -51,7 +51,7 @@ impl ConstructParser<'_> {
         }
     }
 
-    /// Reads the rest of bash's `NAME=(words)`.
+    /// Parses the rest of a bash array assignment, `NAME=(words)`.
     fn with_array(&mut self, mut assignment: Assignment) -> Result<Assignment, SyntaxError> {
         let is_empty =
             matches!(&assignment.value, AssignedValue::Scalar(word) if word.0.is_empty());
@@ -71,8 +71,8 @@ impl ConstructParser<'_> {
         Ok(assignment)
     }
 
-    /// An argument of `export`, `readonly` or `local` that looks like an assignment has
-    /// tilde-prefixes where an assignment has them.
+    /// Applies assignment-style tilde expansion to a `NAME=value` argument of `export`, `readonly`
+    /// or `local`.
     fn declaration_argument(&self, words: &[ShellWord], word: ShellWord) -> ShellWord {
         let declares = words
             .first()
@@ -96,7 +96,7 @@ impl ConstructParser<'_> {
     }
 }
 
-/// The assignment that a word is, if it is one.
+/// Parses a word as an assignment, if it is one.
 fn assignment(word: &ShellWord) -> Option<Assignment> {
     let (first, rest) = word.0.split_first()?;
     let WordPart::Literal(text) = first else {

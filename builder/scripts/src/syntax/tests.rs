@@ -15,7 +15,7 @@ fn parse(source: &str) -> Result<usize, String> {
 }
 
 #[test]
-fn commands_are_read_one_line_at_a_time() {
+fn parses_one_complete_command_at_a_time() {
     assert_eq!(
         parse("a; b\nc && d ||\n e\n\n# comment\nif a; then\n b; fi; c\n"),
         Ok(3)
@@ -25,7 +25,7 @@ fn commands_are_read_one_line_at_a_time() {
 }
 
 #[test]
-fn errors_are_worded_like_dashs() {
+fn error_messages_match_dash() {
     for (source, message) in [
         ("if a; fi", "\"fi\" unexpected (expecting \"then\")"),
         ("a ;; b", "\";;\" unexpected"),
@@ -48,7 +48,7 @@ fn errors_are_worded_like_dashs() {
 }
 
 #[test]
-fn parameters_keep_their_operation() {
+fn parses_parameter_operations() {
     let mut parser = ScriptParser::new("echo ${#x} ${#} ${x##*/}", 1, Dialect::Posix);
     let list = parser.next_command().unwrap().unwrap();
     let CommandKind::Simple { words, .. } = &list.0[0].first.commands[0].kind else {

@@ -2,7 +2,8 @@
 
 use super::ast::WordPart;
 
-/// Takes tilde-prefixes out of literals: at the start, and in an assignment after each colon.
+/// Splits tilde-prefixes out of literals. They can occur at the start of a word and, in an
+/// assignment, after each colon.
 pub(super) fn with_tilde(parts: Vec<WordPart>, assignment: bool) -> Vec<WordPart> {
     if !parts
         .iter()

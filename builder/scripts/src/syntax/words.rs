@@ -1,4 +1,4 @@
-//! Words: quotes and expansions (POSIX 2.2, 2.6).
+//! Parsing of words, including quoting and expansions (POSIX 2.2, 2.6).
 
 use super::ast::{Fallback, Operation, Parameter, ShellWord, WordPart, is_name_char};
 use super::grammar::{list_in_parentheses, nested_list};
@@ -6,28 +6,28 @@ use super::lexer::{Dialect, Lexer, SyntaxError};
 use super::tilde::with_tilde;
 use std::rc::Rc;
 
-/// Where a run of parts ends, and what is special in it.
+/// The lexing context, which determines the terminator and the special characters.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WordContext {
-    /// A word: ends at blanks and operators.
+    /// A plain word, terminated by a blank or an operator.
     Word,
-    /// The word of `${x-word}`: ends at `}`.
+    /// The `word` in `${x-word}`, terminated by `}`.
     Braces,
-    /// The first word of `${x/pattern/text}`: ends at `/` or `}`.
+    /// The `pattern` in `${x/pattern/text}`, terminated by `/` or `}`.
     Slash,
-    /// The words of `${x:offset:length}`: end at `:` or `}`.
+    /// An operand of `${x:offset:length}`, terminated by `:` or `}`.
     Colon,
-    /// bash's `[index]`: ends at `]`.
+    /// bash's `[index]`, terminated by `]`.
     Index,
-    /// Between double quotes: ends at `"`.
+    /// A double-quoted string, terminated by `"`.
     Double,
-    /// The word of `${x-word}` between double quotes: ends at `}`.
+    /// The `word` in a double-quoted `${x-word}`, terminated by `}`.
     DoubleBraces,
-    /// The right side of bash's `=~`: ends at a blank.
+    /// The right operand of bash's `=~`, terminated by a blank.
     Expression,
-    /// `$((...))`: ends at `))`.
+    /// `$((...))`, terminated by `))`.
     Arithmetic,
-    /// A here-document: ends with its text.
+    /// A here-document body, which runs to the end of the input.
     Document,
 }
 
@@ -40,7 +40,7 @@ impl WordContext {
     }
 }
 
-/// Collects parts; adjacent literals are joined.
+/// Collects word parts, merging adjacent literals.
 #[derive(Default)]
 struct WordBuilder(Vec<WordPart>);
 
@@ -63,24 +63,24 @@ impl WordBuilder {
 }
 
 impl Lexer {
-    /// A word, up to the next blank or operator.
+    /// Parses a word up to the next blank or operator.
     pub(super) fn word(&mut self) -> Result<ShellWord, SyntaxError> {
         let parts = self.parts(WordContext::Word)?;
         Ok(ShellWord(with_tilde(parts, false)))
     }
 
-    /// The whole text as the body of a here-document.
+    /// Parses the entire input as a here-document body.
     pub(super) fn document_parts(&mut self) -> Result<Vec<WordPart>, SyntaxError> {
         self.parts(WordContext::Document)
     }
 
-    /// The regular expression on the right of bash's `=~`.
+    /// Parses the regular expression after bash's `=~`.
     pub(super) fn expression(&mut self) -> Result<ShellWord, SyntaxError> {
         while self.eat(" ") {}
         self.parts(WordContext::Expression).map(ShellWord)
     }
 
-    /// The text up to `))`, which is consumed.
+    /// Parses an arithmetic expression and consumes the closing `))`.
     pub(super) fn arithmetic(&mut self) -> Result<ShellWord, SyntaxError> {
         let parts = self.parts(WordContext::Arithmetic)?;
         match self.eat("))") {
@@ -229,7 +229,8 @@ impl Lexer {
         self.text_from(start)
     }
 
-    /// `$((`: arithmetic, or when its parentheses do not close so, a subshell in a substitution.
+    /// Parses `$((` as arithmetic. If there is no matching `))`, falls back to a command
+    /// substitution that starts with a subshell.
     fn arithmetic_or_subshell(&mut self) -> Result<WordPart, SyntaxError> {
         let (at, line, depth) = (self.at, self.line, self.depth);
         self.eat("((");
@@ -242,7 +243,7 @@ impl Lexer {
         }
     }
 
-    /// `(commands)`.
+    /// Parses the `(commands)` of a command substitution.
     fn substitution(&mut self) -> Result<WordPart, SyntaxError> {
         self.next();
         self.enter()?;
@@ -282,11 +283,11 @@ impl Lexer {
         Ok(WordPart::Substitution(Rc::new(list)))
     }
 
-    /// `{...}` after a dollar.
+    /// Parses the `{...}` after a `$`.
     fn braces(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
         self.next();
         self.skip_continuations();
-        // ${#x} is a length; ${#}, ${#-word} and their like are about the parameter `#`.
+        // ${#x} is a length, whereas ${#}, ${#-word} and similar forms refer to the parameter `#`.
         let is_length = self.peek() == Some('#')
             && match self.peek_at(1) {
                 Some(next) if is_name_char(next) || "@*".contains(next) => true,
@@ -337,7 +338,7 @@ impl Lexer {
         })))
     }
 
-    /// Braces with something else in them: an error, but only when the word is expanded.
+    /// Skips an unrecognized `${...}`. The error is deferred until the word is expanded.
     fn bad_braces(&mut self) -> Result<WordPart, SyntaxError> {
         self.parts(WordContext::Braces)?;
         self.eat("}");
@@ -417,7 +418,7 @@ impl Lexer {
         }
     }
 
-    /// bash's `$'...'`, after its opening.
+    /// Parses bash's `$'...'`, starting after the opening quote.
     fn ansi_quotes(&mut self) -> Result<String, SyntaxError> {
         let mut text = String::new();
         loop {

@@ -1,4 +1,4 @@
-//! Names of users and groups in the tree's own passwd(5) and group(5).
+//! User and group lookups in the tree's passwd(5) and group(5).
 
 use crate::{World, decode};
 
@@ -12,24 +12,24 @@ fn field(world: &mut World, file: &str, key: (usize, &str), wanted: usize) -> Op
     line.get(wanted).map(|text| (*text).to_owned())
 }
 
-/// The number of a user given by name or number.
+/// Resolves a user name or numeric ID to a UID.
 pub(super) fn user_id(world: &mut World, name: &str) -> Option<u32> {
     let known = field(world, "/etc/passwd", (0, name), 2);
     known.as_deref().unwrap_or(name).parse().ok().or(root(name))
 }
 
-/// The number of a group given by name or number.
+/// Resolves a group name or numeric ID to a GID.
 pub(super) fn group_id(world: &mut World, name: &str) -> Option<u32> {
     let known = field(world, "/etc/group", (0, name), 2);
     known.as_deref().unwrap_or(name).parse().ok().or(root(name))
 }
 
-/// root is there even before base-passwd is configured.
+/// Resolves `root`, which must work even before base-passwd is configured.
 fn root(name: &str) -> Option<u32> {
     (name == "root").then_some(0)
 }
 
-/// The group a user has by default.
+/// Returns a user's primary GID.
 pub(super) fn login_group(world: &mut World, name: &str) -> Option<u32> {
     field(world, "/etc/passwd", (0, name), 3)?.parse().ok()
 }

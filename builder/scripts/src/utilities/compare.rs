@@ -1,4 +1,4 @@
-//! cmp(1), diff(1), md5sum(1) and its like, cksum(1) without its tables.
+//! cmp(1), diff(1) and the md5sum(1) family of checksum tools.
 
 use super::lines::each_file;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
@@ -60,8 +60,8 @@ fn missing(
     Ok(CommandStatus::USAGE)
 }
 
-/// Tells whether files differ. What differs line by line is not worked out: a script that wants
-/// to read it is told so.
+/// Reports whether two files differ. The line diff is not computed, so a call that does not discard
+/// it is rejected as unsupported.
 pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "abBNqsU:uwZ",
@@ -114,7 +114,8 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::FAILURE)
 }
 
-/// md5sum, sha1sum, sha224sum, sha256sum, sha384sum, sha512sum, by the name it is called by.
+/// Implements md5sum, sha1sum, sha224sum, sha256sum, sha384sum and sha512sum, selected by command
+/// name.
 pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bctwz",

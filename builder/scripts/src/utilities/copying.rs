@@ -7,10 +7,10 @@ use super::ownership::owner_of;
 use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind, Meta};
 
-/// A copy to be made.
+/// Settings for a copy operation.
 struct Copying<'o> {
     options: &'o ParsedOptions,
-    /// Owner, mode and time of the original.
+    /// Whether to preserve the owner, mode and mtime.
     preserve: bool,
     recursive: bool,
 }
@@ -59,7 +59,7 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     })
 }
 
-/// Calls `act` with each source and where it goes.
+/// Calls `act` with each source and its destination.
 fn each_pair(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
@@ -98,7 +98,7 @@ fn each_pair(
                     .rsplit('/')
                     .next()
                     .unwrap_or(&source);
-                // The content of `dir/.` goes into the target itself.
+                // The contents of `dir/.` are copied directly into the target.
                 match name {
                     "." | ".." | "" => target.clone(),
                     name => format!("{}/{name}", target.trim_end_matches('/')),
@@ -119,7 +119,7 @@ impl Copying<'_> {
         to: &str,
         top: bool,
     ) -> Result<bool, InterpretError> {
-        // Deep paths take longer to find.
+        // Deep paths cost more to resolve.
         call.step(1 + to.matches('/').count())?;
         let source = call.process.absolute(from);
         let follow = match self.options.last_of("aHLPd") {
@@ -193,7 +193,7 @@ impl Copying<'_> {
                 .stat(target, Follow::Yes)
                 .is_ok_and(|old| !matches!(old.kind, Kind::Directory));
         match &entry.kind {
-            // An existing file keeps its owner and mode; only its content is new.
+            // Overwriting a file replaces its contents but keeps its owner and mode.
             Kind::File(body) if into_existing => {
                 files.write(target, body.bytes().clone(), 0o666)?;
             }
@@ -307,7 +307,7 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     })
 }
 
-/// Copies files with given modes and owners, and makes directories.
+/// Copies files with the given mode and owner, or creates directories.
 pub(super) fn install(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cCdDg:m:o:pt:TvZ",

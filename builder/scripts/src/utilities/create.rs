@@ -44,7 +44,7 @@ pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     Ok(status)
 }
 
-/// Makes a directory and those above it; what already exists is left as it is.
+/// Creates a directory and its parents, leaving existing directories unchanged.
 pub(super) fn make_parents(
     call: &mut Invocation<'_>,
     path: &str,
@@ -63,7 +63,7 @@ pub(super) fn make_parents(
     call.world.files.make_directory(trimmed, mode)
 }
 
-/// Makes empty files, or dates what is there.
+/// Creates empty files or updates the mtime of existing ones.
 pub(super) fn touch(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "acd:fhmr:t:",
@@ -134,8 +134,8 @@ fn touch_one(
         .change(&path, follow, |meta| meta.mtime = time)
 }
 
-/// Makes a file or directory of a new name. The name is the first that is free: there is no
-/// chance in an image, and nobody else to guess it.
+/// Creates a uniquely named file or directory. It takes the first free name, because an image build
+/// has no randomness and no other process that could guess it.
 pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "dp:qtuV",
@@ -168,7 +168,7 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
         false => template.to_owned(),
     };
     let suffix = options.value('s').unwrap_or_default();
-    let Some((start, end)) = places(&name) else {
+    let Some((start, end)) = placeholder_range(&name) else {
         call.complain(format!("too few X's in template '{template}'"))?;
         return Ok(CommandStatus::FAILURE);
     };
@@ -210,14 +210,14 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     }
 }
 
-/// Where the last run of at least three X stands.
-fn places(name: &str) -> Option<(usize, usize)> {
+/// Returns the range of the last run of `X`s, if it is at least three long.
+fn placeholder_range(name: &str) -> Option<(usize, usize)> {
     let end = name.rfind('X')? + 1;
     let start = name[..end].trim_end_matches('X').len();
     (end - start >= 3).then_some((start, end))
 }
 
-/// Cuts or extends files with `-s`.
+/// Shrinks or extends files to the size given by `-s`.
 pub(super) fn truncate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cs:",

@@ -1,4 +1,4 @@
-//! date(1): the one instant there is, in UTC.
+//! date(1), with a fixed current time and always in UTC.
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation};
@@ -28,7 +28,7 @@ const MONTHS: [&str; 12] = [
     "December",
 ];
 
-/// Writes the instant of the build, or the one given with `-d`, under a format.
+/// Formats and prints the build time, or the time given by `-d`.
 pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "d:I::r:Ru",
@@ -80,7 +80,7 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// An instant as fields of the calendar.
+/// A timestamp broken down into calendar fields.
 struct DateFields {
     year: u64,
     month: usize,
@@ -92,7 +92,8 @@ struct DateFields {
     yearday: u64,
 }
 
-/// The calendar of an instant; the algorithm counts from 0000-03-01, so that leap days come last.
+/// Converts a timestamp to calendar fields. The algorithm counts from 0000-03-01 so that leap days
+/// fall at the end of the year.
 fn calendar(time: Epoch) -> DateFields {
     let seconds = time.seconds();
     let days = seconds / 86_400;
@@ -122,7 +123,7 @@ fn calendar(time: Epoch) -> DateFields {
     }
 }
 
-/// Days from 1970-01-01 to a date that is not before it.
+/// Returns the number of days since 1970-01-01. The date must not be earlier than that.
 fn days_to(year: u64, month: u64, day: u64) -> u64 {
     let year = if month <= 2 { year - 1 } else { year };
     let shifted_month = if month > 2 { month - 3 } else { month + 9 };
@@ -131,7 +132,8 @@ fn days_to(year: u64, month: u64, day: u64) -> u64 {
     days.saturating_sub(719_468)
 }
 
-/// strftime(3) in the C locale and UTC; `None` for a conversion that is not known.
+/// Formats a time like strftime(3) in the C locale and UTC. Returns `None` for an unsupported
+/// conversion.
 pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
     let at = calendar(time);
     let mut text = String::new();
@@ -192,7 +194,7 @@ pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
     Some(text)
 }
 
-/// The forms of `-d` that scripts use: `@SECONDS`, `now`, `YYYY-MM-DD [HH:MM[:SS]] [UTC]`.
+/// Parses the `-d` forms that scripts use: `@SECONDS`, `now` and `YYYY-MM-DD [HH:MM[:SS]] [UTC]`.
 pub(super) fn parse(text: &str, now: Epoch) -> Option<Epoch> {
     let text = text.trim();
     if matches!(text, "now" | "today" | "") {
@@ -201,7 +203,7 @@ pub(super) fn parse(text: &str, now: Epoch) -> Option<Epoch> {
     if let Some(seconds) = text.strip_prefix('@') {
         return Epoch::try_from(seconds.parse::<u64>().ok()?).ok();
     }
-    if let Some(time) = own_form(text) {
+    if let Some(time) = parse_default_format(text) {
         return Some(time);
     }
     let text = text.trim_end_matches('Z').trim_end_matches(" UTC");
@@ -214,8 +216,8 @@ pub(super) fn parse(text: &str, now: Epoch) -> Option<Epoch> {
     instant([year, month, day, hour, minute, second])
 }
 
-/// What date itself writes: `Sat Dec  6 05:46:40 UTC 2025`.
-fn own_form(text: &str) -> Option<Epoch> {
+/// Parses date's default output format, such as `Sat Dec  6 05:46:40 UTC 2025`.
+fn parse_default_format(text: &str) -> Option<Epoch> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let &[_, month, day, time, "UTC", year] = words.as_slice() else {
         return None;
@@ -224,7 +226,7 @@ fn own_form(text: &str) -> Option<Epoch> {
     parse(&format!("{year}-{month}-{day} {time}"), Epoch::ZERO)
 }
 
-/// touch's `-t [[CC]YY]MMDDhhmm[.ss]`.
+/// Parses the argument of `touch -t`. Only the full `CCYYMMDDhhmm[.ss]` form is supported.
 pub(super) fn stamp(text: &str) -> Option<Epoch> {
     let (main, second) = match text.split_once('.') {
         Some((main, second)) => (main, second.parse().ok()?),
@@ -263,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_calendar_is_right() {
+    fn formats_and_parses_dates() {
         let time = Epoch::from_u32(1_709_210_096);
         assert_eq!(
             write(time, "%F %T %a %j %u").unwrap(),

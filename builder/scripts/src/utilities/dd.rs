@@ -1,8 +1,8 @@
-//! dd(1) between files of the tree.
+//! dd(1), for files in the tree.
 
 use crate::{CommandStatus, InterpretError, Invocation};
 
-/// Bytes in a block when nothing else is said.
+/// The default block size in bytes.
 const BLOCK: usize = 512;
 
 /// `dd [if=FILE] [of=FILE] [bs=N] [count=N] [skip=N] [seek=N] [conv=notrunc]`.
@@ -35,7 +35,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     }
     let wanted = count.map(|count| count.saturating_mul(block));
     let content = match (input.as_str(), wanted) {
-        // The one device that gives the same everywhere.
+        // `/dev/zero` is the only endless device with reproducible output.
         ("/dev/zero", Some(length)) => {
             call.charge(length)?;
             vec![0; length].into()
@@ -59,7 +59,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     call.charge(at.saturating_add(part.len()))?;
     let path = call.process.absolute(&output);
     let files = &mut call.world.files;
-    // What lies before the place that is written to is kept.
+    // Keep any data before the seek offset.
     let mode = 0o666 & !call.process.umask;
     match files.open_for_writing(&path, mode, truncate && at == 0) {
         Ok(Some(path)) => {
@@ -75,7 +75,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// A number with one of dd's units.
+/// Parses a number with an optional dd unit suffix.
 fn size(text: &str) -> Option<usize> {
     let digits = text.trim_end_matches(|char: char| !char.is_ascii_digit());
     let unit = match &text[digits.len()..] {

@@ -1,17 +1,18 @@
-//! Backslash escapes of echo and printf (POSIX echo and printf, XSI).
+//! Backslash escapes for echo and printf (POSIX echo and printf, XSI).
 
 use crate::text::stand_in;
 
-/// Whose rules for octal numbers hold.
+/// The escape syntax to use, which differs for octal escapes and `\c`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Escape {
-    /// `\0` and up to three digits; `\c` ends all output.
+    /// Octal escapes are `\0` plus up to three digits, and `\c` stops all output.
     Echo,
-    /// A backslash and up to three digits, in printf's format; no `\c`.
+    /// printf format strings. Octal escapes are a backslash plus up to three digits, and `\c` is
+    /// not special.
     Format,
 }
 
-/// Appends `text` with its escapes replaced. `false` when `\c` ends the output.
+/// Appends `text` with its escapes expanded. Returns `false` if `\c` stopped the output.
 pub(super) fn expand(text: &str, rules: Escape, to: &mut String) -> bool {
     let mut chars = text.chars().peekable();
     while let Some(char) = chars.next() {
@@ -57,7 +58,7 @@ pub(super) fn expand(text: &str, rules: Escape, to: &mut String) -> bool {
     true
 }
 
-/// A byte; outside ASCII it is kept as such.
+/// Appends a byte, escaping it if it is not ASCII so that it is written out unchanged.
 fn push_byte(value: u32, to: &mut String) {
     let byte = u8::try_from(value & 0xff).unwrap_or(0);
     to.push(if byte.is_ascii() {

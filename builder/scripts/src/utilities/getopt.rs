@@ -1,9 +1,9 @@
-//! getopt(1) of util-linux: options of a script, in order and quoted for its shell.
+//! util-linux's getopt(1), which normalizes a script's options and quotes them for the shell.
 
 use crate::{CommandStatus, InterpretError, Invocation};
 use std::fmt::Write as _;
 
-/// Whether an option has a value.
+/// Whether an option takes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ValueRule {
     None,
@@ -11,7 +11,7 @@ enum ValueRule {
     Optional,
 }
 
-/// What a script says about itself, in getopt's own options.
+/// getopt's own options, which describe the options that the script accepts.
 #[derive(Debug, Default)]
 struct GetoptSettings {
     short: Option<String>,
@@ -55,7 +55,8 @@ impl GetoptSettings {
                 }
             }
         }
-        // Without `-o` the letters come first of all parameters; without any option nothing is quoted.
+        // Without `-o`, the first parameter is the short option string. If getopt is given no
+        // options at all, the output is unquoted.
         if own.short.is_none() && !own.parameters.is_empty() {
             own.short = Some(own.parameters.remove(0));
             let is_old = arguments
@@ -77,7 +78,7 @@ impl GetoptSettings {
         Some(value(rest))
     }
 
-    /// A long option by its name or the beginning of one only.
+    /// Looks up a long option by its name or an unambiguous prefix.
     fn of_name(&self, given: &str) -> Option<(&str, ValueRule)> {
         let all = self.long.iter().map(|entry| {
             let name = entry.trim_end_matches(':');
@@ -91,7 +92,7 @@ impl GetoptSettings {
     }
 }
 
-/// What the colons behind an option's name say.
+/// Interprets the colons after an option name.
 fn value(colons: &str) -> ValueRule {
     match colons.as_bytes() {
         [b':', b':', ..] => ValueRule::Optional,
@@ -100,14 +101,14 @@ fn value(colons: &str) -> ValueRule {
     }
 }
 
-/// The line for `eval set --`, and what is wrong with the parameters.
+/// Returns the line for `eval set --` and any error messages.
 fn parse(own: &GetoptSettings) -> (String, Vec<String>) {
     let (mut line, mut operands, mut wrong) = (String::new(), Vec::new(), Vec::new());
     let quoted = |text: &str| match own.unquoted {
         true => text.to_owned(),
         false => format!("'{}'", text.replace('\'', "'\\''")),
     };
-    // Writing to a string does not fail.
+    // Writing to a `String` cannot fail.
     let mut put = |option: &str, value: Option<&str>| {
         let _ = write!(line, " {option}");
         if let Some(value) = value {
@@ -210,9 +211,9 @@ pub(super) fn getopt(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
 mod tests {
     use super::*;
 
-    /// What util-linux's getopt prints.
+    /// Uses util-linux's getopt as the oracle.
     #[test]
-    fn lines_are_those_of_the_real_one() {
+    fn output_matches_the_real_getopt() {
         for arguments in [
             &[
                 "-o",

@@ -43,7 +43,7 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
     anywhere: true,
 };
 
-/// Shows lines that match.
+/// Prints matching lines.
 pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("PzU") {
@@ -199,7 +199,7 @@ fn add_below(
     Ok(())
 }
 
-/// Whether a file has a selected line; shows what the options ask for.
+/// Searches one file and prints the requested output. Returns whether the file counts as a match.
 fn search_file(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
@@ -319,7 +319,7 @@ fn search_file(
     Ok((count > 0) != options.has("L"))
 }
 
-/// Every part of a line that matches, from left to right.
+/// Returns all matches in a line, from left to right.
 fn pieces<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
     let mut pieces = Vec::new();
     let mut at = 0;

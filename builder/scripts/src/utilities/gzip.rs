@@ -1,4 +1,4 @@
-//! gzip(1) and gunzip(1); `zcat` and their other relatives are scripts that call them.
+//! gzip(1) and gunzip(1). `zcat` and similar tools are wrapper scripts around them.
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation};
@@ -7,10 +7,10 @@ use flate2::Compression;
 use flate2::read::{GzEncoder, MultiGzDecoder};
 use std::io::Read;
 
-/// How much is unpacked before it is charged.
+/// The number of bytes processed between budget checks.
 const STEP: usize = 1 << 16;
 
-/// Compresses, or decompresses with `-d` and as `gunzip`.
+/// Compresses files, or decompresses them if given `-d` or invoked as `gunzip`.
 pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "123456789cdfknqS:tv",
@@ -84,7 +84,7 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(status)
 }
 
-/// `None` when the content is not what gzip wrote.
+/// Compresses or decompresses `content`. Returns `None` for invalid gzip data.
 fn convert(
     call: &mut Invocation<'_>,
     content: &Bytes,

@@ -4,8 +4,8 @@ use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use bytes::Bytes;
 
-/// Reads each file (its input when there is none) and calls `act` with name and content; what
-/// cannot be read is reported.
+/// Calls `act` with the name and contents of each file, or of stdin if there are no operands.
+/// Unreadable files are reported on stderr.
 pub(super) fn each_file(
     call: &mut Invocation<'_>,
     operands: &[String],
@@ -31,17 +31,17 @@ pub(super) fn each_file(
     Ok(status)
 }
 
-/// The lines of a text, each with its newline.
+/// Splits `content` into lines, keeping the newlines.
 pub(super) fn lines(content: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     content.split_inclusive(|byte| *byte == b'\n')
 }
 
-/// A line without its newline.
+/// Strips a trailing newline.
 pub(super) fn chomp(line: &[u8]) -> &[u8] {
     line.strip_suffix(b"\n").unwrap_or(line)
 }
 
-/// Writes files one after another.
+/// Concatenates files to stdout.
 pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "nsu",
@@ -74,7 +74,7 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     })
 }
 
-/// Writes the lines of files, the last one first.
+/// Prints each file's lines in reverse order.
 pub(super) fn tac(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let operands = call.arguments.to_vec();
     each_file(call, &operands, |call, _, content| {
@@ -83,7 +83,7 @@ pub(super) fn tac(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     })
 }
 
-/// Writes its input to files and to its output.
+/// Copies stdin to files and to stdout.
 pub(super) fn tee(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "aip",
@@ -110,10 +110,10 @@ pub(super) fn tee(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(status)
 }
 
-/// How much of a file `head` and `tail` show.
+/// The part of a file that `head` or `tail` prints.
 struct Portion {
     count: usize,
-    /// `+N` of tail, `-N` of head: counted from the other end.
+    /// Whether to count from the opposite end, as with `+N` for tail and `-N` for head.
     other_end: bool,
     bytes: bool,
 }
@@ -154,8 +154,8 @@ const ENDS: OptionGrammar = OptionGrammar {
     anywhere: true,
 };
 
-/// Arguments whose first is the old `-5`, written as `-n5`.
-fn modern(arguments: &[String]) -> Vec<String> {
+/// Rewrites an obsolete first argument such as `-5` to `-n5`.
+fn rewrite_obsolete_count(arguments: &[String]) -> Vec<String> {
     let is_number = |text: &str| !text.is_empty() && text.chars().all(|it| it.is_ascii_digit());
     let change = |word: &String| match word.strip_prefix('-') {
         Some(number) if is_number(number) => format!("-n{number}"),
@@ -168,7 +168,7 @@ fn modern(arguments: &[String]) -> Vec<String> {
     first.into_iter().chain(rest.iter().cloned()).collect()
 }
 
-/// The beginning of files.
+/// Prints the beginning of each file.
 pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '-', |content, part| {
         let pieces = pieces(content, part.bytes);
@@ -180,7 +180,7 @@ pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     })
 }
 
-/// The end of files.
+/// Prints the end of each file.
 pub(super) fn tail(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '+', |content, part| {
         let pieces = pieces(content, part.bytes);
@@ -212,7 +212,7 @@ fn ends(
     sign: char,
     range: impl Fn(&[u8], &Portion) -> (usize, usize),
 ) -> Result<CommandStatus, InterpretError> {
-    let arguments = modern(call.arguments);
+    let arguments = rewrite_obsolete_count(call.arguments);
     let options = ParsedOptions::read_from(call, &arguments, &ENDS)?;
     let part = part(call, &options, sign)?;
     let titled = (options.operands.len() > 1 && !options.has("q")) || options.has("v");
@@ -262,7 +262,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     let width = match rows.as_slice() {
         [(row, _)] if row.len() == 1 => 1,
         _ if from_input => 7,
-        // As wide as the size of all files.
+        // Pad to the number of digits in the total size.
         _ => size.to_string().len(),
     };
     for (row, name) in rows {
@@ -304,7 +304,7 @@ fn counts(content: &[u8], options: &ParsedOptions) -> Vec<usize> {
     row
 }
 
-/// Columns or fields of lines.
+/// Prints selected columns or fields of each line.
 pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "b:c:d:f:ns",
@@ -390,7 +390,7 @@ fn ranges(list: &str) -> Option<Vec<(usize, usize)>> {
     list.split([',', ' ']).map(range).collect()
 }
 
-/// Lines that differ from the one before.
+/// Filters adjacent duplicate lines.
 pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cdDf:is:uw:",
@@ -436,7 +436,7 @@ pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     })
 }
 
-/// Lines side by side.
+/// Merges lines side by side.
 pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "d:s",

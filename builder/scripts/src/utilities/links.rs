@@ -4,7 +4,7 @@ use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::Kind;
 
-/// Makes links. A hard link becomes a second file of the same content.
+/// Creates links. A hard link is emulated with a copy.
 pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bfiLnPrsS:t:Tv",
@@ -111,12 +111,12 @@ fn link_one(
     call.world.files.create(&path, entry)
 }
 
-/// `link FILE NAME`.
+/// Implements `link FILE NAME`.
 pub(super) fn link(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ln(call)
 }
 
-/// The way from a directory to a path, both absolute and without links.
+/// Returns `path` relative to the directory `from`. Both must be absolute and free of symlinks.
 fn relative(path: &str, from: &str) -> String {
     let parts = |text: &str| -> Vec<String> {
         text.split('/')
@@ -138,7 +138,7 @@ fn relative(path: &str, from: &str) -> String {
     }
 }
 
-/// Shows the target of links, or with `-f`, `-e`, `-m` the path without any.
+/// Prints symlink targets, or canonical paths with `-f`, `-e` or `-m`.
 pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "efmnqsvz",
@@ -187,7 +187,8 @@ pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(status)
 }
 
-/// `e`: everything must exist; `f`: all but the last; `m`: nothing need exist.
+/// Canonicalizes a path. Mode `e` requires all components to exist, `f` all but the last, and `m`
+/// none.
 fn canonical(call: &mut Invocation<'_>, path: &str, letter: char) -> Result<String, FileError> {
     let files = &mut call.world.files;
     match letter {
@@ -226,7 +227,7 @@ fn canonical(call: &mut Invocation<'_>, path: &str, letter: char) -> Result<Stri
     }
 }
 
-/// Shows paths without links.
+/// Prints paths with symlinks resolved.
 pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "eELmPqsz",
@@ -272,7 +273,7 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(status)
 }
 
-/// Paths without their last component.
+/// Prints each path without its last component.
 pub(super) fn dirname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "z",
@@ -294,7 +295,7 @@ pub(super) fn dirname(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     Ok(CommandStatus::of(!options.operands.is_empty()))
 }
 
-/// The last component of paths, without a suffix.
+/// Prints the last component of each path, with an optional suffix removed.
 pub(super) fn basename(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "as:z",

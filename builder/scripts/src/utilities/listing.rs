@@ -1,11 +1,11 @@
-//! ls(1), stat(1), du(1).
+//! ls(1) and stat(1).
 
 use super::accounts;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind};
 
-/// Lists directories, one name a line.
+/// Lists directories, one name per line.
 pub(super) fn ls(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "1aAbBcdFhHlLnNpqrRstUvw:X",
@@ -44,7 +44,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         }
     }
     if long && !directories.is_empty() {
-        // Its first line tells how much of a disk they take.
+        // A long directory listing starts with the total disk usage, which is not modelled.
         return Err(call.unknown_argument(&call.arguments.join(" ")));
     }
     let titled = options.operands.len() > 1;
@@ -96,7 +96,7 @@ fn show(
     call.print(&text)
 }
 
-/// Shows what is known of files, under a format.
+/// Prints file metadata using a format string.
 pub(super) fn stat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "c:L",
@@ -195,7 +195,7 @@ fn describe(
     Ok(text)
 }
 
-/// The bits of st_mode that tell what a file is (inode(7)).
+/// Returns the file type bits of st_mode (inode(7)).
 const fn kind_bits(entry: &Entry) -> u32 {
     match entry.kind {
         Kind::Directory => 0o040_000,

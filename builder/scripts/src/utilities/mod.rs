@@ -1,7 +1,8 @@
-//! The general commands of POSIX and of Debian's coreutils, findutils, grep, sed and their like.
+//! General-purpose commands from POSIX and from Debian's coreutils, findutils, grep, sed and
+//! similar packages.
 //!
-//! Each module names the manual page it follows. Messages are those of the real commands where
-//! scripts can see them.
+//! Each module names the manual page that it follows. Messages match the real commands wherever
+//! scripts can observe them.
 
 mod accounts;
 mod awk;
@@ -36,7 +37,7 @@ mod tr;
 
 use crate::{CommandFn, Presence, Registry};
 
-/// Every command of this module by its name.
+/// All commands in this module, by name.
 const COMMANDS: &[(&str, CommandFn)] = &[
     ("[", test::run),
     ("arch", system::arch),
@@ -126,7 +127,7 @@ const COMMANDS: &[(&str, CommandFn)] = &[
     ("yes", output::yes),
 ];
 
-/// Adds every command of this module.
+/// Registers all commands in this module.
 pub fn register(registry: &mut Registry) {
     for (name, run) in COMMANDS {
         registry.add(name, Presence::Always, *run);

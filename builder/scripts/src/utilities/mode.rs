@@ -1,20 +1,20 @@
-//! Modes of files as text (chmod(1), "The format of a symbolic mode").
+//! Octal and symbolic file modes (chmod(1), "The format of a symbolic mode").
 
-/// A change of permission bits.
+/// A change to permission bits.
 #[derive(Clone, Debug)]
 pub(crate) enum ModeChange {
     Octal {
         bits: u16,
         digits: usize,
     },
-    /// One clause after another.
+    /// Symbolic clauses, applied in order.
     Symbolic(Vec<Clause>),
 }
 
-/// `u+x`: whose bits, what is done, which bits.
+/// One clause of a symbolic mode, such as `u+x`.
 #[derive(Clone, Debug)]
 pub(crate) struct Clause {
-    /// A mask over all twelve bits; `None` is `a` less the umask.
+    /// The affected bits, as a 12-bit mask. `None` means `a` minus the umask.
     who: Option<u16>,
     actions: Vec<ModeAction>,
 }
@@ -26,7 +26,7 @@ struct ModeAction {
 }
 
 impl ModeChange {
-    /// Reads an octal or symbolic mode.
+    /// Parses an octal or symbolic mode.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if !text.is_empty() && text.chars().all(|char| char.is_digit(8)) {
             let bits = u16::from_str_radix(text, 8)
@@ -41,10 +41,10 @@ impl ModeChange {
             .map(Self::Symbolic)
     }
 
-    /// The bits after the change.
+    /// Applies the change to `bits` and returns the new mode.
     pub(crate) fn apply(&self, bits: u16, is_directory: bool, umask: u16) -> u16 {
         match self {
-            // A short octal mode leaves setuid and setgid of directories alone.
+            // A short octal mode preserves a directory's setuid and setgid bits.
             Self::Octal { bits: new, digits } if is_directory && *digits < 5 => {
                 new | (bits & 0o6000)
             }
@@ -92,7 +92,7 @@ impl Clause {
     }
 }
 
-/// Three bits, for user, group and others.
+/// Replicates the low three bits for user, group and others.
 const fn spread(bits: u16) -> u16 {
     let bits = bits & 7;
     bits << 6 | bits << 3 | bits
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn modes_change_as_chmod_says() {
+    fn mode_changes_match_chmod() {
         assert_eq!(after("755", 0, false), 0o755);
         assert_eq!(after("u+s", 0o755, false), 0o4755);
         assert_eq!(after("u=rwx,go=", 0o777, false), 0o700);

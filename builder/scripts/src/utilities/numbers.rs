@@ -55,7 +55,7 @@ pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Evaluates an expression. 0 and the empty text are failure.
+/// Evaluates an expression. Fails if the result is 0 or empty.
 pub(super) fn expr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let words = match call.arguments {
         [first, rest @ ..] if first == "--" => rest,
@@ -95,7 +95,7 @@ fn is_true(value: &str) -> bool {
     !(value.is_empty() || (!digits.is_empty() && digits.chars().all(|char| char == '0')))
 }
 
-/// From the loosest to the tightest.
+/// Operators from lowest to highest precedence.
 const LEVELS: [&[&str]; 6] = [
     &["|"],
     &["&"],
@@ -214,7 +214,8 @@ fn apply(left: &str, operator: &str, right: &str) -> Result<String, String> {
     })
 }
 
-/// The first group of an anchored match, or its length when there is no group.
+/// Performs an anchored match. Returns the first capture group, or the match length if the pattern
+/// has no group.
 fn matched(text: &str, pattern: &str) -> Result<String, String> {
     let regex = compile(
         &format!("^{}", pattern.trim_start_matches('^')),

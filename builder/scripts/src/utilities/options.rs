@@ -1,30 +1,30 @@
-//! Options on command lines, as GNU's getopt_long(3) reads them.
+//! Command-line option parsing, following GNU getopt_long(3).
 
 use crate::{InterpretError, Invocation};
 
-/// Whether a long option has a value.
+/// Whether a long option takes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Takes {
     Nothing,
     /// `--name=value` or `--name value`.
     Value,
-    /// Only `--name=value`.
+    /// An optional value, accepted only as `--name=value`.
     Maybe,
 }
 
-/// Which options a command has.
+/// The options that a command accepts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OptionGrammar {
-    /// Letters; a colon after one says that it takes a value, two that the value must follow
-    /// directly.
+    /// Short option letters. One trailing colon marks a required value, and two mark an optional
+    /// value that must be attached.
     pub(super) short: &'static str,
-    /// Long names, each with the letter it stands for.
+    /// Long option names, each mapped to its short letter.
     pub(super) long: &'static [(&'static str, char, Takes)],
     /// Whether options may follow operands.
     pub(super) anywhere: bool,
 }
 
-/// Options and operands as they were given.
+/// Parsed options and operands, in command-line order.
 #[derive(Debug, Default)]
 pub(super) struct ParsedOptions {
     given: Vec<(char, Option<String>)>,
@@ -32,10 +32,10 @@ pub(super) struct ParsedOptions {
 }
 
 impl ParsedOptions {
-    /// Reads the arguments of a call.
+    /// Parses an invocation's arguments.
     ///
     /// # Errors
-    /// [`InterpretError`] when there is an option that `grammar` does not have.
+    /// Returns [`InterpretError`] for an option that is not in `grammar`.
     pub(super) fn read(
         call: &Invocation<'_>,
         grammar: &OptionGrammar,
@@ -43,7 +43,7 @@ impl ParsedOptions {
         Self::read_from(call, call.arguments, grammar)
     }
 
-    /// The same for arguments that are not quite those of the call.
+    /// Parses `arguments` instead of the invocation's own arguments.
     pub(super) fn read_from(
         call: &Invocation<'_>,
         arguments: &[String],
@@ -105,25 +105,25 @@ impl ParsedOptions {
         Ok(options)
     }
 
-    /// Whether any of these letters was given.
+    /// Whether any of the options in `letters` was given.
     pub(super) fn has(&self, letters: &str) -> bool {
         self.given
             .iter()
             .any(|(letter, _)| letters.contains(*letter))
     }
 
-    /// The last value given for a letter.
+    /// Returns the last value given for an option.
     pub(super) fn value(&self, letter: char) -> Option<&str> {
         self.values(letter).last()
     }
 
-    /// Every value given for a letter.
+    /// Returns all values given for an option.
     pub(super) fn values(&self, letter: char) -> impl Iterator<Item = &str> {
         let given = self.given.iter().filter(move |(own, _)| *own == letter);
         given.filter_map(|(_, value)| value.as_deref())
     }
 
-    /// The last of these letters that was given.
+    /// Returns whichever option in `letters` was given last.
     pub(super) fn last_of(&self, letters: &str) -> Option<char> {
         let mut given = self.given.iter().rev().map(|(letter, _)| *letter);
         given.find(|letter| letters.contains(*letter))
@@ -131,7 +131,7 @@ impl ParsedOptions {
 }
 
 impl OptionGrammar {
-    /// How many colons follow a letter, if it is an option.
+    /// Returns the number of colons after `letter`, or `None` if it is not an option.
     fn short(&self, letter: char) -> Option<usize> {
         if letter == ':' {
             return None;
@@ -141,7 +141,7 @@ impl OptionGrammar {
         Some(rest.chars().take_while(|char| *char == ':').count())
     }
 
-    /// A long option by its name or an abbreviation that means only one.
+    /// Looks up a long option by its name or an unambiguous prefix.
     fn long(&self, name: &str) -> Option<(char, Takes)> {
         let exact = self.long.iter().find(|(own, _, _)| *own == name);
         let mut abbreviated = self.long.iter().filter(|(own, _, _)| own.starts_with(name));

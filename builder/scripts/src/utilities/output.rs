@@ -11,7 +11,8 @@ pub(super) fn fail(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretErr
     Ok(CommandStatus::FAILURE)
 }
 
-/// Writes its arguments as dash's builtin does: only `-n` is an option, escapes are always read.
+/// Prints its arguments like dash's builtin: `-n` is the only option, and escapes are always
+/// expanded.
 pub(super) fn echo(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let (newline, words) = match call.arguments.split_first() {
         Some((first, rest)) if first == "-n" => (false, rest),
@@ -24,20 +25,20 @@ pub(super) fn echo(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::of(call.try_print(&text)?.is_ok()))
 }
 
-/// Writes a line again and again. Readers here take only the beginning: all of it can
-/// never be there.
+/// Prints a line repeatedly. The output is cut off at about 64 KiB, because pipes are buffered and
+/// readers need only the start.
 pub(super) fn yes(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let line = match call.arguments {
         [] => "y\n".to_owned(),
         words => words.join(" ") + "\n",
     };
-    const ENOUGH: usize = 1 << 16;
-    let text = line.repeat(ENOUGH / line.len() + 1);
+    const OUTPUT_LIMIT: usize = 1 << 16;
+    let text = line.repeat(OUTPUT_LIMIT / line.len() + 1);
     call.print(&text)?;
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Writes its arguments under a format.
+/// Prints its arguments according to a format string.
 pub(super) fn printf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let arguments = match call.arguments {
         [first, rest @ ..] if first == "--" => rest,

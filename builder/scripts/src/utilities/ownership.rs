@@ -24,7 +24,7 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
     anywhere: true,
 };
 
-/// Changes permission bits. Links met while recursing are left alone.
+/// Changes permission bits. Symlinks found during recursion are skipped.
 pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     // A mode such as -x or -rw looks like an option.
     let symbolic = |word: &&String| {
@@ -68,8 +68,8 @@ pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     })
 }
 
-/// Changes owner and group. A change clears setuid, setgid and capabilities of files, as the
-/// kernel does.
+/// Changes the owner and group. Like the kernel, this clears a file's setuid and setgid bits and
+/// its capabilities.
 pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     if options.has("F") {
@@ -136,7 +136,8 @@ fn reference(call: &mut Invocation<'_>, file: &str) -> Result<Option<Ids>, Inter
     }
 }
 
-/// `user`, `user:group`, `user:` (the user's login group), `:group`; a dot is an old colon.
+/// Parses `user`, `user:group`, `user:` (the user's login group) or `:group`. A dot is accepted as
+/// the legacy separator.
 pub(super) fn owner_of(call: &mut Invocation<'_>, owner: &str) -> Option<Ids> {
     let separator = match owner.find(':') {
         Some(at) => Some(at),
@@ -231,7 +232,7 @@ fn change_one(
             continue;
         }
         count += 1;
-        // chmod leaves links alone, chown changes the link itself: neither touches a target.
+        // chmod skips symlinks and chown changes the link itself, so neither affects the target.
         let is_link = matches!(entry.kind, Kind::Symlink(_));
         let mode = entry.meta.mode;
         change(&mut entry.meta, matches!(entry.kind, Kind::Directory));

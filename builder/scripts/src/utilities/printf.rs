@@ -1,9 +1,9 @@
-//! Formats of printf(1), as dash's builtin has them.
+//! printf(1) formatting, following dash's builtin.
 
 use super::escapes::{Escape, expand};
 use crate::{decode, encode};
 
-/// Applies a format to arguments, again as long as there are some.
+/// Applies a format string repeatedly until the arguments are exhausted.
 pub(super) struct FormatPrinter<'a> {
     arguments: &'a [String],
     used: usize,
@@ -11,7 +11,7 @@ pub(super) struct FormatPrinter<'a> {
     complaints: Vec<String>,
 }
 
-/// What stands between `%` and its letter.
+/// The flags, width and precision of a conversion specifier.
 #[derive(Default)]
 struct Flags {
     left: bool,
@@ -23,8 +23,8 @@ struct Flags {
     precision: Option<usize>,
 }
 
-/// Wider fields are cut to this.
-const WIDEST: usize = 1 << 16;
+/// The maximum field width and precision. Larger values are clamped.
+const MAX_WIDTH: usize = 1 << 16;
 
 impl<'a> FormatPrinter<'a> {
     pub(super) const fn new(arguments: &'a [String]) -> Self {
@@ -40,7 +40,7 @@ impl<'a> FormatPrinter<'a> {
         std::mem::take(&mut self.text)
     }
 
-    /// What was wrong with the arguments.
+    /// Returns the error messages for invalid arguments.
     pub(super) fn complaints(&self) -> &[String] {
         &self.complaints
     }
@@ -51,7 +51,8 @@ impl<'a> FormatPrinter<'a> {
         Some(argument)
     }
 
-    /// Applies the format once; `true` when it must be applied again.
+    /// Applies the format once. Returns `true` if it must be applied again to the remaining
+    /// arguments.
     pub(super) fn print(&mut self, format: &str) -> bool {
         let before = self.used;
         let mut rest = format;
@@ -67,7 +68,8 @@ impl<'a> FormatPrinter<'a> {
         self.used > before && self.used < self.arguments.len()
     }
 
-    /// Applies what follows a `%`; the rest of the format, or `None` when output ends.
+    /// Applies the conversion that follows a `%`. Returns the rest of the format, or `None` if
+    /// output must stop.
     fn directive<'f>(&mut self, format: &'f str) -> Option<&'f str> {
         let mut flags = Flags::default();
         let mut rest = format;
@@ -86,14 +88,14 @@ impl<'a> FormatPrinter<'a> {
         rest = after;
         if let Some(width) = width {
             flags.left |= width < 0;
-            flags.width = usize::try_from(width.unsigned_abs()).map_or(WIDEST, |it| it.min(WIDEST));
+            flags.width = usize::try_from(width.unsigned_abs()).map_or(MAX_WIDTH, |it| it.min(MAX_WIDTH));
         }
         if let Some(after) = rest.strip_prefix('.') {
             let (precision, after) = self.count(after);
             rest = after;
             flags.precision = usize::try_from(precision.unwrap_or(0))
                 .ok()
-                .map(|it| it.min(WIDEST));
+                .map(|it| it.min(MAX_WIDTH));
         }
         let letter = rest.chars().next();
         let after = letter.map_or(rest, |letter| &rest[letter.len_utf8()..]);
@@ -133,7 +135,7 @@ impl<'a> FormatPrinter<'a> {
         Some(after)
     }
 
-    /// A number in the format, or `*` for the next argument.
+    /// Parses a width or precision. `*` takes it from the next argument.
     fn count<'f>(&mut self, format: &'f str) -> (Option<i64>, &'f str) {
         if let Some(rest) = format.strip_prefix('*') {
             let argument = self.argument().unwrap_or_default();
@@ -213,7 +215,7 @@ impl<'a> FormatPrinter<'a> {
         self.pad(&format!("{value:.precision$}"), flags);
     }
 
-    /// An integer as C writes it, or `'x` for the code of x.
+    /// Parses a C integer literal, or `'x` as the character code of `x`.
     fn number(&mut self, text: &str) -> i64 {
         if let Some(char) = text.strip_prefix(['\'', '"']) {
             return encode(char).first().map_or(0, |byte| i64::from(*byte));

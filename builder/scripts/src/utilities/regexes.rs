@@ -1,7 +1,7 @@
-//! Regular expressions of POSIX (regex(7)) with GNU's extensions, for grep, sed, awk and expr.
+//! POSIX regular expressions (regex(7)) with GNU extensions, for grep, sed, awk and expr.
 //!
-//! Of alternatives the first that matches is taken, where POSIX takes the longest: no maintainer
-//! script depends on it.
+//! Alternation picks the first match, whereas POSIX picks the longest. No maintainer script depends
+//! on the difference.
 
 use fancy_regex::Regex;
 use std::cell::RefCell;
@@ -15,14 +15,14 @@ pub(crate) enum Syntax {
 }
 
 thread_local! {
-    /// Expressions compiled by the scripts of this thread: loops use the same ones again.
+    /// Per-thread cache of compiled regexes, since loops reuse the same patterns.
     static COMPILED: RefCell<HashMap<(String, Syntax, bool), Regex>> = RefCell::default();
 }
 
-/// More are forgotten and compiled again.
-const MOST_COMPILED: usize = 512;
+/// The cache is cleared when it reaches this size.
+const CACHE_CAPACITY: usize = 512;
 
-/// Compiles an expression; the error is what is wrong with it.
+/// Compiles a regex. Returns an error message if it is invalid.
 pub(crate) fn compile(text: &str, syntax: Syntax, ignore_case: bool) -> Result<Regex, String> {
     let key = (text.to_owned(), syntax, ignore_case);
     COMPILED.with_borrow_mut(|compiled| {
@@ -33,7 +33,7 @@ pub(crate) fn compile(text: &str, syntax: Syntax, ignore_case: bool) -> Result<R
         let translated = format!("{flags}{}", translate(text, syntax)?);
         let regex =
             Regex::new(&translated).map_err(|_| format!("Invalid regular expression: {text}"))?;
-        if compiled.len() >= MOST_COMPILED {
+        if compiled.len() >= CACHE_CAPACITY {
             compiled.clear();
         }
         compiled.insert(key, regex.clone());
@@ -41,14 +41,14 @@ pub(crate) fn compile(text: &str, syntax: Syntax, ignore_case: bool) -> Result<R
     })
 }
 
-/// The expression in the syntax of the regex crate.
+/// Translates a regex to the syntax of the regex crate.
 fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
     let chars: Vec<char> = text.chars().collect();
     let extended = syntax == Syntax::Extended;
     let mut result = String::with_capacity(text.len() + 16);
     let mut at = 0;
     let mut open = 0_u32;
-    // Whether an expression begins here: a star means itself, ^ is an anchor.
+    // At the start of an expression, `*` is literal and `^` is an anchor.
     let mut begins = true;
     while let Some(char) = chars.get(at).copied() {
         at += 1;
@@ -132,12 +132,12 @@ fn literal(char: char, to: &mut String) {
     to.push(char);
 }
 
-/// Whether a basic expression ends here, so that `$` is an anchor.
+/// Whether a basic regex ends here, which makes `$` an anchor.
 fn ends(rest: &[char]) -> bool {
     matches!(rest, [] | ['\\', ')' | '|', ..])
 }
 
-/// `m,n}`, and how many characters it takes.
+/// Parses the `m,n}` of an interval. Also returns the number of characters consumed.
 fn interval(rest: &[char], extended: bool) -> Option<(String, usize)> {
     let close: &[char] = if extended { &['}'] } else { &['\\', '}'] };
     let length = rest
@@ -162,8 +162,9 @@ fn interval(rest: &[char], extended: bool) -> Option<(String, usize)> {
     Some((text, length + close.len()))
 }
 
-/// A bracket expression after its `[`, and how many characters it takes. A backslash means itself,
-/// except that `\n`, `\t`, `\]` and `\\` are what GNU's tools take them for in sed's scripts.
+/// Translates a bracket expression, starting after the `[`, and also returns the number of
+/// characters consumed. A backslash is literal, except that `\n`, `\t`, `\]` and `\\` behave as in
+/// GNU sed scripts.
 fn bracket(rest: &[char]) -> Option<(String, usize)> {
     let mut result = String::from("[");
     let mut at = 0;
@@ -224,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn basic_and_extended_differ_as_posix_says() {
+    fn basic_and_extended_syntax_follow_posix() {
         use Syntax::{Basic, Extended};
         for (expression, syntax, subject, expected) in [
             ("a\\(b*\\)c\\1", Basic, "xabbcbb", Some("abbcbb")),
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told() {
+    fn rejects_invalid_regexes() {
         for text in ["a\\(", "[a", "a\\", "a\\{x\\}"] {
             compile(text, Syntax::Basic, false).unwrap_err();
         }

@@ -6,7 +6,7 @@ use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// Breaks lines at a width, with `-s` behind the last blank that still fits.
+/// Wraps lines at the given width. With `-s`, breaks after the last blank that fits.
 pub(super) fn fold(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bsw:",
@@ -55,7 +55,7 @@ fn folded_line(line: &str, width: usize, at_blanks: bool) -> String {
     folded
 }
 
-/// Encodes, or decodes with `-d`.
+/// Encodes to Base64, or decodes with `-d`.
 pub(super) fn base64(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "diw:",

@@ -1,11 +1,11 @@
-//! Commands that call commands: env(1), xargs(1), nice(1), nohup(1), timeout(1), run-parts(8),
-//! which(1).
+//! Commands that run or locate other commands: env(1), xargs(1), nice(1), nohup(1), timeout(1),
+//! run-parts(8) and which(1).
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, Follow, InterpretError, Invocation, Stream, decode};
 use imgbuild_base::Kind;
 
-/// Calls a command with other variables, or shows them.
+/// Runs a command in a modified environment, or prints the environment.
 pub(super) fn env(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "0iu:C:",
@@ -54,7 +54,7 @@ pub(super) fn env(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     call.launcher.launch(call.world, &mut child, operands)
 }
 
-/// `printenv NAME...`.
+/// Implements `printenv NAME...`.
 pub(super) fn printenv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments.is_empty() {
         return env(call);
@@ -70,7 +70,8 @@ pub(super) fn printenv(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(CommandStatus::of(good))
 }
 
-/// Calls the rest of its arguments after as many as `count`, which only say how.
+/// Skips a wrapper's options and its first `operands` operands, then runs the remaining arguments
+/// as a command.
 fn launch_after(
     call: &mut Invocation<'_>,
     with_value: &str,
@@ -91,22 +92,22 @@ fn launch_after(
     }
 }
 
-/// Calls a command; there are no priorities.
+/// Runs a command, ignoring the priority.
 pub(super) fn nice(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "ncp", 0)
 }
 
-/// Calls a command; there are no signals and no sessions.
+/// Runs a command directly, since there are no signals or sessions.
 pub(super) fn nohup(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "", 0)
 }
 
-/// Calls a command; no time passes.
+/// Runs a command, ignoring the timeout because no time passes.
 pub(super) fn timeout(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     launch_after(call, "ks", 1)
 }
 
-/// Calls a command with the words of its input as arguments.
+/// Runs a command with arguments read from stdin.
 pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "0a:d:E:I:i::L:l::n:P:prs:tx",
@@ -193,7 +194,7 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         };
         items.chunks(size).map(one).collect()
     };
-    // The commands do not read what xargs reads.
+    // The commands must not inherit xargs's stdin.
     let outer = call.process.streams.set(0, Stream::null());
     let mut status = CommandStatus::SUCCESS;
     for words in calls {
@@ -218,7 +219,7 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     Ok(status)
 }
 
-/// Words with quotes and backslashes, as xargs reads them.
+/// Splits input into words using xargs's quoting and backslash rules.
 fn split_words(text: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -244,7 +245,7 @@ fn split_words(text: &str) -> Option<Vec<String>> {
     Some(words)
 }
 
-/// Calls the programs of a directory in the order of their names.
+/// Runs the programs in a directory, sorted by name.
 pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "a:u:v",
@@ -304,7 +305,7 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
     Ok(status)
 }
 
-/// Shows the path of commands.
+/// Prints the path of each command.
 pub(super) fn which(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut good = true;
     let names: Vec<&String> = call

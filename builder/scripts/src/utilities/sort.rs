@@ -5,7 +5,7 @@ use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::cmp::Ordering;
 
-/// How two keys are compared.
+/// Options for comparing two keys.
 #[derive(Clone, Copy, Default)]
 struct SortOrder {
     numeric: bool,
@@ -15,14 +15,14 @@ struct SortOrder {
     reverse: bool,
 }
 
-/// `-k FROM[,TO]`, counted from 1; a character of 0 is the end of the field.
+/// A `-k FROM[,TO]` key. Positions are 1-based, and character 0 means the end of the field.
 struct SortKey {
     from: (usize, usize),
     to: Option<(usize, usize)>,
     order: Option<SortOrder>,
 }
 
-/// Sorts lines by their bytes, or as the options say.
+/// Sorts lines, bytewise by default.
 pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bcCfk:mno:rsS:t:T:uVz",
@@ -162,7 +162,7 @@ fn key(text: &str) -> Option<SortKey> {
 }
 
 impl SortKey {
-    /// The part of a line that is compared.
+    /// Returns the part of `line` that this key selects.
     fn part<'l>(&self, line: &'l str, separator: Option<char>) -> &'l str {
         let fields = fields(line, separator);
         let place = |field: usize, char: usize| -> usize {
@@ -188,7 +188,7 @@ impl SortKey {
     }
 }
 
-/// Where fields start and end; without a separator the blanks before a field belong to it.
+/// Returns the byte range of each field. Without a separator, a field includes its leading blanks.
 fn fields(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
     let mut fields = Vec::new();
     let mut start = 0;
@@ -247,7 +247,7 @@ fn numeric(text: &str) -> f64 {
     text[..end].parse().unwrap_or(0.0)
 }
 
-/// Runs of digits as numbers, everything else by its bytes.
+/// Compares runs of digits numerically and everything else bytewise.
 fn version(one: &str, two: &str) -> Ordering {
     let (mut one, mut two) = (one, two);
     while !one.is_empty() && !two.is_empty() {
@@ -278,7 +278,7 @@ fn version(one: &str, two: &str) -> Ordering {
     one.len().cmp(&two.len())
 }
 
-/// Lines only in one of two sorted files, only in the other, in both.
+/// Compares two sorted files, printing the lines unique to each and the lines common to both.
 pub(super) fn comm(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "123",
@@ -330,7 +330,7 @@ pub(super) fn comm(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Names in an order in which every pair of the input stands.
+/// Sorts the input pairs topologically.
 pub(super) fn tsort(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let operands = call.arguments.to_vec();
     let mut words: Vec<String> = Vec::new();

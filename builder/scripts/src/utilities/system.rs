@@ -1,5 +1,5 @@
-//! groups(1), whoami(1), uname(1), hostname(1) and what else asks about the system: root, on the
-//! target's architecture, with nothing running.
+//! System information commands such as groups(1), whoami(1), uname(1) and hostname(1). They
+//! describe a root user on an idle system of the target architecture.
 
 use super::accounts;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
@@ -24,7 +24,7 @@ fn groups_of(call: &mut Invocation<'_>, name: &str, first: u32) -> Vec<u32> {
     groups
 }
 
-/// `groups [USER]`.
+/// Implements `groups [USER]`.
 pub(super) fn groups(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let name = call
         .arguments
@@ -41,10 +41,10 @@ pub(super) fn groups(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// df(1) `--output=avail`, and its table: scripts ask whether there is space, and a disk is made as large
-/// as the recipe says.
+/// Implements df(1)'s default table and `--output=avail`. Scripts use it to check for free space,
+/// but the recipe determines the disk size, so it always reports plenty.
 pub(super) fn df(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    /// KiB that are free: enough for any package.
+    /// The reported free space in KiB, which is enough for any package.
     const FREE: u64 = 100 << 20;
     let options = call.arguments.iter().filter(|word| word.starts_with('-'));
     for option in options {
@@ -65,9 +65,10 @@ pub(super) fn df(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// mountpoint(1): the kernel's own file systems are there while packages are installed, and no other.
+/// Implements mountpoint(1). During installation, only the root and the kernel's virtual file
+/// systems count as mounted.
 pub(super) fn mountpoint(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    /// util-linux' exit status of a directory that is none.
+    /// util-linux's exit status for a directory that is not a mount point.
     const NONE: CommandStatus = CommandStatus(32);
     const MOUNTED: [&str; 4] = ["/", "/proc", "/sys", "/dev"];
     const GRAMMAR: OptionGrammar = OptionGrammar {
@@ -92,11 +93,11 @@ pub(super) fn whoami(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// The kernel of Debian 13. Which one will run is not known while an image is built; scripts ask
-/// whether it is new enough.
+/// The kernel version of Debian 13. The actual kernel is unknown at build time, and scripts only
+/// check that it is new enough.
 const KERNEL: &str = "6.12.0";
 
-/// Linux and the target's machine.
+/// Reports Linux on the target architecture.
 pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "amnoprsv",
@@ -125,7 +126,7 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     ];
     let given = options.has("mnoprsv");
     let wanted = all.iter().filter(|(letter, _)| match given {
-        // What is unknown is not among all.
+        // `-a` omits the unknown processor type.
         _ if options.has("a") => *letter != 'p',
         true => options.has(&letter.to_string()),
         false => *letter == 's',
@@ -143,7 +144,6 @@ const fn machine(arch: Arch) -> &'static str {
     }
 }
 
-/// `arch`.
 pub(super) fn arch(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let machine = machine(call.world.arch);
     call.print(&format!("{machine}\n"))?;
@@ -160,7 +160,7 @@ fn host_name(call: &mut Invocation<'_>) -> String {
     }
 }
 
-/// The name in `/etc/hostname`. A machine without a name has no full one either.
+/// Prints the name from `/etc/hostname`. Without that file, FQDN and domain queries fail.
 pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let name = host_name(call);
     let asks_resolver = matches!(
@@ -184,7 +184,7 @@ pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(CommandStatus::SUCCESS)
 }
 
-/// `tty`: there is none.
+/// Implements `tty`, which always reports that there is no terminal.
 pub(super) fn tty(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if !call.arguments.iter().any(|word| word == "-s") {
         call.print("not a tty\n")?;
@@ -192,7 +192,7 @@ pub(super) fn tty(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(CommandStatus::FAILURE)
 }
 
-/// `nproc`: the result must be the same everywhere.
+/// Implements `nproc`, which always prints 1 for reproducibility.
 pub(super) fn nproc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     call.print("1\n")?;
     Ok(CommandStatus::SUCCESS)

@@ -1,9 +1,9 @@
-//! test(1): conditions on files, texts and numbers.
+//! test(1), which evaluates conditions on files, strings and numbers.
 
 use crate::{CommandStatus, Follow, InterpretError, Invocation, Process, World};
 use imgbuild_base::{Entry, Kind};
 
-/// `test` and `[`.
+/// Implements `test` and `[`.
 pub(super) fn run(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut operands = call.arguments;
     if call.name == "[" {
@@ -24,7 +24,7 @@ pub(super) fn run(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     }
 }
 
-/// Whether the condition that `operands` are holds.
+/// Evaluates `operands` as a test expression.
 pub(crate) fn evaluate(
     world: &mut World,
     process: &Process,
@@ -37,7 +37,7 @@ pub(crate) fn evaluate(
         at: 0,
         depth: 0,
     };
-    // POSIX decides by the number of operands as long as there are few.
+    // For short expressions, POSIX defines the meaning by the number of operands.
     match operands {
         [] => return Ok(false),
         [only] => return Ok(!only.is_empty()),
@@ -116,7 +116,7 @@ impl TestEvaluator<'_> {
         if self.depth > 200 {
             return Err("too many operators".to_owned());
         }
-        // `! = x` compares.
+        // In `! = x`, the `!` is an operand of the comparison.
         let compares = self
             .operands
             .get(self.at + 1)
@@ -206,11 +206,11 @@ impl TestEvaluator<'_> {
             "-u" => entry.meta.mode & 0o4000 != 0,
             "-G" => entry.meta.gid == 0,
             "-O" => entry.meta.uid == 0,
-            // Root may execute what anybody may, and enter every directory.
+            // Root can execute any file with an execute bit and can enter any directory.
             "-x" => matches!(entry.kind, Kind::Directory) || entry.meta.mode & 0o111 != 0,
-            // Block devices, pipes and sockets are in no tree.
+            // Trees never contain block devices, FIFOs or sockets.
             "-b" | "-p" | "-S" => false,
-            // Root may read and write everything.
+            // Root can read and write any file.
             _ => true,
         }
     }

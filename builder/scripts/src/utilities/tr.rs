@@ -3,7 +3,7 @@
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode};
 
-/// Replaces, removes or squeezes characters.
+/// Translates, deletes or squeezes characters.
 pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "cCdst",
@@ -50,7 +50,7 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
             if let Some(second) = &second {
                 let place = match complement {
                     true => second.len().checked_sub(1),
-                    // The last of equal characters counts, as in a table that is filled in order.
+                    // If a character appears more than once, its last mapping wins.
                     false => first.iter().rposition(|own| *own == char),
                 };
                 if let Some(new) = place.and_then(|place| second.get(place)) {
@@ -68,7 +68,7 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     Ok(CommandStatus::SUCCESS)
 }
 
-/// The characters of a set, in order: escapes, ranges, classes, `[x*n]`.
+/// Expands a set into its characters, handling escapes, ranges, classes and `[x*n]`.
 fn set(text: &str) -> Option<Vec<char>> {
     let mut plain = String::new();
     // An escaped minus or bracket must not be read as an operator.

@@ -1,8 +1,8 @@
-//! The interpreter and its utilities against dash and the real commands.
+//! Differential tests of the interpreter and its utilities against dash and the real commands.
 //!
-//! Each file in `dash/` holds cases: a line `#### title`, then a script. A case is run by
-//! dash in an empty directory and by the interpreter in an empty directory of a tree; output, status and files
-//! must be the same.
+//! Each file in `dash/` contains cases, each of which is a `#### title` line followed by a script.
+//! Both dash and the interpreter run the script in an empty directory, and the output, exit status
+//! and resulting files must match.
 
 use fs_err as fs;
 use imgbuild_base::{Arch, Entry, Epoch, Kind, Meta, Tree, TreePath};
@@ -12,7 +12,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// What a script leaves behind.
+/// The observable results of running a script.
 #[derive(PartialEq, Eq)]
 struct Result {
     status: i32,
@@ -30,7 +30,7 @@ impl std::fmt::Debug for Result {
     }
 }
 
-fn by_dash(script: &str) -> Result {
+fn run_with_dash(script: &str) -> Result {
     let directory = tempfile::tempdir().unwrap();
     fs::set_permissions(directory.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
     let judge = Command::new("dash")
@@ -52,7 +52,7 @@ fn by_dash(script: &str) -> Result {
     }
 }
 
-/// The script as an open file, so that it is dash's input like a script's text.
+/// Writes the script to a temporary file for use as dash's stdin.
 fn script_file(script: &str) -> std::fs::File {
     use std::io::{Seek, Write};
     let mut file = tempfile::tempfile().unwrap();
@@ -84,7 +84,7 @@ fn collect(root: &Path, directory: &Path, to: &mut BTreeMap<String, String>) {
     }
 }
 
-fn by_us(script: &str) -> Result {
+fn run_with_interpreter(script: &str) -> Result {
     let mut registry = Registry::default();
     utilities::register(&mut registry);
     debian::register(&mut registry);
@@ -134,7 +134,7 @@ fn by_us(script: &str) -> Result {
     }
 }
 
-/// Every case of a file, as title and script.
+/// Parses a case file into (title, script) pairs.
 fn cases(text: &str) -> Vec<(String, String)> {
     let mut cases: Vec<(String, String)> = Vec::new();
     for line in text.lines() {
@@ -158,7 +158,7 @@ fn compare(file: &str) {
     let cases = cases(&fs::read_to_string(&path).unwrap());
     assert!(cases.len() > 3, "{file} has hardly a case");
     for (title, script) in cases {
-        let (dash, own) = (by_dash(&script), by_us(&script));
+        let (dash, own) = (run_with_dash(&script), run_with_interpreter(&script));
         if dash != own {
             wrong.push_str(&format!(
                 "\n#### {title}\n{script}--- dash\n{dash:?}--- imgbuild\n{own:?}"
@@ -176,9 +176,9 @@ macro_rules! files {
         }
     )*
 
-    /// A file that no test names is never run.
+    /// A case file that is missing from this list would silently never run.
     #[test]
-    fn every_file_of_cases_is_run() {
+    fn every_case_file_has_a_test() {
         let known = [$(concat!(stringify!($name), ".sh")),*];
         for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/dash")).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
@@ -200,13 +200,13 @@ files!(
     words,
 );
 
-/// The judge must notice: a harness that compares nothing passes everything.
+/// Checks the harness itself, which would pass everything if it compared nothing.
 #[test]
-fn a_difference_is_seen() {
-    let (one, two) = (by_dash("echo a; echo b >f"), by_us("echo a; echo c >f"));
+fn harness_detects_differences() {
+    let (one, two) = (run_with_dash("echo a; echo b >f"), run_with_interpreter("echo a; echo c >f"));
     assert_eq!(one.output, two.output);
     assert_ne!(one, two);
     let mut tree = Tree::new();
     tree.put_dir(TreePath::new("d").unwrap(), Meta::root(0o755, Epoch::ZERO));
-    assert!(by_dash("mkdir d").files.contains_key("d"));
+    assert!(run_with_dash("mkdir d").files.contains_key("d"));
 }

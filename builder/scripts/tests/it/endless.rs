@@ -1,4 +1,4 @@
-//! Scripts that never end by themselves are ended, with an error that says so.
+//! Tests that non-terminating scripts are stopped with a clear error.
 
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_scripts::{
@@ -6,14 +6,14 @@ use imgbuild_scripts::{
     World, debian, utilities,
 };
 
-/// A fraction of what scripts may use, so that the test is short.
+/// Reduced limits, to keep the test fast.
 const LIMITS: ScriptLimits = ScriptLimits {
     steps: 200_000,
     bytes: 16 << 20,
     depth: 100,
 };
 
-/// What is tried, as title and script.
+/// Test cases as (title, script) pairs.
 const ENDLESS: [(&str, &str); 14] = [
     ("a loop that does nothing", "while :; do :; done"),
     ("a function that calls itself", "f() { f; }; f"),
@@ -73,7 +73,7 @@ fn run(
 }
 
 #[test]
-fn scripts_without_end_are_ended() {
+fn stops_non_terminating_scripts() {
     let mut registry = Registry::default();
     utilities::register(&mut registry);
     debian::register(&mut registry);
@@ -99,9 +99,9 @@ fn scripts_without_end_are_ended() {
     }
 }
 
-/// These never end either, and are named instead of read.
+/// Reading these devices would never finish, so it fails with an error that names the device.
 #[test]
-fn devices_without_end_are_named() {
+fn rejects_reads_from_endless_devices() {
     let mut registry = Registry::default();
     utilities::register(&mut registry);
     let interpreter = Interpreter::new(registry);

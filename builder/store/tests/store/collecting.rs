@@ -1,4 +1,4 @@
-//! What is kept, what is collected, and how much there is.
+//! Tests of roots, garbage collection and disk usage.
 
 use crate::common::{fresh, key, policy, read, result};
 use imgbuild_base::{Digest, Events};
@@ -24,7 +24,7 @@ fn content(steps: &[&StepKey], objects: &[Digest]) -> RootContent {
     }
 }
 
-/// Everything without a root goes.
+/// Returns a policy that removes everything not reachable from a root.
 fn unrooted() -> GcPolicy {
     GcPolicy {
         older_than: Some(Duration::ZERO),
@@ -38,7 +38,7 @@ fn age(path: &Path, days: u64) {
     file.into_parts().0.set_modified(then).unwrap();
 }
 
-/// A store with one result for each name, and their keys.
+/// Creates a store with one result per name, and returns their keys.
 fn with_steps<const N: usize>(names: [&str; N]) -> (tempfile::TempDir, Store, [StepKey; N]) {
     let (directory, store) = fresh();
     let steps = names.map(|name| {
@@ -66,7 +66,7 @@ fn left<const N: usize>(store: &Store, steps: &[StepKey; N]) -> [bool; N] {
 }
 
 #[test]
-fn gc_keeps_roots_and_what_is_young() {
+fn gc_keeps_rooted_and_recent_entries() {
     let (_directory, store) = fresh();
     let steps = ["rooted", "old", "young"].map(|what| {
         let step = key("a", what);
@@ -145,7 +145,7 @@ fn gc_keeps_roots_and_what_is_young() {
 }
 
 #[test]
-fn gc_by_size_drops_the_oldest_and_what_only_they_need() {
+fn gc_by_size_evicts_oldest_results_and_their_unshared_objects() {
     let (_directory, store) = fresh();
     let shared = StepOutput::from(&store.put(b"shared").unwrap());
     let steps = ["1st", "2nd", "3rd"].map(|what| {
@@ -179,7 +179,7 @@ fn gc_by_size_drops_the_oldest_and_what_only_they_need() {
 }
 
 #[test]
-fn gc_removes_results_without_objects_and_refuses_unreadable_roots() {
+fn gc_removes_dangling_results_and_fails_on_unreadable_roots() {
     let (_directory, store) = fresh();
     let step = key("a", "x");
     store.record(&step, &result(&store, "x", b"x")).unwrap();
@@ -195,26 +195,26 @@ fn gc_removes_results_without_objects_and_refuses_unreadable_roots() {
 }
 
 #[test]
-fn a_build_of_a_part_only_adds_to_what_is_kept() {
+fn partial_build_only_extends_the_root() {
     let (_directory, store, steps) = with_steps(["all", "one node", "other lock", "third lock"]);
     let prod = owner("/recipes/my prod.toml");
     keep(&store, &prod, "1", Coverage::Whole, &steps[0]);
     keep(&store, &prod, "1", Coverage::Part, &steps[1]);
     keep(&store, &prod, "2", Coverage::Part, &steps[2]);
     assert_eq!(left(&store, &steps), [true, true, true, false]);
-    // Parts of a lock that is not the last one any more do not pile up.
+    // Partial builds of outdated locks do not accumulate.
     store
         .record(&steps[3], &result(&store, "third lock", b"3"))
         .unwrap();
     keep(&store, &prod, "3", Coverage::Part, &steps[3]);
     assert_eq!(left(&store, &steps), [true, true, false, true]);
-    // A build of everything is all that counts.
+    // A full build replaces everything.
     keep(&store, &prod, "3", Coverage::Whole, &steps[3]);
     assert_eq!(left(&store, &steps), [false, false, false, true]);
 }
 
 #[test]
-fn recipes_of_one_name_do_not_share_a_root() {
+fn same_named_recipes_have_separate_roots() {
     let (_directory, store, steps) = with_steps(["here", "there"]);
     let (here, there) = (owner("/here/prod.toml"), owner("/there/prod.toml"));
     keep(&store, &here, "1", Coverage::Whole, &steps[0]);
@@ -241,7 +241,7 @@ fn recipes_of_one_name_do_not_share_a_root() {
 }
 
 #[test]
-fn roots_of_earlier_versions_are_kept_forgotten_and_replaced() {
+fn legacy_roots_can_be_kept_forgotten_and_replaced() {
     let (_directory, store, steps) = with_steps(["old", "new"]);
     let old = store.path().join("roots/prod");
     let write_old = || fs_err::write(&old, format!("{}\n", steps[0])).unwrap();
@@ -269,7 +269,7 @@ fn roots_of_earlier_versions_are_kept_forgotten_and_replaced() {
 }
 
 #[test]
-fn gc_refuses_while_somebody_uses_the_store() {
+fn gc_fails_while_the_store_is_in_use() {
     let (_directory, store) = fresh();
     let other = Store::open(store.path(), &Events::none()).unwrap();
     assert!(matches!(store.gc(&policy()), Err(StoreError::InUse { .. })));

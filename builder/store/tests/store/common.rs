@@ -1,4 +1,4 @@
-//! What several of the tests need.
+//! Shared test helpers.
 
 use imgbuild_base::{Digest, Event, Events};
 use imgbuild_store::{

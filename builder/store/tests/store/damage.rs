@@ -1,14 +1,14 @@
-//! Objects and results that are damaged when they are needed.
+//! Tests of corrupt objects and results.
 
 use crate::common::{expected, fresh, hearing, key, object_path, read, replace, result};
 use imgbuild_base::{Digest, Events};
 use imgbuild_store::{CorruptObject, ExpectedObject, Realised, Store, StoreError};
 use std::path::Path;
 
-/// A name, and how an object is damaged in that way.
+/// A description and a function that corrupts an object accordingly.
 type Damage = (&'static str, fn(&Path));
 
-/// Every way in which an object can be damaged that root's tests can bring about.
+/// Every kind of corruption that can be simulated when tests run as root.
 const DAMAGES: [Damage; 7] = [
     ("a flipped bit", |path| {
         let mut bytes = fs_err::read(path).unwrap();
@@ -30,7 +30,7 @@ const DAMAGES: [Damage; 7] = [
     }),
     ("a socket", |path| {
         fs_err::remove_file(path).unwrap();
-        // Its path may be too long for a socket's address.
+        // The object's path may be too long for a socket address.
         let short = tempfile::tempdir().unwrap();
         let socket = short.path().join("s");
         drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
@@ -41,7 +41,7 @@ const DAMAGES: [Damage; 7] = [
 ];
 
 #[test]
-fn damaged_objects_are_absent_and_made_anew() {
+fn corrupt_objects_are_treated_as_missing_and_rebuilt() {
     for (damage, inflict) in DAMAGES {
         let (_directory, store, warnings) = hearing();
         let step = key("unpack", "libc6");
@@ -70,7 +70,7 @@ fn damaged_objects_are_absent_and_made_anew() {
 }
 
 #[test]
-fn writing_an_object_again_replaces_a_damaged_one() {
+fn rewriting_an_object_replaces_a_corrupt_copy() {
     for (damage, inflict) in DAMAGES {
         let (_directory, store, warnings) = hearing();
         let path = object_path(&store, store.put(b"content").unwrap().digest());
@@ -83,7 +83,7 @@ fn writing_an_object_again_replaces_a_damaged_one() {
 }
 
 #[test]
-fn lengths_are_seen_without_reading() {
+fn wrong_length_is_detected_without_reading() {
     let (_directory, store, warnings) = hearing();
     let digest = store.put(b"content").unwrap().digest();
     let of_len = |len| ExpectedObject {
@@ -100,7 +100,7 @@ fn lengths_are_seen_without_reading() {
 }
 
 #[test]
-fn a_damaged_object_of_a_store_that_can_only_be_read_stays_and_is_absent() {
+fn read_only_store_ignores_but_keeps_a_corrupt_object() {
     let (_directory, store) = fresh();
     let digest = store.put(b"content").unwrap().digest();
     replace(&object_path(&store, digest), b"CONTENT");
@@ -110,7 +110,7 @@ fn a_damaged_object_of_a_store_that_can_only_be_read_stays_and_is_absent() {
 }
 
 #[test]
-fn results_are_believed_while_their_objects_are_there() {
+fn result_is_valid_only_while_its_objects_exist() {
     let (_directory, store) = fresh();
     let step = key("squashfs", "base");
     assert_eq!(store.result(&step).unwrap(), None);
@@ -139,7 +139,7 @@ fn results_are_believed_while_their_objects_are_there() {
 }
 
 #[test]
-fn a_damaged_result_is_none_and_can_be_replaced() {
+fn corrupt_result_is_ignored_and_can_be_replaced() {
     let (_directory, store) = fresh();
     let step = key("fetch", "x");
     let given = result(&store, "fetch x", b"x");
@@ -156,7 +156,7 @@ fn a_damaged_result_is_none_and_can_be_replaced() {
 }
 
 #[test]
-fn verify_finds_and_repairs() {
+fn verify_detects_and_repairs_corruption() {
     let (_directory, store) = fresh();
     let (good, bad) = (key("a", "good"), key("a", "bad"));
     store
@@ -188,10 +188,9 @@ fn verify_finds_and_repairs() {
     assert!(store.result(&good).unwrap().is_some());
 }
 
-/// Neither a flipped bit in what a step gave is believed, nor does anything else in its file's place stop
-/// a build.
+/// A bit flip in a result is detected, and a directory in place of its file does not stop a build.
 #[test]
-fn damaged_results_are_made_anew() {
+fn corrupt_results_are_discarded_with_a_warning() {
     let (_directory, store, warnings) = hearing();
     let step = key("boot", "vm");
     let mut given = result(&store, "boot:vm", b"content");

@@ -1,4 +1,4 @@
-//! One process's use of a store.
+//! Single-process tests of the store.
 #![allow(clippy::unwrap_used)]
 
 mod collecting;
@@ -14,7 +14,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Files under the store's `tmp/`, without the locks.
+/// Lists the files under the store's `tmp/`, excluding locks.
 fn temporaries(store: &Store) -> Vec<std::path::PathBuf> {
     let mut all = Vec::new();
     for run in fs_err::read_dir(store.path().join("tmp")).unwrap() {
@@ -29,7 +29,7 @@ fn temporaries(store: &Store) -> Vec<std::path::PathBuf> {
 }
 
 #[test]
-fn what_goes_in_comes_out() {
+fn objects_round_trip() {
     let (_directory, store) = fresh();
     let mut writer = store.writer().unwrap();
     writer.write_all(b"a").unwrap();
@@ -51,7 +51,7 @@ fn what_goes_in_comes_out() {
 }
 
 #[test]
-fn a_header_may_be_written_last() {
+fn seek_writer_can_patch_the_header() {
     let (_directory, store) = fresh();
     let mut writer = store.seek_writer().unwrap();
     writer.write_all(b"....body").unwrap();
@@ -68,7 +68,7 @@ fn a_header_may_be_written_last() {
 }
 
 #[test]
-fn the_wrong_content_is_not_kept() {
+fn mismatched_content_is_discarded() {
     let (_directory, store) = fresh();
     let promised = Digest::of(b"right");
     let mut writer = store.writer().unwrap();
@@ -102,12 +102,12 @@ fn the_wrong_content_is_not_kept() {
 }
 
 #[test]
-fn a_cut_off_download_goes_on() {
+fn resumes_a_partial_download() {
     let (directory, store) = fresh();
     let promised = Digest::of(b"first second");
     let mut writer = store.partial_writer(promised).unwrap();
     writer.write_all(b"first ").unwrap();
-    // Somebody else at the same time gets a writer that starts at nothing.
+    // A concurrent writer starts from scratch.
     let mut other = store.partial_writer(promised).unwrap();
     assert_eq!(other.len(), 0);
     other.write_all(b"x").unwrap();
@@ -135,7 +135,7 @@ fn a_cut_off_download_goes_on() {
 }
 
 #[test]
-fn many_threads_build_a_step_once() {
+fn concurrent_threads_build_a_step_once() {
     let (_directory, store) = fresh();
     let built = Mutex::new(0);
     let step = key("etcd", "arm64");
@@ -160,7 +160,7 @@ fn many_threads_build_a_step_once() {
 }
 
 #[test]
-fn a_wait_is_reported() {
+fn waiting_for_a_lock_is_reported() {
     let directory = tempfile::tempdir().unwrap();
     let notes = Arc::new(Mutex::new(Vec::new()));
     let heard = notes.clone();
@@ -187,7 +187,7 @@ fn a_wait_is_reported() {
 }
 
 #[test]
-fn a_failing_step_leaves_nothing_and_may_be_tried_again() {
+fn failed_step_records_nothing_and_can_be_retried() {
     let (_directory, store) = fresh();
     let step = key("etcd", "arm");
     let boom = || StoreError::InUse {
@@ -202,7 +202,7 @@ fn a_failing_step_leaves_nothing_and_may_be_tried_again() {
 }
 
 #[test]
-fn other_directories_and_versions_are_refused() {
+fn rejects_foreign_directories_and_other_versions() {
     let directory = tempfile::tempdir().unwrap();
     fs_err::write(directory.path().join("letter.txt"), "dear").unwrap();
     let refused = Store::open(directory.path(), &Events::none()).unwrap_err();
@@ -222,7 +222,7 @@ fn other_directories_and_versions_are_refused() {
 }
 
 #[test]
-fn a_reader_reads_and_says_what_it_may_not() {
+fn read_only_store_allows_reads_and_rejects_writes() {
     let (_directory, store) = fresh();
     let step = key("fetch", "x");
     store
@@ -256,7 +256,7 @@ fn a_reader_reads_and_says_what_it_may_not() {
 }
 
 #[test]
-fn scratch_directories_go_away() {
+fn scratch_directory_is_removed_on_drop() {
     let (_directory, store) = fresh();
     let scratch = store.scratch().unwrap();
     fs_err::write(scratch.path().join("f"), "x").unwrap();
@@ -268,7 +268,7 @@ fn scratch_directories_go_away() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
-    fn any_pieces_make_the_object_of_their_sum(
+    fn chunked_writes_produce_their_concatenation(
         pieces in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..300_000), 0..4),
     ) {
         let (_directory, store) = fresh();
@@ -282,7 +282,7 @@ proptest! {
     }
 
     #[test]
-    fn no_result_text_panics(text in any::<Vec<u8>>()) {
+    fn arbitrary_result_file_is_ignored_without_panicking(text in any::<Vec<u8>>()) {
         let (_directory, store) = fresh();
         let step = key("a", "x");
         store.record(&step, &StepResult::default()).unwrap();

@@ -1,4 +1,4 @@
-//! What a PC's BIOS starts: GRUB, in front of the boot partition.
+//! BIOS boot with GRUB, which is embedded before the boot partition.
 //!
 //! GRUB's own part only reads `overlays/vm/grub.cfg` from the boot partition, which chooses a generation.
 
@@ -7,10 +7,10 @@ use imgbuild_formats::boot_partition::FIRST_START;
 use imgbuild_formats::gpt;
 use imgbuild_formats::grub::{self, GrubError, GrubFiles, GrubLoader, LoaderFeatures};
 
-/// The sector from which GRUB's core lies: the first that a GPT leaves.
+/// Start sector of GRUB's core image: the first usable sector after the GPT.
 pub const CORE_SECTOR: u64 = gpt::FIRST_USABLE;
 
-/// What it takes to read and write a file of a FAT partition, to decide, and to start Linux.
+/// GRUB modules needed to read and write files on FAT, evaluate conditions and boot Linux.
 const MODULES: [&str; 8] = [
     "biosdisk",
     "part_gpt",
@@ -22,10 +22,10 @@ const MODULES: [&str; 8] = [
     "test",
 ];
 
-/// Where `overlays/vm/grub.cfg` is on the boot partition.
+/// Path of `overlays/vm/grub.cfg` on the boot partition.
 pub(super) const SCRIPT: &str = "loader/grub.cfg";
 
-/// The root of the first partition of the disk that was booted.
+/// Root of the first partition on the boot disk.
 const ROOT: &str = "(,gpt1)/";
 
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +34,7 @@ pub enum BiosError {
     Grub(#[from] GrubError),
 }
 
-/// GRUB, which is the same for all images of its package.
+/// Assembles the GRUB loader, which depends only on the GRUB package.
 pub(super) fn loader(folder: &Tree) -> Result<GrubLoader, BiosError> {
     let files: GrubFiles<'_> = folder
         .iter()
@@ -45,7 +45,7 @@ pub(super) fn loader(folder: &Tree) -> Result<GrubLoader, BiosError> {
         .collect();
     let features = LoaderFeatures {
         modules: &MODULES,
-        // What follows the first line is reached where that could start nothing.
+        // The lines after the first are a fallback in case the script boots nothing.
         commands: &format!(
             "source /{SCRIPT}\nset generation=0\nset trial=\nsource /{FIRST_START}\n"
         ),

@@ -1,4 +1,4 @@
-//! Errors of making the boot files.
+//! Errors from building the boot files.
 
 use super::bios::BiosError;
 use crate::OverlayError;
@@ -41,7 +41,7 @@ pub enum BootError {
 }
 
 impl BootError {
-    /// Whether the recipe asks for what there is not.
+    /// Whether the recipe requested something that is missing or unsupported.
     #[must_use]
     pub const fn is_recipe_error(&self) -> bool {
         matches!(

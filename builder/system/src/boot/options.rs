@@ -1,4 +1,4 @@
-//! What the boot files depend on in addition to the base.
+//! Inputs to the boot files other than the base system.
 
 use crate::{Board, OverlayError, Overlays};
 use bytes::Bytes;
@@ -6,25 +6,25 @@ use imgbuild_base::{Arch, Epoch};
 use imgbuild_recipe::values::ConfigLine;
 use std::collections::BTreeMap;
 
-/// What the boot files depend on in addition to the base.
+/// Options for building the boot files.
 #[derive(Clone, Copy, Debug)]
 pub struct BootOptions<'a> {
     pub board: Board,
     pub arch: Arch,
-    /// The time of every file.
+    /// Modification time for all files.
     pub epoch: Epoch,
     pub overlays: &'a Overlays,
-    /// Additional words for the kernel's command line.
+    /// Additional kernel arguments.
     pub command_line: &'a [String],
     /// Additional lines for a Raspberry Pi's config.txt.
     pub config: &'a [ConfigLine],
-    /// Device tree overlays of the user's, by name.
+    /// User-supplied device tree overlays, by name.
     pub device_trees: &'a BTreeMap<String, Bytes>,
-    /// Whether a PC's BIOS shall start it as well.
+    /// Whether to also support BIOS boot.
     pub bios: bool,
 }
 
-/// The board's command line with the additional words, on one line.
+/// Returns the board's kernel command line plus the additional arguments, as a single line.
 pub(super) fn command_line(options: &BootOptions<'_>, file: &str) -> Result<String, OverlayError> {
     let text = options.overlays.text(file)?;
     let own = text.split_whitespace().map(str::to_owned);

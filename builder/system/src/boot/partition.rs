@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use imgbuild_base::{Epoch, Meta, Tree, TreePath};
 
-/// Not on any disk: signing replaces it, the kernel and the initramfs by one file.
+/// The EFI stub. It is never written to a disk: signing combines it with the kernel and initramfs
+/// into one file.
 pub(super) const STUB: &str = "linux.efi.stub";
 
 pub(super) struct BootPartition {

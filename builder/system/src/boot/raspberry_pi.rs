@@ -1,4 +1,4 @@
-//! What a Raspberry Pi starts: its firmware, which reads `config.txt`.
+//! Boot files for the Raspberry Pi, whose firmware reads `config.txt`.
 
 mod boards;
 mod device_trees;
@@ -16,14 +16,14 @@ use imgbuild_formats::boot_partition::raspberry_pi::start_file;
 use imgbuild_formats::boot_partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE};
 use imgbuild_recipe::values::ConfigLine;
 
-/// The recipe's lines of `config.txt`.
+/// Formats the `config.txt` lines from the recipe.
 fn own_lines(lines: &[ConfigLine]) -> String {
     let head = (!lines.is_empty()).then_some("# From `image.config_txt` in the recipe.\n");
     let lines = lines.iter().map(|line| format!("{line}\n"));
     head.map(str::to_owned).into_iter().chain(lines).collect()
 }
 
-/// The files of the boot partition.
+/// Builds the files of the boot partition.
 pub(super) fn files(
     base: &BaseSystem,
     options: &BootOptions<'_>,

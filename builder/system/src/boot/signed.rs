@@ -1,8 +1,9 @@
-//! The boot files for `secure_boot = "own"`. They are made in memory from the unsigned ones, so that the store
-//! holds nothing that depends on a key.
+//! Boot files for `secure_boot = "own"`. They are derived in memory from the unsigned files, so
+//! that nothing in the store depends on a key.
 //!
-//! The firmware verifies systemd-boot and the unified kernel image. The command line in that image has the root
-//! hashes of the shared layers, and the digest of the certificate that signs nodes' own layers.
+//! The firmware verifies systemd-boot and the unified kernel image. That image's command line
+//! contains the root hashes of the shared layers and the digest of the certificate that signs node
+//! layers.
 
 use super::partition::{BootPartition, STUB};
 use super::uefi::put_first_entry;
@@ -15,29 +16,31 @@ use imgbuild_formats::verity::{self, LayerSignature, Trailer};
 use imgbuild_pki::BootKeys;
 use std::error::Error;
 
-/// Where firmware looks for the boot loader, on amd64 and on arm64.
+/// Default boot loader paths on amd64 and arm64.
 pub const LOADERS: [&str; 2] = ["EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/BOOTAA64.EFI"];
 /// The db that systemd-boot enrols on a machine in setup mode.
 pub const ENROLLED_DB: &str = "loader/keys/auto/db.auth";
-/// The words of the signed command line, before their values: see `overlays/initramfs/verified`.
+/// Argument prefixes on the signed command line. See `overlays/initramfs/verified`.
 pub const SIGNER_WORD: &str = "imgbuild.signer=";
 pub const LAYER_WORD: &str = "imgbuild.layer=";
 
-/// `if-safe` enrols in virtual machines only: without Microsoft's keys, a PC's cards may not start.
+/// `if-safe` enrols keys only in virtual machines, because a PC's expansion cards may not start
+/// without Microsoft's keys.
 const LOADER_CONF: &str = "timeout 0\neditor no\nsecure-boot-enroll if-safe\n";
-/// Linux cuts off what is longer (`COMMAND_LINE_SIZE`), less space for the words of an entry.
+/// The length at which Linux truncates the command line (`COMMAND_LINE_SIZE`), minus space for the
+/// arguments that a boot entry adds.
 const LONGEST_COMMAND_LINE: usize = 2048 - 64;
 
 /// The newest systemd-stub that was seen to refuse the `initrd` of a loader's entry. From 261 on, it adds that file
 /// to the signed initramfs instead (systemd pull request 41748). Before raising this, boot the test `secured`.
 const NEWEST_STUB: u32 = 257;
 
-/// The recipe decides none of this.
+/// Wraps an error that is not caused by the recipe.
 fn fault(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(error)
 }
 
-/// The signed form of the `unsigned` boot files, for these shared layers, lowest first.
+/// Signs the `unsigned` boot files for the given shared layers, lowest first.
 pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree, AnyError> {
     let file = |path: &str| {
         unsigned
@@ -49,7 +52,7 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
     let (kernel, initramfs) = (file(KERNEL)?, file(INITRAMFS)?);
     let words = String::from_utf8_lossy(file(VM_COMMAND_LINE)?);
     let words = command_line(&words, [kernel, initramfs], layers, keys)?;
-    // With an initramfs of its own, the stub refuses that of an entry.
+    // When an initramfs is embedded, the stub rejects one from a boot entry.
     let sections = [
         (".cmdline", words.as_bytes()),
         (".initrd", initramfs),
@@ -105,7 +108,8 @@ fn command_line(
     layers: &[&[u8]],
     keys: &BootKeys,
 ) -> Result<String, AnyError> {
-    // As the stub hands them on: the initramfs compares their digest.
+    // Normalise whitespace like the stub does, because the initramfs checks the command line's
+    // digest.
     let mut words: Vec<String> = words.split_ascii_whitespace().map(str::to_owned).collect();
     words.push(format!("{SIGNER_WORD}{}", keys.signer()));
     for layer in layers {
@@ -132,7 +136,7 @@ fn program(unsigned: &[u8], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
         .map_err(fault)
 }
 
-/// A node's own layer, with its hash tree and a signature.
+/// Appends a hash tree and a signature to a node layer.
 pub fn layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     let root = verity::append_tree(&mut squashfs);
     let signed = Some(LayerSignature {
@@ -147,7 +151,8 @@ pub fn layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError
     Ok(squashfs)
 }
 
-/// `PK`, `KEK` and `db` as `.auth` files for firmware and as `.der` files for clouds, by name.
+/// Returns the named enrolment files for `PK`, `KEK` and `db`: `.auth` for firmware and `.der` for
+/// clouds.
 pub fn enrolment(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
     let mut files = Vec::new();
     for variable in KeyVariable::ALL {
@@ -171,7 +176,7 @@ pub fn enrolment(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
     Ok(files)
 }
 
-/// The `.auth` file of an update.
+/// Signs a variable update and returns it as an `.auth` file.
 pub fn update(update: VariableUpdate<'_>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     update
         .with_signature(&keys.sign_variable(&update.message())?)

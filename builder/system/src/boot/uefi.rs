@@ -1,9 +1,9 @@
-//! What UEFI firmware starts: systemd-boot, by its path for removable media, which needs no entry in the
-//! firmware's own variables.
+//! UEFI boot with systemd-boot. It is installed at the removable media path, which needs no boot
+//! entry in the firmware's variables.
 //!
-//! With Secure Boot the firmware trusts Microsoft's keys alone. There Debian's first loader, shim, has that
-//! path. It carries Debian's key, and starts systemd-boot and the kernel, which Debian has signed. Nothing
-//! vouches for the initramfs and the layers.
+//! With Secure Boot, the firmware trusts only Microsoft's keys, so Debian's first-stage loader,
+//! shim, is installed at that path instead. Shim embeds Debian's key and starts the Debian-signed
+//! systemd-boot and kernel. The initramfs and the layers are not verified.
 
 use super::error::BootError;
 use super::partition::{BootPartition, STUB};
@@ -22,13 +22,13 @@ pub(super) fn put_first_entry(
     files.put(&path, entry(0, kernel, command_line));
 }
 
-/// Puts the boot loader where firmware looks for it (UEFI 3.5.1.1).
+/// Installs the boot loader at the firmware's default path (UEFI 3.5.1.1).
 pub(super) fn put_programs(
     files: &mut BootPartition,
     base: &BaseSystem,
     arch: Arch,
 ) -> Result<(), BootError> {
-    // Shim starts what has GRUB's name next to it.
+    // Shim loads its second stage from the same directory, under GRUB's file name.
     let (first, second) = match arch {
         Arch::Amd64 => ("EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/grubx64.efi"),
         Arch::Arm64 => ("EFI/BOOT/BOOTAA64.EFI", "EFI/BOOT/grubaa64.efi"),

@@ -1,11 +1,12 @@
-//! Users and groups that units and tmpfiles name but passwd and group lack.
+//! Finds users and groups that units and tmpfiles entries refer to but that are missing from passwd
+//! and group.
 
 use super::finding::Finding;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_systemd::{UNIT_DIRS, UnitFile};
 use std::collections::BTreeSet;
 
-/// First fields of a file such as passwd.
+/// Returns the first field of each line in a passwd-style file.
 fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
@@ -13,7 +14,7 @@ fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
     names.map(str::to_owned).collect()
 }
 
-/// Where tmpfiles.d(5) is read from.
+/// Search directories for tmpfiles.d(5).
 const TMPFILES: [&str; 2] = ["etc/tmpfiles.d", "usr/lib/tmpfiles.d"];
 
 pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
@@ -44,7 +45,8 @@ pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
             continue;
         }
         let text = String::from_utf8_lossy(body.bytes());
-        // Most units name no user, and reading them all takes longer than the rest of a node's check.
+        // Most units specify no user, and parsing all of them would take longer than the rest of
+        // the node check.
         if unit && (text.contains("User") || text.contains("Group")) {
             let file = UnitFile::parse(&text);
             for (section, user, group) in [
@@ -73,7 +75,7 @@ pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
     found
 }
 
-/// Splits a line at blanks; double quotes hold a field together; `#` begins a comment.
+/// Splits a line on whitespace, honouring double quotes. A line that starts with `#` is a comment.
 fn words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = line.trim_start();

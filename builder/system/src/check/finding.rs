@@ -1,18 +1,18 @@
-//! What is missing.
+//! Findings of the dependency check.
 
 use std::fmt;
 
-/// One thing that is missing.
+/// A missing dependency.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
-    /// A program, or a library that it is started with, asks for a library that is nowhere the
-    /// dynamic linker looks.
+    /// A program, or a library loaded at its startup, needs a library that is not on the dynamic
+    /// linker's search path.
     Library {
         file: String,
         library: String,
     },
-    /// A library that no program is started with asks for another one: it is a plugin, and cannot
-    /// be loaded.
+    /// A plugin (a library that no program links against) cannot be loaded because it needs a
+    /// missing library.
     Plugin {
         file: String,
         library: String,
@@ -31,7 +31,7 @@ pub enum Finding {
         unit: String,
         program: String,
     },
-    /// PAM is to call a module that does not exist.
+    /// The PAM configuration refers to a module that does not exist.
     PamModule {
         file: String,
         module: String,
@@ -47,7 +47,7 @@ pub enum Finding {
         file: String,
         user: String,
     },
-    /// The same for a group.
+    /// A unit or a tmpfiles entry names a group that does not exist.
     Group {
         /// The unit or the tmpfiles entry.
         file: String,
@@ -56,7 +56,7 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// Whether everything else works without it.
+    /// Whether this is only a warning, because the rest of the system still works.
     #[must_use]
     pub const fn is_warning(&self) -> bool {
         matches!(
@@ -83,7 +83,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The tree is not whole.
+/// The tree has missing dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the image has missing dependencies:\n{}\nadd the packages that provide them to \

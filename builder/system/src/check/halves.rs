@@ -1,5 +1,5 @@
-//! What a recipe's own units name, and the node does not have: the unit that a timer starts, a file of
-//! variables, a directory, a program.
+//! Finds dangling references in a recipe's units: the unit that a timer starts, environment files,
+//! directories and programs.
 
 use super::own::NodeFiles;
 use crate::resolve::resolve;
@@ -8,11 +8,11 @@ use imgbuild_base::{Kind, Meta, Tree, TreePath};
 use imgbuild_recipe::NodeMistake;
 use imgbuild_systemd::{ADMIN_DIR, CalendarSpec, NameParts, UnitFile, program};
 
-/// Where things may come while the node runs: the state partition and what is empty at every boot.
-const CHANGING: [&str; 4] = ["/var", "/run", "/tmp", "/home"];
+/// Directories that are populated at runtime: the state partition and those cleared at every boot.
+const RUNTIME_DIRS: [&str; 4] = ["/var", "/run", "/tmp", "/home"];
 
-/// Directories that systemd makes for a service, and where.
-const MADE: [(&str, &str); 5] = [
+/// Settings that make systemd create a directory for a service, each with its parent directory.
+const MANAGED_DIRS: [(&str, &str); 5] = [
     ("StateDirectory", "/var/lib"),
     ("CacheDirectory", "/var/cache"),
     ("LogsDirectory", "/var/log"),
@@ -20,8 +20,8 @@ const MADE: [(&str, &str); 5] = [
     ("ConfigurationDirectory", "/etc"),
 ];
 
-/// Where programs are that are named without a directory.
-const SEARCHED: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
+/// Search path for programs given without a directory.
+const SEARCH_PATH: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
 
 pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     let mut found = Vec::new();
@@ -36,7 +36,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
                 instead,
             });
         };
-        if let Some(other) = other_half(&unit, &settings)
+        if let Some(other) = activated_unit(&unit, &settings)
             && !exists(&own.whole, &other)
         {
             say(
@@ -48,7 +48,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
         }
         for key in ["Requires", "Requisite", "BindsTo"] {
             for other in settings.words("Unit", key) {
-                if is_of_a_file(&other) && !exists(&own.whole, &other) {
+                if needs_unit_file(&other) && !exists(&own.whole, &other) {
                     say(
                         format!(
                             "{unit} has {key}={other}, which the node does not have: it would not start"
@@ -80,7 +80,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     found
 }
 
-/// The units that the layer writes or changes, each with the file that does.
+/// Returns the units that the layer defines or overrides, each with the file responsible.
 fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
     let files = layer.iter().filter_map(|(path, entry)| {
         let below = path.as_str().strip_prefix(ADMIN_DIR)?.strip_prefix('/')?;
@@ -93,21 +93,21 @@ fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
     files.collect()
 }
 
-/// Whether the unit is there, of a file or of an init script.
+/// Whether the unit exists as a unit file or an init script.
 fn exists(tree: &Tree, unit: &str) -> bool {
     let script = unit.strip_suffix(".service");
     units::exists(tree, unit)
         || script.is_some_and(|name| tree.at(&format!("etc/init.d/{name}")).is_some())
 }
 
-/// Whether only a file can make such a unit: mounts, devices and slices come by themselves.
-fn is_of_a_file(unit: &str) -> bool {
+/// Whether the unit requires a unit file. Mounts, devices and slices can be created implicitly.
+fn needs_unit_file(unit: &str) -> bool {
     let kind = NameParts::of(unit).map_or("", |parts| parts.kind);
     matches!(kind, "service" | "socket" | "timer" | "path" | "target") && !unit.contains('%')
 }
 
-/// The unit that a timer, a socket or a path starts.
-fn other_half(unit: &str, settings: &UnitFile) -> Option<String> {
+/// Returns the unit that a timer, socket or path unit activates.
+fn activated_unit(unit: &str, settings: &UnitFile) -> Option<String> {
     let parts = NameParts::of(unit)?;
     let section = match parts.kind {
         "timer" => "Timer",
@@ -132,7 +132,7 @@ fn other_half(unit: &str, settings: &UnitFile) -> Option<String> {
 
 fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    let is_changing = |path: &str| CHANGING.iter().any(|dir| path.starts_with(dir));
+    let is_changing = |path: &str| RUNTIME_DIRS.iter().any(|dir| path.starts_with(dir));
     for file in settings.values("Service", "EnvironmentFile") {
         let is_certain = file.starts_with('/') && !file.contains(['%', '*', '?', '[']);
         if is_certain && !is_changing(file) && resolve(&own.whole, file).is_none() {
@@ -149,7 +149,7 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
         && !dir.contains('%')
         && !has_directory(&own.whole, dir, settings)
     {
-        let made = MADE.iter().find_map(|(key, parent)| {
+        let made = MANAGED_DIRS.iter().find_map(|(key, parent)| {
             let name = dir.strip_prefix(parent)?.strip_prefix('/')?;
             Some(format!("add {key}={name}, which makes it"))
         });
@@ -177,7 +177,7 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
         }
         let place = match program.contains('/') {
             true => resolve(&own.whole, &program),
-            false => SEARCHED
+            false => SEARCH_PATH
                 .iter()
                 .find_map(|dir| resolve(&own.whole, &format!("{dir}/{program}"))),
         };
@@ -199,25 +199,25 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
     found
 }
 
-/// Whether a directory is there, or is made before the service starts.
+/// Whether a directory exists or is created before the service starts.
 fn has_directory(tree: &Tree, dir: &str, settings: &UnitFile) -> bool {
     let dir = dir.trim_end_matches('/');
     if dir.is_empty() || resolve(tree, dir).is_some() {
         return true;
     }
     let is_within = |made: &str| made == dir || made.starts_with(&format!("{dir}/"));
-    let by_service = MADE.iter().any(|(key, parent)| {
+    let by_service = MANAGED_DIRS.iter().any(|(key, parent)| {
         let names = settings.words("Service", key);
         let names = names.iter().filter_map(|name| name.split(':').next());
         names
             .into_iter()
             .any(|name| is_within(&format!("{parent}/{name}")))
     });
-    by_service || by_others(tree, dir)
+    by_service || is_created_elsewhere(tree, dir)
 }
 
-/// Whether a list of tmpfiles.d(5) or another unit makes the directory.
-fn by_others(tree: &Tree, dir: &str) -> bool {
+/// Whether a tmpfiles.d(5) entry or another unit creates the directory.
+fn is_created_elsewhere(tree: &Tree, dir: &str) -> bool {
     let last = dir.rsplit('/').next().unwrap_or_default();
     tree.iter().any(|(path, entry)| {
         let Kind::File(body) = &entry.kind else {
@@ -229,7 +229,7 @@ fn by_others(tree: &Tree, dir: &str) -> bool {
         is_list && text().contains(dir)
             || is_unit && {
                 let unit = UnitFile::parse(&text());
-                MADE.iter().any(|(key, parent)| {
+                MANAGED_DIRS.iter().any(|(key, parent)| {
                     let names = unit.words("Service", key);
                     dir.starts_with(parent) && names.iter().any(|name| name.ends_with(last))
                 })

@@ -1,4 +1,5 @@
-//! What a recipe's own files want of the kernel: modules, file systems and network devices.
+//! Checks the kernel features that a recipe's files need: modules, file systems and network
+//! devices.
 
 use super::own::NodeFiles;
 use crate::resolve::resolve;
@@ -10,7 +11,7 @@ use std::collections::BTreeSet;
 /// A program and its package.
 type PackagedProgram = (&'static str, &'static str);
 
-/// File systems that Debian's kernels have as modules, and the program that mounts some of them.
+/// File systems that Debian's kernels build as modules, with the module name and any mount helper.
 const FILE_SYSTEMS: [(&str, &str, Option<PackagedProgram>); 14] = [
     ("btrfs", "btrfs", None),
     ("ceph", "ceph", Some(("usr/sbin/mount.ceph", "ceph-common"))),
@@ -28,7 +29,7 @@ const FILE_SYSTEMS: [(&str, &str, Option<PackagedProgram>); 14] = [
     ("xfs", "xfs", None),
 ];
 
-/// Kinds of systemd.netdev(5) whose module has another name, or that need none.
+/// Device kinds from systemd.netdev(5) and the kernel modules that they need.
 const DEVICES: [(&str, &str); 22] = [
     ("bond", "bonding"),
     ("bridge", "bridge"),
@@ -114,7 +115,8 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
             program: *program,
         })
     };
-    // The builder's own list is made from `kernel.modules`, which the lock was made with.
+    // Skip the generated recipe.conf: it comes from `kernel.modules`, which the lock already
+    // covers.
     if path.is_within("etc/modules-load.d") && path.name() != "recipe.conf" {
         let text = text();
         let lines = text.lines().map(str::trim);
@@ -160,7 +162,7 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
     Vec::new()
 }
 
-/// The names of all modules that the image has.
+/// Returns the names of all kernel modules in the image.
 fn modules_of(tree: &Tree) -> BTreeSet<String> {
     let Ok(dir) = TreePath::new("usr/lib/modules") else {
         return BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Libraries and interpreters that ELF files ask for.
+//! Checks the libraries and interpreters that ELF files need.
 
 use super::finding::Finding;
 use crate::elf::{self, Dynamic};
@@ -8,14 +8,14 @@ use imgbuild_base::{Arch, Kind, Tree, TreePath};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An ELF file and where it finds what it asks for.
+/// The result of resolving an ELF file's dependencies.
 struct Linked {
     interpreter: Option<String>,
     found: Vec<TreePath>,
     missing: Vec<String>,
 }
 
-/// Everything that is asked for and missing.
+/// Returns all missing libraries and interpreters.
 pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let files: Vec<_> = tree
         .iter()
@@ -29,7 +29,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let linked: BTreeMap<&TreePath, Linked> = files
         .par_iter()
         .filter_map(|(path, body)| Some((*path, elf::dynamic(body.bytes())?)))
-        // Firmware of emulators and samples of debuggers are for other machines.
+        // Skip files for other architectures, such as emulator firmware and debugger samples.
         .filter(|(_, dynamic)| dynamic.machine == elf::machine(arch))
         .map(|(path, dynamic)| (path, link(tree, &standard, path, dynamic)))
         .collect();
@@ -48,7 +48,8 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
             let (file, library) = (file.clone(), library.clone());
             match started.contains(path) {
                 true => findings.insert(Finding::Library { file, library }),
-                // A program that loads a plugin has often loaded what it needs, from its own place.
+                // The host program has often already loaded the plugin's dependency from a private
+                // directory.
                 false if names.contains(&*library) => continue,
                 false => findings.insert(Finding::Plugin { file, library }),
             };
@@ -57,7 +58,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     findings
 }
 
-/// Programs, and the libraries that they are started with.
+/// Returns all programs and the libraries that they load at startup.
 fn started<'a>(linked: &'a BTreeMap<&'a TreePath, Linked>) -> BTreeSet<&'a TreePath> {
     let programs = linked.iter();
     let programs = programs.filter(|(_, linked)| linked.interpreter.is_some());
@@ -73,7 +74,7 @@ fn started<'a>(linked: &'a BTreeMap<&'a TreePath, Linked>) -> BTreeSet<&'a TreeP
     started
 }
 
-/// Where the libraries of all programs are.
+/// Returns the system-wide library search path.
 fn standard(tree: &Tree, arch: Arch) -> Vec<String> {
     let standard = [
         format!("usr/lib/{}", arch.triplet()),
@@ -84,14 +85,14 @@ fn standard(tree: &Tree, arch: Arch) -> Vec<String> {
     configured.into_iter().chain(standard).collect()
 }
 
-/// Looks for what a file asks for as ld.so(8) does.
+/// Resolves a file's dependencies as ld.so(8) does.
 fn link(tree: &Tree, standard: &[String], path: &TreePath, dynamic: Dynamic) -> Linked {
     let origin = path.parent().map_or(String::new(), |dir| dir.absolute());
     let own = dynamic.search.iter().map(|dir| {
         dir.replace("${ORIGIN}", &origin)
             .replace("$ORIGIN", &origin)
     });
-    // A program that found a library in a directory of its own knows that directory.
+    // A program that loads a library from a private directory also searches that directory.
     let beside = dynamic.interpreter.is_none().then(|| origin.clone());
     let dirs: Vec<String> = own.chain(standard.iter().cloned()).chain(beside).collect();
     let mut linked = Linked {

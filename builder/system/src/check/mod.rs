@@ -1,6 +1,7 @@
-//! Missing dependencies: [`check`] lists everything that files of the tree need and that does not
-//! exist. What keeps a program from running is an error: a node would find out only when it needs
-//! the program. What concerns something that may never be used is a warning.
+//! Finds missing dependencies. [`check`] lists everything that the files in a tree need but that
+//! does not exist. Anything that prevents a program from running is an error, since a node would
+//! otherwise fail only when it needs that program. Problems in components that may never be used
+//! are warnings.
 
 mod accounts;
 mod finding;
@@ -20,11 +21,11 @@ use imgbuild_base::{Arch, Tree, TreePath};
 use imgbuild_recipe::NodeMistake;
 use std::collections::BTreeSet;
 
-/// Checks a whole root: the layers of a node merged, or the base layer alone. What it returns are
-/// warnings.
+/// Checks a complete root file system: either a node's merged layers or the base layer alone.
+/// Returns the warnings.
 ///
 /// # Errors
-/// [`CheckError`] with everything that is missing and needed.
+/// Returns a [`CheckError`] that lists all missing required dependencies.
 pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
     let mut findings = libraries::missing(tree, arch);
     findings.extend(missing_units(tree));
@@ -39,7 +40,7 @@ pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
 }
 
 impl NodeFiles<'_> {
-    /// What the files of the layer want of the node and do not find there, each by its file.
+    /// Returns the unmet requirements of the files in the layer, each attributed to its file.
     #[must_use]
     pub fn mistakes(&self) -> Vec<NodeMistake> {
         let mut found = halves::check(self);
@@ -62,11 +63,11 @@ impl NodeFiles<'_> {
         found
     }
 
-    /// Checks that units which are to start are there with the programs that they start, and users
-    /// and groups that units name.
+    /// Checks that enabled units and their programs exist, as well as the users and groups that
+    /// units refer to.
     ///
     /// # Errors
-    /// [`CheckError`] with everything that is missing.
+    /// Returns a [`CheckError`] that lists everything that is missing.
     pub fn check(&self) -> Result<(), CheckError> {
         let findings = missing_units(&self.whole).chain(accounts::missing(&self.whole));
         let programs = programs::missing(&self.whole).into_iter();
@@ -105,9 +106,9 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_missing_is_said_at_once() {
+    fn reports_all_missing_dependencies_at_once() {
         let mut tree = Tree::new();
-        // The test itself is a dynamically linked program of this host.
+        // Use the test binary as a sample dynamically linked program.
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
         let dynamic = elf::dynamic(&own).unwrap();
         put(&mut tree, "usr/bin/own", own);
@@ -137,7 +138,7 @@ mod tests {
         assert!(found.contains(&Finding::Interpreter { file, interpreter }));
         assert_eq!(found.len(), dynamic.needed.len() + 4);
 
-        // And nothing is said once it is there.
+        // The check passes once the dependencies are added.
         put(
             &mut tree,
             "etc/passwd",

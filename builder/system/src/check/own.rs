@@ -1,8 +1,8 @@
-//! A node's own layer over those below it.
+//! A node layer merged with the layers below it.
 
 use imgbuild_base::{Epoch, Meta, Tree, TreePath};
 
-/// What a node will contain, with the layer that is its own.
+/// A node's merged file tree, together with its node layer.
 #[derive(Debug)]
 pub struct NodeFiles<'a> {
     pub(super) whole: Tree,
@@ -10,7 +10,8 @@ pub struct NodeFiles<'a> {
 }
 
 impl<'a> NodeFiles<'a> {
-    /// Lays a node's own layer over those below it. `programs` are those of layers between the two.
+    /// Overlays a node layer on the layers below it. `programs` are the binaries in intermediate
+    /// layers.
     #[must_use]
     pub fn new(below: &Tree, programs: &[TreePath], layer: &'a Tree) -> Self {
         let mut whole = below.clone();

@@ -1,9 +1,9 @@
-//! What a recipe's own files want of a node, each with what is said of it.
+//! Tests for the errors reported when a recipe's files need something that the node lacks.
 
 use super::*;
 use imgbuild_base::{Epoch, Meta};
 
-/// What every node of these tests has.
+/// Files present on every node in these tests.
 const BELOW: [&str; 12] = [
     "usr/bin/true",
     "usr/bin/mount.only",
@@ -54,7 +54,7 @@ fn mistakes(files: &[(&str, &str)]) -> Vec<String> {
     said.collect()
 }
 
-/// The only mistake of a unit with this text; nothing, where there is none.
+/// Returns the single error reported for a unit, or an empty string if there is none.
 fn of_unit(name: &str, text: &str) -> String {
     let path = format!("etc/systemd/system/{name}");
     let found = mistakes(&[(&path, text)]);
@@ -63,7 +63,7 @@ fn of_unit(name: &str, text: &str) -> String {
 }
 
 #[test]
-fn units_need_their_other_half() {
+fn reports_missing_unit_dependencies() {
     for (name, text, expected) in [
         (
             "a.timer",
@@ -116,7 +116,7 @@ fn units_need_their_other_half() {
 }
 
 #[test]
-fn services_need_what_they_name() {
+fn reports_missing_service_files_and_users() {
     for (line, expected) in [
         ("EnvironmentFile=/etc/default/there", ""),
         ("EnvironmentFile=-/etc/default/gone", ""),
@@ -166,7 +166,7 @@ fn services_need_what_they_name() {
 }
 
 #[test]
-fn files_need_their_reader_and_the_kernel() {
+fn reports_unread_files_and_missing_kernel_modules() {
     for (path, text, expected) in [
         ("etc/cron.d/a", "", ""),
         (
@@ -231,7 +231,7 @@ fn files_need_their_reader_and_the_kernel() {
             ),
         }
     }
-    // Such a file system also needs its program.
+    // NFS also needs its mount helper.
     let found = mistakes(&[("etc/fstab", "a:/ /srv/a nfs nofail 0 0\n")]);
     assert_eq!(found.len(), 2, "{found:?}");
 }

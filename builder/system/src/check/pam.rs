@@ -1,4 +1,4 @@
-//! Modules that the files of pam.d(5) name.
+//! Checks the modules referenced by pam.d(5) files.
 
 use super::finding::Finding;
 use imgbuild_base::{Arch, Kind, Tree, TreePath};
@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 const SERVICES: &str = "etc/pam.d";
 
-/// Every module that is configured but does not exist. PAM itself says nothing of those whose
-/// line begins with `-`. Where there are no modules at all, PAM is not in use.
+/// Returns the configured modules that do not exist. Like PAM, it ignores lines that start with
+/// `-`. If the tree has no modules at all, PAM is not in use and nothing is reported.
 pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let mut findings = BTreeSet::new();
     let Ok(services) = TreePath::new(SERVICES) else {
@@ -51,7 +51,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta};
 
     #[test]
-    fn modules_must_be_there() {
+    fn reports_missing_pam_modules() {
         let mut tree = Tree::new();
         let mut put = |path: &str, text: &'static str| {
             let path = TreePath::new(path).unwrap();

@@ -1,4 +1,4 @@
-//! Programs that units start, and the interpreters of scripts.
+//! Checks the programs that units start and the interpreters of scripts.
 
 use super::finding::Finding;
 use crate::resolve::resolve;
@@ -7,10 +7,10 @@ use imgbuild_base::{Kind, Tree};
 use imgbuild_systemd::UnitFile;
 use std::collections::BTreeSet;
 
-/// Directories of programs that are called by name.
+/// Directories on the program search path.
 const PROGRAMS: [&str; 4] = ["usr/bin", "usr/sbin", "usr/local/bin", "usr/local/sbin"];
 
-/// Everything that is asked for and missing.
+/// Returns all missing programs and interpreters.
 pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
     let mut findings = BTreeSet::new();
     let mut started = BTreeSet::new();
@@ -48,8 +48,9 @@ pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
     findings
 }
 
-/// The programs that a service needs to start: absolute paths (systemd.service(5)). Those whose
-/// failure does not matter, and units that are skipped when a program is missing, need none.
+/// Returns the programs, given by absolute path, that a service needs to start
+/// (systemd.service(5)). Excludes programs that are allowed to fail and those whose absence makes
+/// systemd skip the unit.
 fn programs(unit: &UnitFile) -> Vec<String> {
     let conditions = unit.values("Unit", "ConditionPathExists").into_iter();
     let conditions = conditions.chain(unit.values("Unit", "ConditionFileIsExecutable"));
@@ -67,7 +68,7 @@ fn programs(unit: &UnitFile) -> Vec<String> {
         .collect()
 }
 
-/// What a script's first line names.
+/// Parses the interpreter from a script's shebang line.
 fn interpreter(content: &[u8]) -> Option<String> {
     let first = content.strip_prefix(b"#!")?.split(|byte| *byte == b'\n');
     let line = String::from_utf8_lossy(first.into_iter().next()?).into_owned();
@@ -87,7 +88,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta, TreePath};
 
     #[test]
-    fn what_a_unit_starts_must_be_there_and_run() {
+    fn reports_missing_programs_and_interpreters() {
         let mut tree = Tree::new();
         let path = |text: &str| TreePath::new(text).unwrap();
         let mut put = |at: &str, text: &str| {

@@ -1,27 +1,28 @@
-//! Files that nothing on the node reads, because the program that would is not there.
+//! Finds configuration files that have no effect because the program that reads them is not
+//! installed.
 
 use super::own::NodeFiles;
 use crate::resolve::resolve;
 use imgbuild_base::Kind;
 use imgbuild_recipe::NodeMistake;
 
-/// Every program of Debian's that reads tables of cron.
+/// All Debian programs that read crontabs.
 const CRON: &[&str] = &[
     "usr/sbin/cron",
     "usr/sbin/crond",
     "usr/lib/systemd/system-generators/systemd-crontab-generator",
 ];
-const CRON_INSTEAD: &str = "add \"cron\" to `image.packages`, or write a [[unit]] with a timer";
+const CRON_HINT: &str = "add \"cron\" to `image.packages`, or write a [[unit]] with a timer";
 const NETWORKS: &str = "networks are set up by `[network]` and `[[network.extra]]`";
 
-/// A place, the programs any of which reads it, and what to do.
+/// Each entry holds a path, the programs that can read it, and a hint.
 const READERS: [(&str, &[&str], &str); 16] = [
-    ("etc/cron.d", CRON, CRON_INSTEAD),
-    ("etc/crontab", CRON, CRON_INSTEAD),
-    ("etc/cron.hourly", CRON, CRON_INSTEAD),
-    ("etc/cron.daily", CRON, CRON_INSTEAD),
-    ("etc/cron.weekly", CRON, CRON_INSTEAD),
-    ("etc/cron.monthly", CRON, CRON_INSTEAD),
+    ("etc/cron.d", CRON, CRON_HINT),
+    ("etc/crontab", CRON, CRON_HINT),
+    ("etc/cron.hourly", CRON, CRON_HINT),
+    ("etc/cron.daily", CRON, CRON_HINT),
+    ("etc/cron.weekly", CRON, CRON_HINT),
+    ("etc/cron.monthly", CRON, CRON_HINT),
     (
         "etc/logrotate.d",
         &["usr/sbin/logrotate"],

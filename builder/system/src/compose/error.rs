@@ -1,4 +1,4 @@
-//! Errors of composing a base layer.
+//! Errors from composing a base layer.
 
 use crate::OverlayError;
 use crate::kmod::SelectError;
@@ -28,7 +28,7 @@ pub enum ComposeError {
 }
 
 impl ComposeError {
-    /// Whether the recipe asks for what there is not.
+    /// Whether the recipe requested something that does not exist.
     #[must_use]
     pub const fn is_recipe_error(&self) -> bool {
         matches!(self, Self::Modules(SelectError::Unknown { .. }))

@@ -1,4 +1,4 @@
-//! The kernel and what starts with it, taken out of the packages.
+//! Extracts the kernel and boot programs from the packages.
 
 use super::error::ComposeError;
 use super::request::BaseRequest;
@@ -11,13 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const MODULES: &str = "usr/lib/modules";
 
-/// The kernel and what belongs to it, taken out of the packages: it lives on the boot
-/// partition, not in a layer.
+/// The kernel and related files, extracted from the packages. The kernel is stored on the boot
+/// partition rather than in a layer.
 #[derive(Clone, Debug)]
 pub struct InstalledKernel {
-    /// Its version, as in `usr/lib/modules/VERSION`.
+    /// Kernel version, as in `usr/lib/modules/VERSION`.
     pub version: String,
-    /// The kernel itself, `vmlinuz`.
+    /// The kernel image, `vmlinuz`.
     pub image: Bytes,
     pub time: Epoch,
     /// Device trees by file name (Raspberry Pi).
@@ -25,19 +25,20 @@ pub struct InstalledKernel {
     pub modules: Modules,
 }
 
-/// What UEFI firmware starts.
+/// UEFI boot programs.
 #[derive(Clone, Debug)]
 pub struct EfiPrograms {
-    /// What it starts with Secure Boot: Debian's shim, which then starts the boot loader.
+    /// Debian's shim, which starts the boot loader under Secure Boot.
     pub shim: Option<Bytes>,
-    /// systemd-boot, which counts the starts of what is on trial; signed by Debian where there is a shim.
+    /// systemd-boot, which counts the boot attempts of unconfirmed generations. Signed by Debian if
+    /// shim is used.
     pub loader: Bytes,
-    /// systemd-stub, where the cluster's own key signs a unified kernel image.
+    /// systemd-stub, if the cluster's own key signs a unified kernel image.
     pub stub: Option<Bytes>,
 }
 
-/// Takes the kernels themselves out of the tree, by version: `boot/vmlinuz-VERSION`, or, since
-/// Debian's 7.0, `vmlinuz` next to the modules.
+/// Removes the kernel images from the tree and returns them by version. They are at
+/// `boot/vmlinuz-VERSION` or, since Debian's kernel 7.0, at `vmlinuz` next to the modules.
 fn take_images(tree: &mut Tree) -> BTreeMap<String, (Bytes, Epoch)> {
     let mut images = BTreeMap::new();
     for (path, entry) in take_folder(tree, "boot") {
@@ -66,7 +67,7 @@ fn take_images(tree: &mut Tree) -> BTreeMap<String, (Bytes, Epoch)> {
     images
 }
 
-/// Takes kernel, device trees and modules out of the tree.
+/// Extracts the kernel, device trees and modules from the tree.
 pub(super) fn take_kernel(
     tree: &mut Tree,
     request: &BaseRequest<'_>,
@@ -130,8 +131,8 @@ pub(super) fn take_busybox(tree: &mut Tree) -> Result<Bytes, ComposeError> {
     }
 }
 
-/// systemd-boot (systemd-boot(7)) and, where Debian has signed it, `shimx64.efi.signed`, or those for another
-/// architecture.
+/// Extracts systemd-boot (systemd-boot(7)) and, if that is signed by Debian, `shimx64.efi.signed`
+/// or its equivalent for the architecture.
 pub(super) fn take_efi_programs(
     tree: &mut Tree,
     features: &BTreeSet<Feature>,
@@ -155,7 +156,7 @@ pub(super) fn take_efi_programs(
     }
     let shim = find(&shims, "shim", ".efi.signed");
     let signed = find(&loaders, "systemd-boot", ".efi.signed");
-    // Shim starts nothing else.
+    // Shim only starts a signed loader.
     if shim.is_some()
         && let Some(loader) = signed
     {
@@ -172,7 +173,7 @@ pub(super) fn take_efi_programs(
     })
 }
 
-/// Leaves only the selected modules and puts the indexes that the kernel's package lacks.
+/// Removes unselected modules and adds the indexes that the kernel package lacks.
 pub(super) fn put_modules(
     tree: &mut Tree,
     kernel: &InstalledKernel,
@@ -191,7 +192,7 @@ pub(super) fn put_modules(
             || (matches!(entry.kind, Kind::File(_))
                 && kept.contains(&path.as_str()[dir.len() + 1..]))
     });
-    // The directories on the way to those that stay.
+    // Restore the parent directories of the remaining modules.
     let files: Vec<_> = tree
         .iter()
         .filter(|(path, _)| path.is_within(&objects))
@@ -205,7 +206,8 @@ pub(super) fn put_modules(
             tree.put_file(path, Meta::root(0o644, epoch), bytes);
         }
     }
-    // The order of modules is in the indexes; what is built in is not asked for as text.
+    // The indexes already contain the module order and built-in module information, so drop these
+    // files.
     tree.retain(|path, _| {
         path.parent().is_none_or(|up| up.as_str() != dir)
             || !matches!(path.name(), "modules.order" | "modules.builtin.modinfo")
@@ -213,7 +215,7 @@ pub(super) fn put_modules(
     Ok(())
 }
 
-/// Takes everything below `dir` out of the tree; paths become relative to it.
+/// Removes everything under `dir` from the tree and returns it with relative paths.
 pub(super) fn take_folder(tree: &mut Tree, dir: &str) -> Tree {
     let mut taken = Tree::new();
     tree.retain(|path, entry| {

@@ -1,11 +1,11 @@
-//! What maintainer scripts and a first boot would do to the tree of files.
+//! Applies the file system changes that maintainer scripts and a first boot would make.
 
 use crate::requested_packages::RequestedPackages;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use std::collections::BTreeSet;
 
-/// Directories that no package ships or that pruning took with what was in them, and the
-/// links of `/var` and `/boot`.
+/// Creates directories that no package ships or that pruning removed, and the symlinks for `/var`
+/// and `/boot`.
 pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
     const FOLDERS: [(&str, u16); 15] = [
         ("dev", 0o755),
@@ -27,7 +27,7 @@ pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
     for (path, mode) in FOLDERS {
         tree.put_dir(known(path), Meta::root(mode, epoch));
     }
-    // Debian may ship directories here; / of a node finds the real ones elsewhere.
+    // Debian may ship directories at these paths, but on a node they are located elsewhere.
     for (path, target) in [
         ("var/run", "/run"),
         ("var/lock", "/run/lock"),
@@ -37,12 +37,12 @@ pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
         tree.put_link(known(path), target, epoch);
     }
     tree.put_link(known("etc/mtab"), "../proc/self/mounts", epoch);
-    // Of the machine that runs, not of its image.
+    // /run holds runtime state, which does not belong in the image.
     let run = known("run");
     tree.retain(|path, _| *path == run || !path.is_within("run"));
 }
 
-/// Removes directories of documentation that pruning left with nothing in them.
+/// Removes documentation directories that pruning left empty.
 pub(super) fn drop_empty_folders(tree: &mut Tree, named: &RequestedPackages<'_>) {
     let mut used = BTreeSet::new();
     for (path, entry) in tree.iter() {
@@ -63,8 +63,8 @@ pub(super) fn drop_empty_folders(tree: &mut Tree, named: &RequestedPackages<'_>)
     });
 }
 
-/// Tells systemd that /etc and /var are as new as /usr (ConditionNeedsUpdate= of
-/// systemd.unit(5)), so that it does not rebuild what is complete.
+/// Marks /etc and /var as up to date with /usr (ConditionNeedsUpdate= in systemd.unit(5)), so that
+/// systemd does not regenerate their files.
 pub(super) fn mark_updated(tree: &mut Tree, epoch: Epoch) {
     let text = format!("TIMESTAMP_NSEC={}000000000\n", epoch.seconds());
     for path in ["etc/.updated", "var/.updated"] {
@@ -75,7 +75,7 @@ pub(super) fn mark_updated(tree: &mut Tree, epoch: Epoch) {
     }
 }
 
-/// A path known at compile time.
+/// Parses a path literal, and panics if it is invalid.
 pub(super) fn known(text: &'static str) -> TreePath {
     match TreePath::new(text) {
         Ok(path) => path,

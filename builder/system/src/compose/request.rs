@@ -1,4 +1,4 @@
-//! What a base layer is made from.
+//! The inputs to a base layer.
 
 use crate::packages::Feature;
 use crate::{Board, Overlays};
@@ -10,33 +10,33 @@ use std::collections::{BTreeMap, BTreeSet};
 #[cfg(doc)]
 use crate::prune::Keep;
 
-/// What a base layer is made from.
+/// Parameters for composing a base layer.
 #[derive(Clone, Copy, Debug)]
 pub struct BaseRequest<'a> {
     pub board: Board,
     pub arch: Arch,
-    /// The time of everything that no package dates.
+    /// Timestamp for files that do not get one from a package.
     pub epoch: Epoch,
     pub overlays: &'a Overlays,
     pub features: &'a BTreeSet<Feature>,
     /// The packages, unpacked with [`Keep`].
     pub packages: &'a [UnpackedDeb],
-    /// What the recipe says of them.
+    /// The recipe's package settings.
     pub choices: &'a PackageChoices,
-    /// Modules that a recipe names beside those of the board.
+    /// Modules that the recipe requests in addition to the board's.
     pub modules: &'a [ModuleName],
-    /// Whether there are all modules that a server can need.
+    /// Whether to include every module that a server might need.
     pub all_modules: bool,
 }
 
-/// What a recipe says of the packages of an image.
+/// A recipe's package settings for an image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PackageChoices {
-    /// The packages that it names and what they depend on: they are there as Debian ships them.
+    /// The requested packages and their dependencies, which are installed as Debian ships them.
     pub named: BTreeSet<String>,
-    /// Whether packages have their documentation.
+    /// Whether to keep package documentation.
     pub docs: bool,
-    /// Answers to debconf's questions, by question.
+    /// debconf answers, keyed by question.
     pub answers: BTreeMap<String, String>,
     /// Packages whose scripts are not interpreted.
     pub skip: BTreeSet<String>,

@@ -1,5 +1,5 @@
-//! Which units start: those that packages enable when they are installed, as far as the recipe names
-//! the packages, and those of `overlays/base/units.txt`.
+//! Selects the units that start at boot: those that requested packages enable on installation, and
+//! those in `overlays/base/units.txt`.
 
 use super::error::ComposeError;
 use crate::requested_packages::RequestedPackages;
@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 
 pub(super) const LIST: &str = "base/units.txt";
 
-/// Takes back what packages enabled that the base took for its own sake: Debian's defaults switch on
-/// much more than a node needs.
-pub(super) fn leave_those_of(named: &RequestedPackages<'_>, tree: &mut Tree) {
+/// Disables the units of packages that only the base pulled in, since Debian's defaults enable much
+/// more than a node needs.
+pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mut Tree) {
     let is_unneeded = |path: &TreePath| {
         let unit = resolve(tree, path.as_str());
         let is_unit = |unit: &TreePath| UNIT_DIRS.iter().any(|dir| unit.is_within(dir));
@@ -29,7 +29,7 @@ pub(super) fn leave_those_of(named: &RequestedPackages<'_>, tree: &mut Tree) {
     }
 }
 
-/// The units that are enabled so far, without those that packages always start.
+/// Returns the units enabled so far, excluding those that packages enable statically.
 pub(super) fn enabled(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
     let started = units::started(tree).into_iter();
     let enabled = started.filter(|(link, _)| link.is_within(ADMIN_DIR));
@@ -37,12 +37,12 @@ pub(super) fn enabled(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<St
     enabled.chain(of_init_scripts(tree, named)).collect()
 }
 
-/// What makes units of init scripts while a node starts.
+/// The generator that converts init scripts to units at boot.
 pub(super) const INIT_SCRIPT_GENERATOR: &str =
     "usr/lib/systemd/system-generators/systemd-sysv-generator";
 
-/// Units that start because a package which the recipe names has an init script, enabled for one of the
-/// runlevels 2 to 5, and no unit of that name (systemd-sysv-generator(8)).
+/// Returns the units that systemd-sysv-generator(8) will create for requested packages: one per
+/// init script that is enabled in any of runlevels 2 to 5 and has no native unit.
 pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
     let runlevels = (2..=5).map(|level| format!("etc/rc{level}.d"));
     let starts = |path: &&TreePath| path.name().starts_with('S');
@@ -62,7 +62,7 @@ pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTr
     found
 }
 
-/// Enables and masks what the list says.
+/// Enables and masks units according to `overlays/base/units.txt`.
 pub(super) fn set_up(
     tree: &mut Tree,
     overlays: &Overlays,

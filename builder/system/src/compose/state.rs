@@ -1,27 +1,27 @@
-//! The files of packages below `/var`. On a node the state partition lies over it, empty at first; the
-//! initramfs keeps the layers' own in sight, and systemd-tmpfiles lays down from there what is
-//! missing.
+//! Handles package files under `/var`. On a node, the initially empty state partition is mounted
+//! over `/var`. The initramfs keeps the layers' copy accessible, and systemd-tmpfiles copies
+//! missing files from there.
 
 use super::layout::known;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use std::fmt::Write as _;
 
-/// Where the initramfs keeps the layers' `/var` in sight.
+/// Path at which the initramfs exposes the layers' `/var`.
 const LAYERS: &str = "/run/initramfs/var";
-/// dpkg's database tells what the layers hold: it belongs to them and not to the state.
+/// dpkg's database describes the layers, so it stays with them rather than in the state partition.
 const DATABASE: &str = "var/lib/dpkg";
-/// Behind every other list: where several name a path, the first is followed (tmpfiles.d(5)).
+/// Named to sort last, because the first entry for a path wins (tmpfiles.d(5)).
 const LIST: &str = "usr/lib/tmpfiles.d/zz-imgbuild-packages.conf";
 
-/// What `overlays/base` or systemd's own lists make.
-const OTHERS: [&str; 3] = ["var/run", "var/lock", "var/.updated"];
+/// Paths created by `overlays/base` or by systemd's own tmpfiles entries.
+const CREATED_ELSEWHERE: [&str; 3] = ["var/run", "var/lock", "var/.updated"];
 
-/// Puts the list of what is to be laid down, where there is anything.
+/// Writes the tmpfiles entries that populate `/var`, if there are any.
 pub(super) fn put_list(tree: &mut Tree, epoch: Epoch) {
     let mut list = String::new();
     for (path, entry) in tree.below(&known("var")) {
         if !path.is_within(DATABASE)
-            && !OTHERS.contains(&path.as_str())
+            && !CREATED_ELSEWHERE.contains(&path.as_str())
             && let Some(line) = line(path, &entry.kind, entry.meta)
         {
             let _ = writeln!(list, "{line}");
@@ -49,7 +49,7 @@ fn line(path: &TreePath, kind: &Kind, meta: Meta) -> Option<String> {
     }
 }
 
-/// As tmpfiles.d(5) reads it: `%` begins a specifier, and blanks part fields.
+/// Escapes a field for tmpfiles.d(5), where `%` starts a specifier and spaces separate fields.
 fn quoted(text: &str) -> String {
     let text = text.replace('\\', "\\\\").replace('%', "%%");
     match text.contains([' ', '"', '\'']) {
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_packages_have_is_laid_down_once() {
+    fn writes_tmpfiles_entries_for_package_files_in_var() {
         let mut tree = Tree::new();
         let path = |text| TreePath::new(text).unwrap();
         let meta = Meta::root(0o640, Epoch::ZERO).owned_by(7, 8);

@@ -6,9 +6,9 @@ use imgbuild_base::Tree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// The files that `depmod` makes for these modules, by their names below
-/// `usr/lib/modules/VERSION`. `tree` is where the kernel's own lists (`modules.order`,
-/// `modules.builtin`, `modules.builtin.modinfo`) are read from.
+/// Generates the files that `depmod` would create for these modules, named relative to
+/// `usr/lib/modules/VERSION`. The kernel's own lists (`modules.order`, `modules.builtin`,
+/// `modules.builtin.modinfo`) are read from `tree`.
 pub fn depmod(
     tree: &Tree,
     version: &str,
@@ -99,8 +99,9 @@ pub fn depmod(
     ])
 }
 
-/// What busybox's modprobe reads, for modules that lie next to these files as `NAME.ko`:
-/// `modules.dep` and `modules.alias`. It has no soft dependencies, so they are among the dependencies.
+/// Generates `modules.dep` and `modules.alias` for busybox's modprobe, with modules stored next to
+/// them as `NAME.ko`. busybox does not support soft dependencies, so they are listed as regular
+/// ones.
 #[must_use]
 pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
     let (mut dep, mut alias) = (String::new(), String::new());
@@ -119,7 +120,8 @@ pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
         while let Some(need) = open.pop() {
             if let Some(found) = modules.get(&need) {
                 open.extend(before(found));
-                // What is needed by several is loaded before all of them.
+                // Move a shared dependency to the end, so that it loads before all of its
+                // dependents.
                 needs.retain(|known| *known != need);
                 needs.push(need);
             }
@@ -143,7 +145,7 @@ fn add(index: &mut IndexEntries, key: String, priority: u32, value: String) {
     }
 }
 
-/// Place of each module in `modules.order`, by canonical name.
+/// Returns the position of each module in `modules.order`, by canonical name.
 fn ranks(order: &str) -> BTreeMap<String, u32> {
     let names = order.lines().filter_map(|line| {
         let file = line.rsplit('/').next()?;
@@ -152,10 +154,11 @@ fn ranks(order: &str) -> BTreeMap<String, u32> {
     names.zip(0..).collect()
 }
 
-/// Where modules are in [`Modules::all`], by their names.
+/// Indices into [`Modules::all`], by module name.
 type ModulePositions<'a> = BTreeMap<&'a str, usize>;
 
-/// Everything a module needs, each before what it needs itself: kmod loads from the end.
+/// Returns a module's transitive dependencies, each before its own dependencies, since kmod loads
+/// from the end.
 fn needs<'a>(
     modules: &'a Modules,
     places: &ModulePositions<'_>,
@@ -170,12 +173,13 @@ fn needs<'a>(
             open.extend(modules.all[at].depends());
         }
     }
-    // `all` has each module after those it depends on.
+    // `all` lists each module after its dependencies.
     let last_first = wanted.into_iter().rev();
     last_first.map(|at| &modules.all[at]).collect()
 }
 
-/// An alias as it is looked up: hyphens are underscores, except in a set such as `[a-f]`.
+/// Normalises an alias for lookup: hyphens become underscores, except in a character class such as
+/// `[a-f]`.
 fn normalised(alias: &str) -> String {
     let mut in_set = false;
     alias
@@ -187,7 +191,7 @@ fn normalised(alias: &str) -> String {
         .collect()
 }
 
-/// The line of `modules.devname`: a module whose aliases name both a device file and its
+/// Returns a module's `modules.devname` line, if its aliases give both a device name and device
 /// numbers.
 fn device(module: &KernelModule) -> Option<String> {
     let mut node = None;

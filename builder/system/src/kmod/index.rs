@@ -21,10 +21,11 @@ const VALUES: u32 = 0x4000_0000;
 const CHILDREN: u32 = 0x2000_0000;
 const OFFSET: u32 = 0x0FFF_FFFF;
 
-/// Values by key; each value has a priority, lower ones are found first.
+/// Values by key. Each value has a priority, and lower numbers come first.
 pub type IndexEntries = BTreeMap<String, Vec<(u32, String)>>;
 
-/// The index would not fit in the 256 MiB that references can reach, or a text has a NUL.
+/// An error for an index that exceeds the 256 MiB that references can address, or for a string that
+/// contains a NUL or non-ASCII byte.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ModuleIndexError {
     #[error("a module index of more than 256 MiB cannot be written")]
@@ -33,7 +34,7 @@ pub enum ModuleIndexError {
     Text(String),
 }
 
-/// Writes the index.
+/// Serialises an index.
 pub fn write(entries: &IndexEntries) -> Result<Vec<u8>, ModuleIndexError> {
     let mut out = Vec::new();
     out.extend(MAGIC.to_be_bytes());
@@ -57,10 +58,10 @@ pub fn write(entries: &IndexEntries) -> Result<Vec<u8>, ModuleIndexError> {
 
 type IndexItem<'a> = (&'a [u8], Vec<&'a (u32, String)>);
 
-/// Writes the node for `items`, which agree in their first `depth` bytes, and returns the
-/// reference to it.
+/// Writes the node for `items`, which share their first `depth` bytes, and returns a reference to
+/// it.
 fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32, ModuleIndexError> {
-    // Sorted: what first and last share, all share.
+    // The items are sorted, so the common prefix of the first and last is common to all.
     let shared = match items {
         [] => depth,
         [first, .., last] => {
@@ -113,9 +114,9 @@ fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32,
     Ok(offset | flags)
 }
 
-/// How many times as long as the file the parts and keys of its nodes may be together. A writer
-/// stores each node once, and in Debian's indexes the keys are about as long as the file; nodes
-/// that refer to each other in a circle have keys without end.
+/// Maximum total size of the decoded nodes and keys, as a multiple of the file size. A writer
+/// stores each node once, and in Debian's indexes the keys add up to about the file size. Cyclic
+/// nodes would produce infinitely long keys.
 const EXPANSION: usize = 64;
 
 /// Reads an index; `None` when it is malformed, or larger than [`EXPANSION`] allows.
@@ -180,7 +181,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_layout_is_as_described() {
+    fn layout_matches_the_documented_format() {
         let value = |text: &str| vec![(7, text.to_owned())];
         let entries = IndexEntries::from([("ab".into(), value("x")), ("ac".into(), value("y"))]);
         let bytes = write(&entries).unwrap();
@@ -197,8 +198,8 @@ mod tests {
     }
 
     #[test]
-    fn nodes_in_a_circle_are_refused() {
-        // One node with a prefix of 64 bytes, two children and a value, both children itself.
+    fn rejects_cyclic_nodes() {
+        // One node with a 64-byte prefix, a value, and two children that both point back to it.
         let reference = (PREFIX | CHILDREN | VALUES | 12).to_be_bytes();
         let mut bytes = vec![0xB0, 0x07, 0xF4, 0x57, 0, 2, 0, 1];
         bytes.extend(reference);
@@ -210,14 +211,14 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_cannot_be_a_text() {
+    fn rejects_key_containing_nul() {
         let entries = IndexEntries::from([("a\0".into(), Vec::new())]);
         assert_eq!(write(&entries), Err(ModuleIndexError::Text("a\0".into())));
     }
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(
+        fn write_and_read_round_trip(
             entries in proptest::collection::btree_map(
                 "[a-d:*]{0,6}",
                 proptest::collection::vec((0u32..9, "[ -~]{0,5}"), 1..3),
@@ -232,7 +233,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn read_does_not_panic_on_arbitrary_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let mut file = vec![0xB0, 0x07, 0xF4, 0x57, 0, 2, 0, 1];
             file.extend(bytes);
             let _ = read(&file);

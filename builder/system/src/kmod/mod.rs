@@ -1,9 +1,10 @@
-//! Kernel modules: which ones an image needs, and the indexes that kmod and udev read.
+//! Selects the kernel modules that an image needs and generates the indexes that kmod and udev
+//! read.
 //!
-//! The kernel's package ships modules but none of the files `depmod` makes; without them udev
-//! loads no driver. [`select`] takes the wanted modules and all they depend on, [`depmod`]
-//! writes `modules.dep`, `modules.alias` and the rest, as text and in kmod's binary form
-//! ([`index`]).
+//! The kernel package ships modules but none of the files that `depmod` generates, and without
+//! those udev loads no drivers. [`select`] collects the wanted modules and their dependencies.
+//! [`depmod`] writes `modules.dep`, `modules.alias` and the rest, both as text and in kmod's binary
+//! format ([`index`]).
 //!
 //! Sources: depmod(8), modules.dep(5) and the kernel's `.modinfo` strings.
 
@@ -22,7 +23,7 @@ pub use select::{
     LoadStage, ModuleRequester, Modules, SelectError, WantedModule, of_servers, select, wanted,
 };
 
-/// The name under which modules are compared: hyphens are underscores, as the kernel has it.
+/// Normalises a module name by replacing hyphens with underscores, as the kernel does.
 #[must_use]
 pub fn canonical(name: &str) -> String {
     name.replace('-', "_")

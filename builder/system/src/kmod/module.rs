@@ -7,20 +7,20 @@ use object::{Object, ObjectSection, ObjectSymbol};
 use std::collections::BTreeSet;
 use std::io::{self, Read};
 
-/// The largest module that is decompressed; the largest of Debian's (amdgpu) has 30 MiB.
+/// Size limit for a decompressed module. Debian's largest (amdgpu) is 30 MiB.
 const LARGEST: ByteSize = ByteSize::mib(128);
 
-/// A kernel module that was read.
+/// A parsed kernel module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KernelModule {
-    /// Its canonical name: `virtio_net`.
+    /// Canonical name, such as `virtio_net`.
     pub name: String,
-    /// Where it lies below `usr/lib/modules/VERSION`: `kernel/drivers/net/virtio_net.ko.xz`.
+    /// Path relative to `usr/lib/modules/VERSION`, such as `kernel/drivers/net/virtio_net.ko.xz`.
     pub file: String,
     pub elf: Bytes,
-    /// The `key=value` strings of its `.modinfo`, in their order.
+    /// The `key=value` strings in `.modinfo`, in order.
     pub info: Vec<(String, String)>,
-    /// The symbols it offers to other modules.
+    /// Symbols exported to other modules.
     pub exports: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ pub enum ModuleError {
     Names { file: String },
 }
 
-/// The canonical name of the module in a file of that name; `None` for other files.
+/// Returns the canonical module name for a path, or `None` if it is not a module file.
 pub(super) fn name_of(path: &TreePath) -> Option<String> {
     let name = path.name();
     let stem = [".ko", ".ko.xz", ".ko.zst"]
@@ -48,7 +48,7 @@ pub(super) fn name_of(path: &TreePath) -> Option<String> {
 }
 
 impl KernelModule {
-    /// Reads the module `file` (its place below `usr/lib/modules/VERSION`).
+    /// Parses a module. `file` is its path relative to `usr/lib/modules/VERSION`.
     pub fn read(file: &str, bytes: &Bytes) -> Result<Self, ModuleError> {
         let name = TreePath::new(file)
             .ok()
@@ -82,7 +82,7 @@ impl KernelModule {
         })
     }
 
-    /// The values of a key of `.modinfo`.
+    /// Returns the values of a `.modinfo` key.
     pub fn values<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a str> {
         self.info
             .iter()
@@ -90,7 +90,7 @@ impl KernelModule {
             .map(|(_, value)| value.as_str())
     }
 
-    /// The modules it cannot be loaded without, canonical, as the kernel's build noted them.
+    /// Returns the canonical names of the hard dependencies recorded by the kernel build.
     pub fn depends(&self) -> impl Iterator<Item = String> {
         self.values("depends")
             .flat_map(|list| list.split(','))
@@ -99,7 +99,7 @@ impl KernelModule {
     }
 }
 
-/// How the module in a file of that name is compressed, if it is.
+/// Infers a module's compression format from its file name.
 fn codec_of(file: &str) -> Option<Codec> {
     if file.ends_with(".xz") {
         Some(Codec::Xz)
@@ -131,8 +131,8 @@ fn decompress(file: &str, codec: Codec, bytes: &[u8]) -> Result<Bytes, ModuleErr
 /// The strings of `.modinfo` and the exported symbols.
 type Contents = (Vec<(String, String)>, Vec<String>);
 
-/// `None` when the names of all symbols together are longer than the file. A symbol table can
-/// point any number of times at one long name, and would so cost memory without bound.
+/// Reads `.modinfo` and the exported symbols. Returns `None` if the symbol names add up to more
+/// than the file size, since many symbols that share one long name could use unbounded memory.
 fn contents<E: FileHeader>(elf: &[u8]) -> Result<Option<Contents>, object::Error> {
     let file = ElfFile::<E>::parse(elf)?;
     let info = match file.section_by_name(".modinfo") {
@@ -152,7 +152,7 @@ fn contents<E: FileHeader>(elf: &[u8]) -> Result<Option<Contents>, object::Error
     Ok(Some((info, exports.into_iter().collect())))
 }
 
-/// Strings of the form `key=value`, each ended by a NUL.
+/// Parses NUL-terminated `key=value` strings.
 pub(super) fn key_values(bytes: &[u8]) -> Vec<(String, String)> {
     bytes
         .split(|&byte| byte == 0)
@@ -165,7 +165,8 @@ pub(super) fn key_values(bytes: &[u8]) -> Vec<(String, String)> {
 mod tests {
     use super::*;
 
-    /// An ELF file whose symbol table refers `count` times to one name (System V ABI, chapter 4).
+    /// Builds an ELF file whose symbol table refers to one name `count` times (System V ABI,
+    /// chapter 4).
     fn elf_with_symbols(name: &str, count: usize) -> Bytes {
         let strings = format!("\0__ksymtab_{name}\0").into_bytes();
         let symbol = [&1_u32.to_le_bytes()[..], &[0; 20]].concat();
@@ -198,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn exported_symbols_are_read() {
+    fn reads_exported_symbols() {
         let module = KernelModule::read("kernel/a-b.ko", &elf_with_symbols("x", 2)).unwrap();
         assert_eq!(
             (module.name.as_str(), module.exports),
@@ -207,15 +208,15 @@ mod tests {
     }
 
     #[test]
-    fn one_long_name_of_many_symbols_is_refused() {
-        // 120 MB of names in a file of 108 kB.
+    fn rejects_many_symbols_sharing_one_long_name() {
+        // 120 MB of names in a 108 kB file.
         let elf = elf_with_symbols(&"x".repeat(60_000), 2_000);
         let error = KernelModule::read("a.ko", &elf).unwrap_err();
         assert!(matches!(error, ModuleError::Names { .. }), "{error}");
     }
 
     #[test]
-    fn what_decompresses_without_end_is_refused() {
+    fn rejects_decompression_bomb() {
         let zeros = io::repeat(0).take(LARGEST.get() + 1);
         let bomb: Bytes = zstd::encode_all(zeros, 1).unwrap().into();
         assert!(bomb.len() < 50_000, "{}", bomb.len());

@@ -1,4 +1,4 @@
-//! Modules that packages need to do their work: `overlays/base/package-modules.txt`.
+//! Kernel modules required by packages, as listed in `overlays/base/package-modules.txt`.
 
 use super::WantedModule;
 use super::module::name_of;
@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 const LIST: &str = "base/package-modules.txt";
 
-/// The modules that go with certain packages, as patterns over their names, or over their paths below
-/// `kernel/` where a pattern has a slash.
+/// Glob patterns for the modules that a set of packages needs. A pattern matches module names, or
+/// paths under `kernel/` if it contains a slash.
 #[derive(Clone, Debug)]
 pub struct ModulesOfPackages {
     names: GlobSet,
@@ -18,10 +18,10 @@ pub struct ModulesOfPackages {
 }
 
 impl ModulesOfPackages {
-    /// What the list says of these packages.
+    /// Loads the patterns listed for `packages`.
     ///
     /// # Errors
-    /// [`OverlayError`] when the list is missing or has no pattern in a line.
+    /// Returns an [`OverlayError`] if the list is missing or a line has no valid pattern.
     pub fn new(overlays: &Overlays, packages: &BTreeSet<String>) -> Result<Self, OverlayError> {
         let (mut names, mut paths) = (GlobSetBuilder::new(), GlobSetBuilder::new());
         for (line, text) in overlays.list(LIST)? {
@@ -59,13 +59,13 @@ impl ModulesOfPackages {
         })
     }
 
-    /// Whether the packages need none.
+    /// Whether the packages need no modules.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.names.is_empty() && self.paths.is_empty()
     }
 
-    /// Those of a kernel that match.
+    /// Returns the matching modules of the given kernel version.
     #[must_use]
     pub fn of(&self, tree: &Tree, version: &str) -> Vec<WantedModule> {
         let Ok(dir) = TreePath::new(&format!("usr/lib/modules/{version}/kernel")) else {
@@ -89,7 +89,7 @@ mod tests {
     use imgbuild_base::{Epoch, Meta};
 
     #[test]
-    fn modules_follow_the_packages() {
+    fn selects_modules_required_by_packages() {
         let mut tree = Tree::new();
         for file in [
             "net/wireguard.ko.xz",

@@ -8,42 +8,41 @@ use imgbuild_recipe::values::ModuleName;
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A module that an image is to hold.
+/// A module to include in an image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WantedModule {
     pub name: String,
-    /// When it is loaded.
     pub stage: LoadStage,
-    /// Whether a kernel may lack it.
+    /// Whether the module may be missing from the kernel.
     pub optional: bool,
     pub origin: ModuleRequester,
 }
 
-/// When a module is loaded.
+/// The boot stage at which a module is loaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoadStage {
-    /// By the initramfs, on every machine.
+    /// Loaded by the initramfs on every machine.
     Early,
-    /// By the initramfs, on machines with its hardware.
+    /// Loaded by the initramfs on machines with matching hardware.
     Found,
-    /// By the running system, for its hardware or by name.
+    /// Loaded by the running system, for matching hardware or by name.
     Late,
 }
 
-/// What asks for a module.
+/// The reason a module is included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ModuleRequester {
     Board,
-    /// `kernel.modules` of the recipe.
+    /// Listed in the recipe's `kernel.modules`.
     Recipe,
-    /// A package that the recipe names.
+    /// Needed by a package that the recipe requests.
     Packages,
-    /// Nothing yet: the recipe brings things of its own, which may need it.
+    /// Included as a precaution, because the recipe's own additions may need it.
     Servers,
 }
 
 impl WantedModule {
-    /// One for the running system that a kernel may lack.
+    /// Creates an optional module to be loaded by the running system.
     fn spare(name: String, origin: ModuleRequester) -> Self {
         Self {
             name,
@@ -61,18 +60,18 @@ impl WantedModule {
         }
     }
 
-    /// One that a package needs.
+    /// Creates an optional module on behalf of a package.
     pub(super) fn of_package(name: String) -> Self {
         Self::spare(name, ModuleRequester::Packages)
     }
 }
 
-/// The modules that a board and a recipe need: `overlays/vm/modules.txt` or
+/// Reads the modules that a board and recipe need from `overlays/vm/modules.txt` or
 /// `overlays/pi/modules.txt`.
 ///
 /// # Errors
-/// [`OverlayError`] when the list is missing or a line is not `early|found|late NAME [?] [for
-/// FEATURE]`.
+/// Returns an [`OverlayError`] if the list is missing or a line does not match
+/// `early|found|late NAME [?] [for FEATURE]`.
 pub fn wanted(
     overlays: &Overlays,
     board: Board,
@@ -125,10 +124,10 @@ pub fn wanted(
     Ok(list)
 }
 
-/// All modules of a kernel that a server can need: what `overlays/base/prune.txt` leaves.
+/// Returns every module that a server might need, meaning all that `overlays/base/prune.txt` keeps.
 ///
 /// # Errors
-/// [`OverlayError`] when the list cannot be read.
+/// Returns an [`OverlayError`] if the list cannot be read.
 pub fn of_servers(
     tree: &Tree,
     version: &str,
@@ -160,31 +159,31 @@ pub enum SelectError {
     )]
     Missing {
         version: String,
-        /// Canonical names, each with what asks for it.
+        /// Canonical names, each with the module that needs it, if any.
         names: Vec<String>,
     },
 }
 
-/// Modules in an order in which each comes after those it depends on.
+/// The selected modules, in dependency order.
 #[derive(Clone, Debug, Default)]
 pub struct Modules {
-    /// All of them. Only those of the initramfs have their ELF files.
+    /// All selected modules. Only those in the initramfs retain their ELF data.
     pub all: Vec<KernelModule>,
-    /// Names of those that every machine loads at once, in the order in which to load them.
+    /// Names of the modules that every machine loads immediately, in load order.
     pub early: Vec<String>,
-    /// Names of further ones in the initramfs, for hardware that a machine may have.
+    /// Names of the remaining initramfs modules, which are for optional hardware.
     pub found: Vec<String>,
 }
 
 impl Modules {
-    /// The module with that canonical name.
+    /// Looks up a module by canonical name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&KernelModule> {
         self.all.iter().find(|module| module.name == name)
     }
 }
 
-/// The modules that a kernel's package has.
+/// The modules shipped in a kernel package.
 struct Shipped<'a> {
     tree: &'a Tree,
     dir: String,
@@ -192,7 +191,7 @@ struct Shipped<'a> {
     built_in: BTreeSet<String>,
 }
 
-/// Modules that were read, by canonical name.
+/// Parsed modules, by canonical name.
 type Read = BTreeMap<String, KernelModule>;
 
 impl<'a> Shipped<'a> {
@@ -216,9 +215,9 @@ impl<'a> Shipped<'a> {
         self.files.contains_key(name) || self.built_in.contains(name)
     }
 
-    /// Reads modules and all they depend on, wave by wave, so that the modules of a wave are
-    /// decompressed side by side. Without `whole` the ELF files are forgotten: thousands of modules
-    /// take more memory than all else.
+    /// Reads modules and their dependencies breadth-first, decompressing each level in parallel.
+    /// Unless `whole` is set, the ELF data is discarded, since thousands of modules would dominate
+    /// memory use.
     fn read(
         &self,
         read: &mut Read,
@@ -244,7 +243,7 @@ impl<'a> Shipped<'a> {
                 .collect::<Result<_, ModuleError>>()?;
             let mut next: BTreeSet<String> = BTreeSet::new();
             for module in modules {
-                // Soft dependencies too, where they exist.
+                // Include soft dependencies if they exist.
                 next.extend(module.depends().chain(soft_dependencies(&module)));
                 read.insert(module.name.clone(), module);
             }
@@ -254,7 +253,7 @@ impl<'a> Shipped<'a> {
         Ok(())
     }
 
-    /// Dependencies that the kernel lacks, each with the module that needs it.
+    /// Returns the dependencies missing from the kernel, each with the module that needs it.
     fn lacking(&self, read: &Read) -> Vec<(String, String)> {
         let needs = read.values().flat_map(|module| {
             let needs = module.depends();
@@ -264,8 +263,8 @@ impl<'a> Shipped<'a> {
     }
 }
 
-/// Reads the wanted modules and all they depend on from `usr/lib/modules/VERSION` of `tree`.
-/// What is built into the kernel counts as there.
+/// Reads the wanted modules and their dependencies from `usr/lib/modules/VERSION` in `tree`.
+/// Built-in modules count as present.
 ///
 /// # Errors
 /// [`SelectError`]: all that is missing at once.
@@ -314,7 +313,7 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
         names(|want| want.origin == ModuleRequester::Servers),
         false,
     )?;
-    // What needs a module of a kind that no server has is of that kind, too.
+    // Drop modules that depend on one that was pruned as unnecessary for servers.
     let lacking = shipped.lacking(&read).into_iter();
     let mut gone: BTreeSet<String> = lacking.map(|(_, module)| module).collect();
     while !gone.is_empty() {
@@ -341,7 +340,7 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
     Ok(Modules { all, early, found })
 }
 
-/// Modules, each after its dependencies, hard and soft.
+/// A topological order of modules by hard and soft dependencies.
 struct LoadOrder<'a> {
     modules: &'a Read,
     seen: BTreeSet<String>,
@@ -357,7 +356,8 @@ impl<'a> LoadOrder<'a> {
         }
     }
 
-    /// Cycles (there are none in a kernel that builds) end where they close.
+    /// Adds a module after its dependencies. Cycles, which a valid kernel does not have, are broken
+    /// at the first repeated module.
     fn add(&mut self, name: &str) {
         let Some(module) = self.modules.get(name) else {
             return;
@@ -372,7 +372,7 @@ impl<'a> LoadOrder<'a> {
     }
 }
 
-/// Modules to be loaded before this one where they exist (`softdep=pre: a b post: c`).
+/// Returns the modules to load before this one if they exist (`softdep=pre: a b post: c`).
 pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = String> {
     module.values("softdep").flat_map(|text| {
         let pre = text.split("post:").next().unwrap_or("");
@@ -381,7 +381,7 @@ pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = S
     })
 }
 
-/// Canonical names of what `modules.builtin` lists.
+/// Returns the canonical names listed in `modules.builtin`.
 pub(super) fn built_in(tree: &Tree, dir: &str) -> BTreeSet<String> {
     let text = tree
         .file(&format!("{dir}/modules.builtin"))
@@ -397,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modules_of_a_feature_come_with_it() {
+    fn feature_modules_are_included_only_with_the_feature() {
         let overlays = Overlays::builtin();
         let names = |board, features: &[Feature]| -> Vec<String> {
             let features = features.iter().copied().collect();
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_that_does_not_exist_is_no_line() {
+    fn rejects_unknown_feature_in_module_list() {
         let mut overlays = Overlays::builtin();
         let mut own = Tree::new();
         own.put_file(

@@ -1,4 +1,4 @@
-//! depmod and modprobe judge what is written in their place.
+//! Checks our module indexes against the real depmod and modprobe.
 
 use super::*;
 use crate::{Overlays, testing};
@@ -18,7 +18,7 @@ fn want(name: &str, stage: LoadStage) -> WantedModule {
     }
 }
 
-/// The test kernel's modules, all of them wanted, and our files for them.
+/// Returns the test kernel's tree and the indexes generated for all of its modules.
 fn indexed() -> (Tree, Vec<(&'static str, Vec<u8>)>) {
     let mut tree = Tree::new();
     let mut order = String::new();
@@ -48,8 +48,8 @@ fn indexed() -> (Tree, Vec<(&'static str, Vec<u8>)>) {
     (tree, files)
 }
 
-/// Writes the tree to a folder, below `lib/` instead of `usr/lib/`: kmod before version 31
-/// looks only there.
+/// Writes the tree to a directory, using `lib/` instead of `usr/lib/` because kmod before version
+/// 31 only searches there.
 fn write(tree: &Tree, to: &Path) {
     for (path, entry) in tree.iter() {
         if let (Kind::File(body), Some(below)) = (&entry.kind, path.as_str().strip_prefix("usr/")) {
@@ -72,7 +72,7 @@ fn lines(text: &[u8]) -> BTreeSet<String> {
 }
 
 #[test]
-fn depmod_says_the_same() {
+fn indexes_match_depmod_output() {
     let (tree, files) = indexed();
     let dir = tempfile::tempdir().unwrap();
     write(&tree, dir.path());
@@ -95,13 +95,13 @@ fn depmod_says_the_same() {
 }
 
 #[test]
-fn modprobe_reads_it() {
+fn modprobe_reads_the_binary_indexes() {
     let (tree, files) = indexed();
     let dir = tempfile::tempdir().unwrap();
     write(&tree, dir.path());
     let modules = dir.path().join("lib/modules").join(VERSION);
     for (name, bytes) in &files {
-        // The text files are left out: what modprobe knows it has from the binary ones.
+        // Omit the text indexes, so that modprobe has to use the binary ones.
         if name.ends_with(".bin") || *name == "modules.softdep" {
             fs_err::write(modules.join(name), bytes).unwrap();
         }
@@ -122,7 +122,7 @@ fn modprobe_reads_it() {
     };
     assert_eq!(shown("vfat"), ["fat.ko", "vfat.ko"]);
     assert_eq!(shown("fs-vfat"), ["fat.ko", "vfat.ko"]);
-    // With its dependencies, and its soft dependencies before and after it.
+    // Includes hard dependencies, and both `pre` and `post` soft dependencies.
     let all = [
         "net_failover.ko",
         "fuse.ko",
@@ -138,7 +138,7 @@ fn modprobe_reads_it() {
 }
 
 #[test]
-fn all_missing_modules_are_named_at_once() {
+fn reports_all_missing_modules_at_once() {
     let (tree, _) = indexed();
     let maybe = WantedModule {
         optional: true,
@@ -154,7 +154,7 @@ fn all_missing_modules_are_named_at_once() {
 }
 
 #[test]
-fn what_comes_early_comes_after_what_it_needs() {
+fn early_modules_load_after_their_dependencies() {
     let (tree, _) = indexed();
     let wanted = [
         want("virtio_net", LoadStage::Late),
@@ -164,14 +164,15 @@ fn what_comes_early_comes_after_what_it_needs() {
     let modules = select(&tree, VERSION, &wanted).unwrap();
     assert_eq!(modules.early, ["fat", "vfat"]);
     assert_eq!(modules.found, ["virtio_blk"]);
-    // Only the initramfs has them decompressed.
+    // Only initramfs modules retain their decompressed ELF data.
     let has_elf = |name| !modules.get(name).unwrap().elf.is_empty();
     assert!(has_elf("fat") && has_elf("virtio_blk") && !has_elf("net_failover"));
 }
 
-/// A recipe with things of its own gets all but the kinds that no server has, and what needs those.
+/// A recipe with custom additions gets all modules except those that no server needs and their
+/// dependents.
 #[test]
-fn servers_get_what_prune_txt_leaves() {
+fn server_modules_are_those_kept_by_prune_txt() {
     let (mut tree, _) = indexed();
     let dir = format!("usr/lib/modules/{VERSION}/kernel");
     let mut put = |file: &str, needs: &str| {

@@ -1,4 +1,4 @@
-//! Seeds that are whole disks, volumes and layers.
+//! Seeds for disks, volumes and layers.
 
 use bytes::Bytes;
 use imgbuild_base::{ByteSize, Epoch, Meta, Tree};
@@ -8,10 +8,10 @@ use imgbuild_formats::{bmap, fat, gpt, mbr};
 use imgbuild_fuzz_targets::sparse::{SECTOR, SparseDisk};
 use std::io::Cursor;
 
-/// The time in all seeds: 14 November 2023.
+/// The timestamp used in all seeds: 14 November 2023.
 pub(crate) const TIME: Epoch = Epoch::from_u32(1_700_000_000);
 
-/// A tree of directories, files and a link.
+/// Builds a tree with these files and their parent directories.
 pub(crate) fn tree(files: &[(&str, &[u8])]) -> Tree {
     let mut tree = Tree::new();
     for (path, bytes) in files {
@@ -24,7 +24,7 @@ pub(crate) fn tree(files: &[(&str, &[u8])]) -> Tree {
     tree
 }
 
-/// A tree with every kind of entry.
+/// Builds a tree with directories, files and a symlink.
 pub(crate) fn mixed_tree() -> Tree {
     let mut tree = tree(&[
         ("etc/hostname", b"etcd-0\n"),
@@ -35,7 +35,7 @@ pub(crate) fn mixed_tree() -> Tree {
     tree
 }
 
-/// A layer in small blocks, so that files have several.
+/// Builds a layer with a small block size, so that files span several blocks.
 pub(crate) fn layer(tree: &Tree) -> Vec<u8> {
     let options = squashfs::SquashOptions {
         block_size: BlockSize::new(4096).unwrap(),
@@ -44,7 +44,7 @@ pub(crate) fn layer(tree: &Tree) -> Vec<u8> {
     };
     let mut image = Cursor::new(Vec::new());
     squashfs::write(tree, &options, &mut image).unwrap();
-    // Padding to whole blocks is no part of the image.
+    // Strip the block padding, which is not part of the image.
     let mut image = image.into_inner();
     image.truncate(image.iter().rposition(|byte| *byte != 0).unwrap() + 1);
     image
@@ -62,7 +62,7 @@ fn volume(tree: &Tree, hidden_sectors: u32) -> fat::FatVolume {
     fat::layout(tree, &options).unwrap()
 }
 
-/// A boot volume with long names and a directory.
+/// Builds a boot volume with long names and a directory.
 pub(crate) fn boot_volume() -> Vec<u8> {
     let tree = tree(&[
         ("cmdline.txt", b"console=tty0 rootwait\n"),
@@ -74,7 +74,7 @@ pub(crate) fn boot_volume() -> Vec<u8> {
 
 const FIRST: u32 = 2048;
 
-/// A whole disk with an MBR, as for a Raspberry Pi: its layer has a node's name.
+/// Builds a Raspberry Pi style disk with an MBR and a node layer.
 pub(crate) fn disk() -> Vec<u8> {
     let node = layer(&tree(&[
         ("etc/hostname", b"etcd-0\n"),
@@ -112,14 +112,14 @@ fn mbr_table(first: u32, sectors: u32) -> mbr::MbrTable {
     }
 }
 
-/// A disk with nothing but an MBR.
+/// Builds a disk with only an MBR.
 pub(crate) fn mbr_disk() -> Vec<u8> {
     let size = ByteSize::mib(1);
     let extents = mbr_table(64, 128).extents(size).unwrap();
     SparseDisk::encode(&DiskImage::new(size, extents).unwrap()).unwrap()
 }
 
-/// A disk with nothing but a GPT.
+/// Builds a disk with only a GPT.
 pub(crate) fn gpt_disk() -> Vec<u8> {
     let size = ByteSize::mib(1);
     let table = gpt::GptTable {
@@ -137,7 +137,7 @@ pub(crate) fn gpt_disk() -> Vec<u8> {
     SparseDisk::encode(&DiskImage::new(size, extents).unwrap()).unwrap()
 }
 
-/// A map, a NUL, and the disk of which it is.
+/// Builds a seed consisting of a block map, a NUL and its disk.
 pub(crate) fn block_map() -> Vec<u8> {
     let mut content = vec![0; 9000];
     content[..5].copy_from_slice(b"start");

@@ -1,7 +1,8 @@
-//! Runs every target on its seeds and on a bounded number of mutations of them, by libFuzzer.
+//! Runs every target under libFuzzer, on its seeds and a bounded number of mutations.
 //!
-//! libFuzzer brings this program's `main`. Started with `--target=NAME` it fuzzes that target, with
-//! libFuzzer's own options behind it; started as a test it starts itself so for each target:
+//! libFuzzer provides `main`. With `--target=NAME`, optionally followed by libFuzzer's own options,
+//! this binary fuzzes that target. When run as a test, it re-executes itself that way for each
+//! target:
 //!
 //! ```text
 //! cargo test -p imgbuild-fuzz-targets --test gate                         all targets, as the gate does
@@ -12,9 +13,9 @@
 //! ```
 
 #![no_main]
-// Without the test harness clippy does not see that this is a test.
+// Without the test harness, clippy does not recognise this as a test.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
-// What libfuzzer-sys's macro expands to.
+// Needed for the expansion of libfuzzer-sys's macro.
 #![allow(clippy::disallowed_methods)]
 
 mod disks;
@@ -35,10 +36,10 @@ libfuzzer_sys::fuzz_target!(init: start(), |data: &[u8]| {
     }
 });
 
-/// Options of the ordinary test harness that take a value, which `cargo test` gives to all.
+/// Standard test harness options that take a value. `cargo test` passes them to every test binary.
 const WITH_VALUE: [&str; 5] = ["--skip", "--test-threads", "--color", "--format", "-Z"];
 
-/// Returns to libFuzzer where a target is named; else does what is asked for and exits.
+/// Returns to libFuzzer if a target was named. Otherwise runs the requested command and exits.
 fn start() {
     let mut length = Length::Gate;
     let mut filters = Vec::new();

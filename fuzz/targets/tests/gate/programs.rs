@@ -1,6 +1,6 @@
-//! Seeds that are programs: ELF files.
+//! Seeds for ELF files.
 
-/// A section of an ELF file: its name, its type and its content.
+/// An ELF section's name, type and content.
 pub(crate) type Section<'a> = (&'a str, u32, &'a [u8]);
 
 /// `SHT_PROGBITS`, `SHT_SYMTAB` and `SHT_STRTAB` (System V ABI, chapter 4).
@@ -9,7 +9,7 @@ const SYMBOLS: u32 = 2;
 const STRINGS: u32 = 3;
 const HEADER: usize = 64;
 
-/// An ELF file for amd64 with these sections. A symbol table refers to the section before it.
+/// Builds an amd64 ELF file with these sections. A symbol table links to the section before it.
 pub(crate) fn elf(sections: &[Section<'_>]) -> Vec<u8> {
     let mut names = vec![0];
     let mut file = vec![0; HEADER];
@@ -53,7 +53,7 @@ pub(crate) fn elf(sections: &[Section<'_>]) -> Vec<u8> {
     file
 }
 
-/// A kernel module that depends on another and offers a symbol.
+/// Builds a kernel module that has dependencies and exports a symbol.
 pub(crate) fn kernel_module() -> Vec<u8> {
     let mut symbols = vec![0; 24];
     symbols.extend([1, 0, 0, 0]);
@@ -69,7 +69,7 @@ pub(crate) fn kernel_module() -> Vec<u8> {
     ])
 }
 
-/// A program with Go's build information (`debug/buildinfo`).
+/// Builds a binary with Go build information (`debug/buildinfo`).
 pub(crate) fn go_program() -> Vec<u8> {
     const LINES: &str = "path\texample.org/x\nmod\texample.org/x\t(devel)\t\n\
         dep\texample.org/a\tv1.0.0\th1:AAAA=\n=>\t../b\t(devel)\t\n\

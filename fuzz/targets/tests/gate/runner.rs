@@ -1,4 +1,4 @@
-//! Starting libFuzzer once for each target, two at a time, and reading what it says.
+//! Runs libFuzzer once per target, two at a time, and parses its output.
 
 use imgbuild_fuzz_targets::{TARGETS, Target, memory};
 use std::path::{Path, PathBuf};
@@ -6,27 +6,27 @@ use std::process::{Command, Output};
 use std::sync::Mutex;
 use std::time::Instant;
 
-/// Bytes that all seeds together may have.
-const SEEDS: u64 = 300 << 10;
-/// Targets that run side by side.
-const SIDE_BY_SIDE: usize = 2;
-/// Seconds after which a single input counts as a hang. The slowest take a tenth of a second on a
-/// machine of their own.
+/// Maximum total size of all seeds, in bytes.
+const MAX_SEED_BYTES: u64 = 300 << 10;
+/// Number of targets to run in parallel.
+const PARALLEL_TARGETS: usize = 2;
+/// Seconds after which a single input counts as a hang. The slowest take a tenth of a second on an
+/// idle machine.
 const TIMEOUT: u32 = 20;
-/// What a process may have resident: the Rust code's limit, and 128 MiB for the libraries in C
-/// and libFuzzer itself.
+/// RSS limit per process: the Rust allocation limit plus 128 MiB for C libraries and libFuzzer
+/// itself.
 const RESIDENT_MIB: usize = (memory::LIMIT >> 20) + 128;
 
-/// How long to fuzz each target.
+/// The fuzzing duration per target.
 #[derive(Clone, Copy)]
 pub(crate) enum Length {
-    /// As long as every change can afford: a number of runs, ended after some seconds.
+    /// Short enough to run on every change: a fixed number of runs, capped at a few seconds.
     Gate,
-    /// So many seconds, beginning with what earlier such runs found.
+    /// A fixed number of seconds, starting from the corpus of earlier such runs.
     Seconds(u32),
 }
 
-/// Where things are, and how long to run.
+/// The fuzz directory and the duration to run for.
 pub(crate) struct Runner {
     fuzz: PathBuf,
     length: Length,
@@ -41,7 +41,8 @@ impl Runner {
         }
     }
 
-    /// Runs the targets whose names contain one of the filters, or all; false when one failed.
+    /// Runs the targets whose names contain one of `filters`, or all if there are no filters.
+    /// Returns false if any failed.
     pub(crate) fn run(&self, filters: &[String]) -> bool {
         let mut good = self.check_seeds();
         let wanted = |target: &&Target| {
@@ -51,7 +52,7 @@ impl Runner {
         let failed = Mutex::new(Vec::new());
         println!("target            runs  slowest, s  peak, MiB  took, s");
         std::thread::scope(|threads| {
-            for _ in 0..SIDE_BY_SIDE {
+            for _ in 0..PARALLEL_TARGETS {
                 threads.spawn(|| {
                     loop {
                         let next = left.lock().unwrap().next();
@@ -70,7 +71,8 @@ impl Runner {
         good
     }
 
-    /// Every target has seeds, every directory of seeds a target, and all are small.
+    /// Checks that every target has seeds, that every seed directory has a target, and that the
+    /// seeds are small.
     fn check_seeds(&self) -> bool {
         let mut good = true;
         let mut size = 0;
@@ -95,8 +97,8 @@ impl Runner {
                 good = false;
             }
         }
-        if size > SEEDS {
-            eprintln!("fuzz/seeds has {size} bytes: expected at most {SEEDS}");
+        if size > MAX_SEED_BYTES {
+            eprintln!("fuzz/seeds has {size} bytes: expected at most {MAX_SEED_BYTES}");
             good = false;
         }
         good

@@ -1,4 +1,4 @@
-//! Makes the seeds that are not written by hand, with imgbuild's own writers.
+//! Generates the seeds that are not hand-written, using imgbuild's own writers.
 
 use crate::disks::{self, TIME, mixed_tree, tree};
 use crate::programs;
@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::path::Path;
 
-/// Writes all seeds; those written by hand stay.
+/// Writes all generated seeds, leaving hand-written ones untouched.
 pub(crate) fn write() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../seeds");
     for (name, bytes) in all() {
@@ -73,7 +73,7 @@ fn disks_and_archives() -> Vec<(&'static str, Vec<u8>)> {
 fn signed() -> Vec<(&'static str, Vec<u8>)> {
     let secret = ClusterSecret::from_bytes([7; 32]);
     let keys = BootKeys::derive(&secret, &"home".parse().unwrap(), 0).unwrap();
-    // Headers alone: their magic numbers, sizes and alignments, and sixteen data directories.
+    // Only the headers: magic numbers, sizes, alignments and sixteen data directories.
     let mut stub = vec![0; 512];
     let fields = [
         (0, 0x5a4d),
@@ -121,7 +121,7 @@ fn xz(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// The header of an entry of root's.
+/// Returns a tar header for a root-owned entry.
 fn tar_header(mode: u32, size: usize) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_mode(mode);
@@ -185,7 +185,7 @@ fn etcd_tar() -> Vec<u8> {
     tar_of(&files).into_inner().unwrap()
 }
 
-/// A zip archive with one stored file (APPNOTE.TXT, section 4.3).
+/// Builds a zip archive with one stored file (APPNOTE.TXT, section 4.3).
 fn zip_of(name: &str, content: &[u8]) -> Vec<u8> {
     let size = u32::try_from(content.len()).unwrap().to_le_bytes();
     let length = u16::try_from(name.len()).unwrap().to_le_bytes();
@@ -223,7 +223,7 @@ fn programs() -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// A module index whose one node has a long prefix and itself as both its children.
+/// Builds a module index whose only node has a long prefix and points to itself as both children.
 fn circular_index() -> Vec<u8> {
     let node = 0xE000_000C_u32.to_be_bytes();
     let mut index = vec![0xB0, 0x07, 0xF4, 0x57, 0, 2, 0, 1];

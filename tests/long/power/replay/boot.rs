@@ -1,4 +1,5 @@
-//! What a boot partition starts, as boot loaders and the initramfs read it.
+//! Determines which generation a boot partition would boot, by mimicking the boot loaders and the
+//! initramfs.
 
 use imgbuild_base::{Digest, TreePath};
 use imgbuild_formats::fat::{self, Listed, ListedKind};
@@ -6,16 +7,16 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::sync::RwLock;
 
-/// What chooses a generation.
+/// The boot loader that selects the generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loader {
     SystemdBoot,
     Grub,
-    /// A Raspberry Pi's, with the initramfs.
+    /// The Raspberry Pi firmware, together with the initramfs.
     Firmware,
 }
 
-/// What the image came with: path and digest of its kernel, its layers and what starts them.
+/// Paths and digests of the original image's kernel, layers and boot configuration.
 pub(super) type First = BTreeMap<String, Digest>;
 
 /// The boot partition as a boot loader sees it.
@@ -24,7 +25,8 @@ pub(super) struct Boot<'a> {
     files: BTreeMap<TreePath, Listed>,
 }
 
-/// The same few large files are in every state, and comparing is much faster than hashing.
+/// Returns the digest of `bytes`, memoized. Every state contains the same few large files, and
+/// comparing is much faster than hashing.
 fn remembered_digest(bytes: Vec<u8>) -> Digest {
     static KNOWN: RwLock<Vec<(Vec<u8>, Digest)>> = RwLock::new(Vec::new());
     if let Some((_, digest)) = KNOWN
@@ -40,7 +42,7 @@ fn remembered_digest(bytes: Vec<u8>) -> Digest {
     digest
 }
 
-/// The value of a line `KEY=VALUE`.
+/// Returns the value of the `KEY=VALUE` line for `key`.
 fn value<'t>(text: &'t str, key: &str) -> Result<&'t str, String> {
     let mut lines = text.lines();
     let found = lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
@@ -92,7 +94,8 @@ impl<'a> Boot<'a> {
             .collect()
     }
 
-    /// Role, digest and path of a generation's files, from its list, which must be whole.
+    /// Returns the role, digest and path of each file in a generation's list. Fails if the list is
+    /// incomplete or corrupt.
     pub(super) fn parts(&self, number: u32) -> Result<Vec<[String; 3]>, String> {
         let list = self.text(&format!("generations/{number}"))?;
         let (body, end) = list.split_at(list.rfind("end ").ok_or("the list has no end")?);
@@ -108,7 +111,7 @@ impl<'a> Boot<'a> {
         parts.collect()
     }
 
-    /// Whether all of a generation is there, apart from what is in the encrypted state.
+    /// Checks that a generation's files are intact, except for those in the encrypted state.
     fn check(&self, number: u32, first: &First) -> Result<(), String> {
         let is_right =
             |path: &str, digest: &str| match remembered_digest(self.file(path)?).to_string() {
@@ -126,7 +129,7 @@ impl<'a> Boot<'a> {
         files.try_for_each(|[_, digest, path]| is_right(path, digest))
     }
 
-    /// Where a generation has what its loader is told.
+    /// Returns the path of a generation's boot loader configuration.
     fn start_of(&self, number: u32) -> Result<String, String> {
         if number == 0 {
             return Ok("loader/factory.cfg".to_owned());
@@ -138,7 +141,7 @@ impl<'a> Boot<'a> {
             .ok_or_else(|| format!("nothing starts {number}"))
     }
 
-    /// The generation that starts. One that was called well must be there besides.
+    /// Returns the generation that would boot. A confirmed generation must be intact as well.
     pub(super) fn started(&self, loader: Loader, first: &First) -> Result<u32, String> {
         let (next, good) = match loader {
             Loader::SystemdBoot => self.by_entries()?,
@@ -152,7 +155,8 @@ impl<'a> Boot<'a> {
         Ok(next)
     }
 
-    /// By the names of entries (systemd-boot(7), "Boot counting").
+    /// Returns the next and the confirmed generation, based on the entry names (systemd-boot(7),
+    /// "Boot counting").
     pub(super) fn by_entries(&self) -> Result<(u32, u32), String> {
         let names = self.files.keys().filter_map(|path| {
             let name = path.as_str().strip_prefix("loader/entries/")?;
@@ -172,7 +176,7 @@ impl<'a> Boot<'a> {
         Ok((*next, good.ok_or("all are on trial")?.0))
     }
 
-    /// As `overlays/vm/grub.cfg` does it.
+    /// Mirrors the selection logic of `overlays/vm/grub.cfg`.
     fn by_environment(&self) -> Result<(u32, u32), String> {
         let text = self.text("loader/grubenv")?;
         if !text.starts_with("# GRUB Environment Block\n") {
@@ -192,7 +196,8 @@ impl<'a> Boot<'a> {
         }
     }
 
-    /// As `overlays/initramfs/init` does it, which the kernel that config.txt names must have reached.
+    /// Mirrors the selection logic of `overlays/initramfs/init`, after checking that the boot files
+    /// listed in config.txt exist.
     fn by_firmware(&self) -> Result<(u32, u32), String> {
         let config = self.file("config.txt")?;
         let starts = |number: u32| -> Result<bool, String> {
@@ -214,8 +219,8 @@ impl<'a> Boot<'a> {
         let [good, next, tries] = numbers[..] else {
             return Ok((0, 0));
         };
-        // With another kernel than its own the newer one is discarded, and the older one's is
-        // started.
+        // If config.txt doesn't select the new generation's kernel, that generation is discarded
+        // and the old one boots.
         match tries > 0 && starts(next)? {
             true => Ok((next, good)),
             false => Ok((good, good)),

@@ -1,5 +1,5 @@
-//! An encrypted state partition, as cryptsetup and e2fsprogs see it. Writes are decrypted here, one by one, so
-//! that the host needs no device mapper.
+//! Inspects an encrypted state partition with cryptsetup and e2fsprogs. Each write is decrypted
+//! in-process, so the host doesn't need the device mapper.
 
 use crate::support::fixtures::inputs::files_below;
 use crate::support::{must, run, scratch};
@@ -10,16 +10,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-/// Bytes in front of the file system.
+/// Offset of the file system, in bytes.
 pub(super) const HEADER: usize = 2 << 20;
 
-/// How far a LUKS header has come.
+/// Initialization stage of a LUKS header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Header {
     Missing,
-    /// Labelled `state-new`: the initramfs begins again.
+    /// Labelled `state-new`. The initramfs starts over.
     New,
-    /// The state key opens it, and it has a slot for the TPM.
+    /// Unlocks with the state key and has a TPM key slot.
     Finished,
 }
 
@@ -52,7 +52,7 @@ impl Header {
     }
 }
 
-/// AES-XTS with the number of a sector as its tweak (IEEE 1619).
+/// An AES-XTS key, with the sector number as the tweak (IEEE 1619).
 pub(super) struct VolumeKey {
     data: Aes256,
     tweak: Aes256,
@@ -68,7 +68,7 @@ impl VolumeKey {
         Self { data, tweak }
     }
 
-    /// Decrypts what was written at this place of the file system.
+    /// Decrypts bytes written at offset `at` of the file system.
     pub(super) fn decrypt(&self, at: usize, bytes: &[u8]) -> Vec<u8> {
         let mut plain = Vec::with_capacity(bytes.len());
         for (number, sector) in (at as u128 / 512..).zip(bytes.chunks(512)) {
@@ -86,7 +86,8 @@ impl VolumeKey {
     }
 }
 
-/// The files below /var/lib/imgbuild, after the repair that needs no person; `None` if that fails.
+/// Returns the files under /var/lib/imgbuild after an unattended repair, or `None` if the repair
+/// fails.
 pub(super) fn kept_files(file_system: &Path) -> Option<BTreeMap<String, Digest>> {
     let dir = scratch();
     let script = r#"PATH=$PATH:/usr/sbin; cp "$0" copy

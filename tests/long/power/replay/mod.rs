@@ -1,9 +1,9 @@
-//! Power that fails while a running node is changed, at more instants than a machine can be switched off:
-//! every write to its boot partition is recorded, and then taken back in part.
+//! Simulates power cuts while a running node is updated, at more points than real power cycles
+//! could cover. Every write to the boot partition is recorded and then partially replayed.
 //!
-//! What is on the medium after a power cut is everything before the last flush, and of the writes since
-//! then any of them, whole or torn ([`states`]). For each such state the start is followed as boot loaders
-//! and the initramfs do it ([`boot`]), before and after `fsck.fat -a`.
+//! After a power cut, the disk has all writes before the last flush, plus any subset of the later
+//! ones, each complete or torn ([`states`]). For each such state, the tests follow the logic of the
+//! boot loaders and the initramfs ([`boot`]), before and after `fsck.fat -a`.
 
 mod boot;
 mod encrypted;
@@ -23,7 +23,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 
-/// The volume as the initramfs repairs it.
+/// Repairs a copy of the volume the way the initramfs does.
 fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
     let file = dir.join("volume");
     fs_err::write(&file, volume).unwrap();
@@ -44,13 +44,14 @@ fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
 #[derive(Debug, Default)]
 struct Seen {
     states: u32,
-    /// Only readable when repaired. Our reader is stricter than firmware: what matters is what is left then.
+    /// Number of states that are only readable after repair. Our reader is stricter than firmware,
+    /// so only the repaired result matters for these.
     unreadable: u32,
-    /// How often each generation would have started.
+    /// Number of states in which each generation would have booted.
     started: BTreeMap<u32, u32>,
 }
 
-/// Judges every state that power cuts between two flushes may leave.
+/// Checks every state that a power cut between two flushes can leave.
 fn judge(
     before: &[u8],
     writes: &[(usize, Vec<u8>)],
@@ -84,8 +85,8 @@ fn judge(
     });
 }
 
-/// Starts a cluster's first node, changes it three times, and judges every state in which a power cut
-/// could have left its boot partition meanwhile.
+/// Boots a cluster's first node, updates it three times, and checks every state in which a power
+/// cut could have left its boot partition.
 fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str]) {
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
@@ -96,7 +97,7 @@ fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str
         to
     });
     let text = fs_err::read_to_string(&recipe).unwrap();
-    // A small partition is judged quickly.
+    // A small partition is faster to check.
     let text = first_nodes(&text, 1).replacen("[image]\n", "[image]\nboot_reserve = \"40M\"\n", 1);
     fs_err::write(&recipe, &text).unwrap();
     let recorder = Recorder::of(node, program);
@@ -116,7 +117,7 @@ fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str
     };
     done(&mut command("renew"));
     for greeting in ["one", "two"] {
-        // On a virtual machine that is another kernel image, on a Raspberry Pi another command line.
+        // This changes the kernel image on a VM, and the command line on a Raspberry Pi.
         let more = format!("\n[kernel]\nargs = [\"greeting={greeting}\"]\n");
         fs_err::write(&recipe, format!("{text}{more}")).unwrap();
         let mut deploy = command("deploy");
@@ -149,7 +150,7 @@ fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str
 }
 
 #[test]
-fn a_node_on_uefi_starts_after_every_power_cut() {
+fn uefi_node_boots_after_any_power_cut() {
     let program = "qemu-system-x86_64";
     let options = ["--memory", "256"];
     replay(
@@ -162,7 +163,7 @@ fn a_node_on_uefi_starts_after_every_power_cut() {
 }
 
 #[test]
-fn a_node_on_a_bios_starts_after_every_power_cut() {
+fn bios_node_boots_after_any_power_cut() {
     let program = "qemu-system-x86_64";
     let options = ["--memory", "256", "--firmware", "bios"];
     replay(
@@ -175,7 +176,7 @@ fn a_node_on_a_bios_starts_after_every_power_cut() {
 }
 
 #[test]
-fn a_raspberry_pi_starts_after_every_power_cut() {
+fn raspberry_pi_boots_after_any_power_cut() {
     let program = "qemu-system-aarch64";
     replay(Loader::Firmware, "recipes/pi-3node", "pi-0", program, &[]);
 }

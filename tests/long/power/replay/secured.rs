@@ -1,9 +1,9 @@
-//! Power cuts on a node with Secure Boot and a TPM: in its first start, and in the two deploys that replace its
-//! kernel, its layer, its boot loader and its signing key.
+//! Power cuts on a node with Secure Boot and a TPM, during its first boot and during the two
+//! deploys that replace its kernel, layer, boot loader and signing key.
 //!
-//! The disk is judged after every write. A write to the boot partition or the LUKS header is also torn, and
-//! also overtakes all others since the last flush. One disk of each stage of the first start is then booted,
-//! and one of each stage of a deploy.
+//! The disk is checked after every write. Writes to the boot partition or the LUKS header are also
+//! tested torn, and reordered ahead of all others since the last flush. One disk from each stage of
+//! the first boot and of a deploy is then booted.
 
 use super::boot::{Boot, First, Loader};
 use super::encrypted::{HEADER, Header, VolumeKey, kept_files};
@@ -26,7 +26,7 @@ const DISK: u64 = 384 << 20;
 const LOADER: &str = "EFI/BOOT/BOOTX64.EFI";
 
 #[test]
-fn an_encrypted_node_starts_after_every_power_cut() {
+fn encrypted_node_boots_after_any_power_cut() {
     let _turn = boot_slots::machine();
     let recorder = Recorder::of(NODE, "qemu-system-x86_64");
     let mut node = recorded_node(&recorder);
@@ -52,7 +52,7 @@ fn an_encrypted_node_starts_after_every_power_cut() {
 }
 
 #[test]
-fn a_deploy_that_loses_power_leaves_the_old_system_or_the_new_one() {
+fn interrupted_deploy_boots_the_old_or_the_new_system() {
     let _turn = boot_slots::machine();
     let recorder = Recorder::of(NODE, "qemu-system-x86_64");
     let mut node = recorded_node(&recorder);
@@ -65,7 +65,7 @@ fn a_deploy_that_loses_power_leaves_the_old_system_or_the_new_one() {
     let [offered, tried, confirmed] = changes[..] else {
         panic!("{changes:?}")
     };
-    // Nothing else that is written to the boot partition is so large.
+    // The kernel is the only write to the boot partition that is this large.
     let boot = boot_range(&recorder.first());
     let is_kernel = |event: &Event| match event {
         Event::Write(at, bytes) => boot.contains(&(*at as u64)) && bytes.len() > 128 << 10,
@@ -86,7 +86,7 @@ fn a_deploy_that_loses_power_leaves_the_old_system_or_the_new_one() {
 }
 
 fn recorded_node(recorder: &Recorder) -> SecuredNode {
-    // A small partition is judged quickly.
+    // A small partition is faster to check.
     let small = |text: String| {
         first_nodes(&text, 1).replace("[image]\n", "[image]\nboot_reserve = \"24M\"\n")
     };
@@ -104,7 +104,8 @@ fn replay_onto(disk: &Path, recorder: &Recorder, events: &[Event]) {
     }
 }
 
-/// The numbers of events, each ending with a flush, after which the loader would choose a different generation.
+/// Returns the event counts after which the loader would select a different generation. Each one
+/// ends at a flush.
 fn changes_of_generation(recorder: &Recorder, events: &[Event], dir: &Path) -> Vec<usize> {
     let start = usize::try_from(boot_range(&recorder.first()).start).unwrap();
     let mut volume = recorder.partition();
@@ -153,7 +154,7 @@ fn write_at(file: &Path, at: usize, bytes: &[u8]) {
     file.file().write_all_at(bytes, at as u64).unwrap();
 }
 
-/// The node's layer on the boot partition.
+/// State of the node layer on the boot partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Inbox {
     Whole,
@@ -161,14 +162,14 @@ enum Inbox {
     Gone,
 }
 
-/// What a boot partition needs of the state.
+/// The requirements that a boot partition places on the state partition.
 #[derive(Clone, Debug)]
 struct Needs {
     inbox: Inbox,
     files: Vec<(String, Digest)>,
 }
 
-/// What the parts of a disk were judged to be.
+/// Results of inspecting each part of a disk.
 #[derive(Clone, Debug)]
 struct Verdict {
     needs: Needs,
@@ -234,7 +235,8 @@ impl Replay {
         }
     }
 
-    /// Returns a number of events for each stage of the first start.
+    /// Checks the disk after every write, and returns an event count for each stage of the first
+    /// boot.
     fn judge(mut self, events: &[Event]) -> BTreeMap<(Header, Inbox), usize> {
         let mut now = Verdict {
             needs: self.needs(),
@@ -242,7 +244,7 @@ impl Replay {
             kept: None,
         };
         let mut flushed = now.clone();
-        // Since the last flush: each write's place, and what was there before.
+        // Offset and previous contents of each write since the last flush.
         let mut undo: Vec<(usize, Vec<u8>)> = Vec::new();
         let (mut stages, mut states) = (BTreeMap::new(), 0);
         for (count, event) in (1..).zip(events) {
@@ -274,7 +276,8 @@ impl Replay {
             now.assert_starts();
             states += 1;
             let stage = stages.entry((now.header, now.needs.inbox)).or_insert(count);
-            // Of a stage that is begun again, the end has left most behind.
+            // For stages that start over on the next boot, use the last state, which has the most
+            // leftovers.
             if now.header != Header::Finished {
                 *stage = count;
             }
@@ -288,7 +291,7 @@ impl Replay {
         self.front[at..][..bytes.len()].swap_with_slice(bytes);
     }
 
-    /// Judges the disk with one more write, which is then taken back.
+    /// Applies one more write, checks the disk, and undoes the write.
     fn with_write(&mut self, at: usize, bytes: &[u8], before: &Verdict) -> Verdict {
         let (mut bytes, mut verdict) = (bytes.to_vec(), before.clone());
         self.swap(at, &mut bytes);
@@ -342,7 +345,7 @@ impl Replay {
         Needs { inbox, files }
     }
 
-    /// What the initramfs reads in the state to start a generation.
+    /// Returns the files that the initramfs reads from the state partition to boot a generation.
     fn files_of(&self, boot: &Boot<'_>, number: u32) -> Vec<(String, Digest)> {
         if number == 0 {
             let factory = Digest::of(format!("{}\n", self.first["loader/cmdline.txt"]).as_bytes());

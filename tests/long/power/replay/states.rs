@@ -1,29 +1,29 @@
-//! What may be on a medium after a power cut.
+//! Possible disk states after a power cut.
 
 use std::collections::BTreeSet;
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fate {
     Lost,
-    /// Its first sectors reached the medium: so many quarters of it.
+    /// Only the first sectors reached the disk. The value is the number of quarters written.
     Torn(u8),
     Whole,
 }
 
-/// How often chance decides about the writes between two flushes, for each of them.
-const DRAWS: usize = 5;
+/// Number of random samples per write between two flushes.
+const SAMPLES_PER_WRITE: usize = 5;
 
-/// How many of the writes between two flushes are looked at one by one. More are a large file, of which one
-/// part is like the next.
-const LOOKED_AT: usize = 40;
+/// Maximum number of writes between two flushes to test individually. Longer runs come from a large
+/// file, whose chunks all behave alike.
+const MAX_TESTED_WRITES: usize = 40;
 
-/// The fates of so many writes between two flushes: until one of them all in order, that one torn; all but
-/// one; and any. The seed is the same each time.
+/// Returns combinations of outcomes for the writes between two flushes: in-order prefixes whose
+/// last write may be torn, all writes but one, and random samples from a fixed seed.
 pub(super) fn fates(writes: usize, seed: u32) -> BTreeSet<Vec<Fate>> {
     let mut found = BTreeSet::new();
-    let step = writes.div_ceil(LOOKED_AT).max(1);
-    // What comes last counts most: the entries of directories.
+    let step = writes.div_ceil(MAX_TESTED_WRITES).max(1);
+    // Start from the end, because the last writes are the directory entries and matter most.
     for nth in (0..writes).rev().step_by(step) {
         let mut fates = vec![Fate::Lost; writes];
         fates[..nth].fill(Fate::Whole);
@@ -44,19 +44,19 @@ pub(super) fn fates(writes: usize, seed: u32) -> BTreeSet<Vec<Fate>> {
             _ => Fate::Whole,
         }
     };
-    for _ in 0..writes.min(LOOKED_AT) * DRAWS {
+    for _ in 0..writes.min(MAX_TESTED_WRITES) * SAMPLES_PER_WRITE {
         found.insert((0..writes).map(|_| draw()).collect());
     }
     found
 }
 
-/// The medium after these fates of the writes, each a place and its bytes.
+/// Returns the disk contents after applying each write (offset and bytes) according to its outcome.
 pub(super) fn after(before: &[u8], writes: &[(usize, Vec<u8>)], fates: &[Fate]) -> Vec<u8> {
     let mut medium = before.to_owned();
     for ((at, bytes), fate) in writes.iter().zip(fates) {
         let length = match fate {
             Fate::Lost => 0,
-            // Sectors are written whole.
+            // Sector writes are atomic.
             Fate::Torn(quarters) => bytes.len() / 512 * usize::from(*quarters) / 4 * 512,
             Fate::Whole => bytes.len(),
         };

@@ -243,7 +243,7 @@ fn failed_generation_never_becomes_the_fallback() {
         boot_on_trial(machine, &node);
         node.write("/run/imgbuild/generation", "0\n");
         assert_eq!(
-            node.state().given_up().collect::<Vec<_>>(),
+            node.state().failed_trials().collect::<Vec<_>>(),
             [1],
             "{machine:?}"
         );

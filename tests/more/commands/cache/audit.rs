@@ -1,12 +1,12 @@
-//! What a trusted builder signed is made again, to see whether it told the truth.
+//! `cache audit` rebuilds results signed by a trusted builder to verify them.
 
 use super::{Team, files};
 use crate::support::fixtures::inputs::{assert_says, sha256};
 use crate::support::{must, must_fail, scratch, tool, unsquash};
 use std::path::{Path, PathBuf};
 
-/// Has the publisher sign that the step with etcd's layer gave one that has an additional file.
-fn lie(cache: &Path, team: &Team) {
+/// Adds a file to the cached etcd layer and signs the tampered record with the publisher's key.
+fn forge_result(cache: &Path, team: &Team) {
     let is_layer = |file: &PathBuf| file.to_string_lossy().contains("/etcd-layer-");
     let file = files(cache, "ac").into_iter().find(is_layer).unwrap();
     let text = fs_err::read_to_string(&file).unwrap();
@@ -34,7 +34,7 @@ fn lie(cache: &Path, team: &Team) {
 }
 
 #[test]
-fn an_audit_finds_a_builder_that_lies() {
+fn audit_detects_a_tampered_result() {
     let team = Team::new();
     let recipe = team.small.join("home.toml");
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -47,7 +47,7 @@ fn an_audit_finds_a_builder_that_lies() {
         command
     };
 
-    // Of an honest one there is nothing to say, nor of a machine that asked nobody.
+    // The audit passes for an honest builder, and for a machine that used no cache.
     let cache = team.cache();
     let address = cache.path().to_str().unwrap();
     let honest = scratch();
@@ -63,8 +63,8 @@ fn an_audit_finds_a_builder_that_lies() {
         &["the store has no result for home.toml that is from a cache"],
     );
 
-    // A lie with a good signature is believed by a build, and found.
-    lie(cache.path(), &team);
+    // A build accepts a tampered result with a valid signature, but the audit detects it.
+    forge_result(cache.path(), &team);
     let fooled = scratch();
     must(team.build(fooled.path(), address).arg("--cache-strict"));
     let said = must_fail(&mut audit(fooled.path()), 8);

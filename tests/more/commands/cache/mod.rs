@@ -1,5 +1,5 @@
-//! A cache that machines share: what one of them built, the others take over, whatever the cache is
-//! kept on; and whatever somebody does to it, no build gives anything else than a build without it.
+//! Shared build caches. Machines reuse each other's results on every backend, and no tampering can
+//! make a build differ from an uncached one.
 
 mod audit;
 mod servers;
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 #[test]
-fn what_one_machine_built_others_take_over() {
+fn machines_reuse_each_others_results() {
     let team = Team::new();
     let dir = scratch();
     let (web, web_address) = nginx(dir.path());
@@ -43,7 +43,7 @@ fn what_one_machine_built_others_take_over() {
         must(build.arg("--cache-strict"));
         team.judge(other.path());
         if cache != web_address {
-            // nginx lists nothing for WebDAV.
+            // nginx doesn't support WebDAV listings.
             let mut look = team.small.imgbuild(&["cache", "verify", "--cache", cache]);
             look.arg("--cache-key")
                 .arg(team.keys[0].with_extension("pub"));
@@ -51,7 +51,7 @@ fn what_one_machine_built_others_take_over() {
             assert_says(&must(&mut look), &["all intact"]);
         }
     }
-    // A wrong secret opens nothing.
+    // A wrong secret key is rejected.
     let stranger = scratch();
     let mut build = team.build_without_inputs(stranger.path(), caches[2]);
     in_bucket(&mut build);
@@ -61,7 +61,7 @@ fn what_one_machine_built_others_take_over() {
     must_fail(&mut build, 6);
     drop((web, storage));
 
-    // Nothing secret is in there.
+    // The cache contains no secrets.
     let secret = fs_err::read_to_string(team.small.join("home.secret")).unwrap();
     let secret = secret.lines().last().unwrap().trim();
     let private = aho_corasick::AhoCorasick::new(["PRIVATE KEY", secret]).unwrap();
@@ -71,14 +71,14 @@ fn what_one_machine_built_others_take_over() {
     }
 }
 
-/// The other providers need larger programs: `tests/long/builds/object_storage.rs`.
+/// The other providers need larger tools, and are covered in `tests/long/builds/object_storage.rs`.
 #[test]
-fn googles_object_storage_keeps_a_cache() {
+fn caches_in_google_cloud_storage() {
     shares(&Cloud::google());
 }
 
 #[test]
-fn a_web_server_that_only_reads_is_asked_little() {
+fn read_only_web_cache_gets_few_requests() {
     let team = Team::new();
     let cache = team.cache();
     let server = Server::start(cache.path());
@@ -87,13 +87,13 @@ fn a_web_server_that_only_reads_is_asked_little() {
     team.judge(machine.path());
     let asked = server.asked();
     let of = |directory: &str| asked.iter().filter(|path| path.contains(directory)).count();
-    // One record and its layer; and etcd's programs, which an overlay archive consists of.
+    // One record with its layer, plus the etcd binaries that go into an overlay archive.
     assert!((1..=2).contains(&of("ac/")), "{asked:?}");
     assert_eq!(of("ac/") + of("cas/"), asked.len(), "{asked:?}");
     assert!(asked.len() <= 8, "{asked:?}");
 }
 
-/// What somebody does to a cache, and what is said of it.
+/// A way to tamper with a cache: description, mutation and expected message.
 type Poison = (&'static str, fn(&Path, &Team), &'static str);
 
 fn files(cache: &Path, directory: &str) -> Vec<PathBuf> {
@@ -184,7 +184,7 @@ const POISONS: [Poison; 8] = [
 ];
 
 #[test]
-fn a_poisoned_cache_changes_no_build() {
+fn poisoned_cache_does_not_affect_the_build() {
     let team = Team::new();
     for (what, poison, says) in POISONS {
         let cache = team.cache();
@@ -209,7 +209,7 @@ fn a_poisoned_cache_changes_no_build() {
 }
 
 #[test]
-fn a_cache_that_is_away_costs_a_warning() {
+fn unreachable_cache_only_causes_a_warning() {
     let team = Team::new();
     let closed = TcpListener::bind("127.0.0.1:0")
         .unwrap()
@@ -222,7 +222,7 @@ fn a_cache_that_is_away_costs_a_warning() {
     assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
     team.judge(machine.path());
 
-    // One that takes the connection and says nothing.
+    // A server that accepts the connection but never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://{}/", silent.local_addr().unwrap());
     let machine = scratch();
@@ -232,7 +232,7 @@ fn a_cache_that_is_away_costs_a_warning() {
     assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
     team.judge(machine.path());
 
-    // Who publishes needs a key, and an address is one.
+    // Pushing requires a signing key, and the cache URL must be valid.
     let mut push = team.build(machine.path(), "/srv/cache");
     assert_says(&must_fail(push.arg("--cache-push"), 2), &["--cache-sign"]);
     let wrong = team
@@ -244,7 +244,7 @@ fn a_cache_that_is_away_costs_a_warning() {
 }
 
 #[test]
-fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
+fn cache_maintenance_and_key_revocation() {
     let team = Team::new();
     let cache = team.cache();
     let address = cache.path().to_str().unwrap();
@@ -255,7 +255,7 @@ fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
         command
     };
     assert_says(&must(&mut on_cache(&["du"])), &["results and", "objects"]);
-    // What is young stays, however old the rest may be.
+    // Recent entries are kept.
     let before = files_below(cache.path()).len();
     let said = must(&mut on_cache(&["gc", "--older-than", "1h"]));
     assert_says(&said, &["removed 0 results"]);
@@ -267,7 +267,7 @@ fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
     assert_says(&tried, &["would remove"]);
     assert_eq!(files_below(cache.path()).len(), before);
 
-    // A machine that took something over forgets it, and builds it itself.
+    // After revoking the key, a machine discards the results it fetched and rebuilds them.
     let machine = scratch();
     must(&mut team.build_without_inputs(machine.path(), address));
     let mut revoke = team.small.imgbuild(&["cache", "revoke"]);
@@ -283,7 +283,7 @@ fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
     assert_ne!(built["data"]["steps"]["done"], 0, "{built}");
     team.judge(machine.path());
 
-    // Damage is found, and what is old goes.
+    // `verify` detects corruption, and `gc` removes old entries.
     each(cache.path(), "cas", |bytes| [&bytes[..], b"x"].concat());
     assert_says(
         &must_fail(&mut on_cache(&["verify"]), 6),
@@ -296,9 +296,9 @@ fn a_cache_is_looked_after_and_a_stolen_key_forgotten() {
     assert_eq!(files_below(cache.path()).len(), 1, "only its mark is left");
 }
 
-/// The whole of vm-3node comes from the cache: no package, compiler or source is to be had otherwise.
+/// All of vm-3node must come from the cache, since no packages, compiler or sources are available.
 #[test]
-fn an_empty_machine_gets_three_results_and_no_more() {
+fn empty_store_fetches_exactly_three_results() {
     let (dir, cache) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let [public, key] = ["key.pub", "key"].map(|name| dir.path().join(name));
@@ -327,7 +327,7 @@ fn an_empty_machine_gets_three_results_and_no_more() {
     );
     let asked = server.asked();
     let of = |directory: &str| asked.iter().filter(|path| path.contains(directory)).count();
-    // The base layer, the boot partition's files with what a BIOS starts before it, etcd's layer.
+    // The base layer, the boot partition's files along with the BIOS boot code, and the etcd layer.
     assert_eq!((of("ac/"), of("cas/")), (3, 5), "{asked:?}");
     let size = |path: &String| fs_err::metadata(cache.path().join(path)).unwrap().len();
     let bytes: u64 = asked

@@ -1,4 +1,4 @@
-//! Servers that send whoever asks them elsewhere, or never come to an end, and caches that are not there.
+//! Cache servers that redirect or never finish responding, and caches that don't exist.
 
 use super::{Team, files};
 use crate::support::fixtures::inputs::assert_says;
@@ -6,9 +6,10 @@ use crate::support::servers::http::{Manner, Server};
 use crate::support::{must_fail, run, scratch};
 use std::time::{Duration, Instant};
 
-/// Whatever a server does for as long as it likes, a build gives what it gives without a cache, soon.
+/// However a server misbehaves, the build finishes promptly with the same output as without a
+/// cache.
 #[test]
-fn a_server_without_an_end_changes_no_build() {
+fn misbehaving_server_does_not_affect_the_build() {
     let team = Team::new();
     let cache = team.cache();
     let strange = scratch();
@@ -57,9 +58,9 @@ fn a_server_without_an_end_changes_no_build() {
     }
 }
 
-/// A directory that is not mounted, or typed wrong, is not an empty cache.
+/// An unmounted or mistyped directory must not be treated as an empty cache.
 #[test]
-fn a_cache_that_is_not_there_is_told() {
+fn reports_a_missing_cache_directory() {
     let team = Team::new();
     let machine = scratch();
     let nowhere = machine.path().join("none");

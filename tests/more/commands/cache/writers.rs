@@ -1,4 +1,4 @@
-//! Writers of a cache that meet each other, or die.
+//! Cache writers that run concurrently or are killed.
 
 use super::Team;
 use crate::support::fixtures::inputs::{assert_says, files_below};
@@ -6,7 +6,7 @@ use crate::support::{must, scratch, tool};
 use std::process::Stdio;
 
 #[test]
-fn writers_that_meet_or_die_leave_a_sound_cache() {
+fn concurrent_or_killed_writers_leave_a_consistent_cache() {
     let team = Team::new();
     let cache = scratch();
     let address = cache.path().to_str().unwrap();
@@ -27,7 +27,7 @@ fn writers_that_meet_or_die_leave_a_sound_cache() {
         }
         let _ = writer.kill();
         hits += usize::from(!writer.wait().unwrap().success());
-        sound(&team, address);
+        assert_cache_intact(&team, address);
     }
     assert!(
         hits > whole / 2,
@@ -47,7 +47,7 @@ fn writers_that_meet_or_die_leave_a_sound_cache() {
     for mut writer in writers {
         assert!(writer.wait().unwrap().success());
     }
-    sound(&team, address);
+    assert_cache_intact(&team, address);
     let reader = scratch();
     must(
         team.build_without_inputs(reader.path(), address)
@@ -55,7 +55,7 @@ fn writers_that_meet_or_die_leave_a_sound_cache() {
     );
     team.judge(reader.path());
 
-    // Everything is old, and is removed while somebody builds from it.
+    // Backdate everything, then run `gc` while a build is reading from the cache.
     for file in files_below(cache.path()) {
         tool("touch", &["-d", "2020-01-01", file.to_str().unwrap()]);
     }
@@ -71,9 +71,9 @@ fn writers_that_meet_or_die_leave_a_sound_cache() {
     team.judge(reader.path());
 }
 
-/// Whatever is in a cache is as its name and signature say.
+/// Asserts that every cache entry matches its name and signature.
 #[track_caller]
-fn sound(team: &Team, address: &str) {
+fn assert_cache_intact(team: &Team, address: &str) {
     let mut verify = team
         .small
         .imgbuild(&["cache", "verify", "--cache", address, "--cache-key"]);

@@ -1,4 +1,5 @@
-//! The card of a node that was changed while it ran, and has nothing left of what its image came with.
+//! Inspects the card of a node that was deployed to, so that none of the original image's layers
+//! remain.
 
 use super::{built, json};
 use crate::support::fixtures::inputs::{assert_says, sha256};
@@ -6,14 +7,14 @@ use crate::support::{boot_offset, extract_boot, imgbuild, must, must_fail, scrat
 use std::path::Path;
 use std::process::Command;
 
-/// mtools' commands on a boot partition.
+/// Runs an mtools command on a card's boot partition.
 fn on_card(card: &Path, command: &str, arguments: &[&str]) {
     let drive = format!("{}@@{}", card.display(), boot_offset(card));
     must(Command::new(command).args(["-i", &drive]).args(arguments));
 }
 
 #[test]
-fn a_card_says_what_its_node_starts() {
+fn inspect_reports_the_deployed_generation() {
     let dir = scratch();
     let card = dir.path().join("card.img");
     must(
@@ -24,7 +25,7 @@ fn a_card_says_what_its_node_starts() {
     let boot = dir.path().join("boot");
     extract_boot(&card, &boot);
 
-    // As the agent leaves it after `put`, `list`, `take` and `keep`.
+    // Recreate the state that the agent leaves after `put`, `list`, `take` and `keep`.
     on_card(&card, "mmd", &["::store", "::generations"]);
     on_card(&card, "mdel", &["::layers/*", "::loader/entries/0.conf"]);
     let mut layers: Vec<_> = fs_err::read_dir(boot.join("layers"))
@@ -74,13 +75,13 @@ fn a_card_says_what_its_node_starts() {
     let text = must(imgbuild().arg("inspect").arg(&card));
     assert_says(&text, &["2, from `imgbuild deploy`"]);
 
-    // A layer that is not the one of the list is told.
+    // A layer that doesn't match the list is reported.
     let name = format!("::store/{}.squashfs", &sha256(&layers[1])[..20]);
     on_card(&card, "mcopy", &["-o", layers[0].to_str().unwrap(), &name]);
     let said = must_fail(imgbuild().arg("inspect").arg(&card), 6);
     assert_says(&said, &["is damaged"]);
 
-    // Neither is a list that is damaged, or a layer that is missing: the node will not boot from such a card.
+    // So are a corrupt list and a missing layer, since the node would not boot from such a card.
     on_card(&card, "mdel", &[&name]);
     let said = must_fail(imgbuild().arg("inspect").arg(&card), 6);
     assert_says(

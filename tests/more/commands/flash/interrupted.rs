@@ -1,8 +1,8 @@
-//! A card on which writing ended early starts nothing.
+//! A card must not boot if flashing it was interrupted.
 
 use super::*;
 
-/// Runs a flash under strace, which makes a system call slow or fail.
+/// Returns a flash command wrapped in strace, which delays or fails a system call.
 fn traced(inject: &str, device: &Path) -> Command {
     under_strace(
         &["-o", "/dev/null", "-e", &format!("inject={inject}")],
@@ -24,10 +24,10 @@ fn under_strace(words: &[&str], device: &Path) -> Command {
     command
 }
 
-/// From the first call to the last one nothing starts from the card: its first MiB is made zero and
-/// reaches the medium before anything else is written, and gets its content when all else is there.
+/// The card is unbootable throughout the flash. Its first MiB is zeroed and synced before any other
+/// write, and only gets its contents after everything else is written.
 #[test]
-fn the_first_mib_is_written_last() {
+fn first_mib_is_written_last() {
     let dir = scratch();
     let card = card(dir.path(), 400);
     let trace = dir.path().join("trace");
@@ -43,8 +43,8 @@ fn the_first_mib_is_written_last() {
     must(&mut under_strace(&words, &card));
     let text = fs_err::read_to_string(&trace).unwrap();
     let of_card = format!("<{}>", card.display());
-    // Where each write begins; nothing for what waits until all is on the medium. A file system
-    // that cannot zero a range refuses that, and zeros are written.
+    // The offset of each write, or `None` for a sync. Skip failed calls: if the file system cannot
+    // zero a range, zeros are written instead.
     let calls: Vec<Option<u64>> = text
         .lines()
         .filter(|line| line.contains(&of_card) && !line.contains(" = -1 "))
@@ -72,10 +72,10 @@ fn the_first_mib_is_written_last() {
 }
 
 #[test]
-fn whatever_goes_wrong_nothing_starts_from_the_card() {
+fn failed_flash_leaves_the_card_unbootable() {
     let dir = scratch();
     let card = card(dir.path(), 400);
-    // Killed in the middle.
+    // Kill the flash halfway through.
     let mut flash = traced("fdatasync:delay_enter=500000", &card)
         .stderr(Stdio::null())
         .stdout(Stdio::null())
@@ -90,7 +90,7 @@ fn whatever_goes_wrong_nothing_starts_from_the_card() {
     assert!(is_zero(&card, 0, MIB));
     must_fail(imgbuild().arg("inspect").arg(&card), 6);
 
-    // Writing fails, and goes on failing: a bad block, and a card that was pulled out.
+    // Persistent write errors, as from a bad block or a removed card.
     for (error, says) in [
         ("pwrite64:error=EIO:when=12", "Input/output error"),
         ("pwrite64:error=ENODEV:when=20+", "No such device"),
@@ -107,7 +107,7 @@ fn whatever_goes_wrong_nothing_starts_from_the_card() {
         &["the disk that the file is on is full", "free some space"],
     );
 
-    // And then it works.
+    // A retry succeeds.
     must(&mut built().flash(&card));
     must(imgbuild().arg("inspect").arg(&card));
 }

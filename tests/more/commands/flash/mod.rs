@@ -1,6 +1,5 @@
-//! Cards: what an image says of itself, and writing one so that it can be trusted. Everything
-//! runs against files, which take the same way as devices; where the machine gives loop devices,
-//! against those, too.
+//! Tests for inspecting images and flashing cards safely. They use regular files, which take the
+//! same code path as devices, and also loop devices where available.
 
 mod deployed;
 mod interrupted;
@@ -52,7 +51,7 @@ impl Built {
     }
 }
 
-/// A used card: a file of that many MiB in which nothing is zero.
+/// Creates a file of `mib` MiB without any zero bytes, to stand in for a used card.
 fn card(dir: &Path, mib: u64) -> PathBuf {
     let path = dir.join("card");
     let mut file = fs_err::File::create(&path).unwrap();
@@ -72,7 +71,7 @@ fn is_zero(path: &Path, at: u64, length: u64) -> bool {
     bytes(path, at, length).iter().all(|&byte| byte == 0)
 }
 
-/// That the device begins with all of the image.
+/// Asserts that the device starts with the full contents of the image.
 #[track_caller]
 fn assert_holds(device: &Path, image: &Path) {
     let size = fs_err::metadata(image).unwrap().len().to_string();
@@ -91,7 +90,7 @@ fn json(command: &mut Command, kind: &str) -> serde_json::Value {
     line["data"].clone()
 }
 
-/// An image without any node's layer, as mtools leaves it.
+/// Creates a copy of the image with its node layer removed by mtools.
 fn blank(dir: &Path) -> PathBuf {
     let path = dir.join("blank.img");
     fs_err::copy(built().image(), &path).unwrap();
@@ -101,7 +100,7 @@ fn blank(dir: &Path) -> PathBuf {
 }
 
 #[test]
-fn an_image_says_what_it_is() {
+fn inspect_describes_an_image() {
     let dir = scratch();
     let image = built().image();
     let found = json(imgbuild().arg("inspect").arg(&image), "inspect");
@@ -135,7 +134,7 @@ fn an_image_says_what_it_is() {
     let text = must(imgbuild().arg("inspect").arg(&image));
     assert_says(&text, &["etcd-0", "amd64", "the first expires on"]);
 
-    // Compressed by foreign tools, it is the same.
+    // Images compressed by external tools give the same result.
     let path = image.to_str().unwrap();
     let (zst, xz) = (dir.path().join("a"), dir.path().join("b"));
     tool("zstd", &["-q", "-1", path, "-o", zst.to_str().unwrap()]);
@@ -145,7 +144,7 @@ fn an_image_says_what_it_is() {
         assert_eq!(again, found);
     }
 
-    // Without the node's layer it is nobody's; with a damaged layer it is refused.
+    // Without a node layer, the image belongs to no node. With a corrupt layer, it is rejected.
     let blank = blank(dir.path());
     let found = json(imgbuild().arg("inspect").arg(&blank), "inspect");
     assert!(found["node"].is_null() && found["certificates"] == serde_json::json!([]));
@@ -163,11 +162,11 @@ fn an_image_says_what_it_is() {
 }
 
 #[test]
-fn a_used_card_becomes_the_built_image() {
+fn flash_overwrites_a_used_card_with_the_image() {
     let dir = scratch();
     let image = built().image();
     let size = fs_err::metadata(&image).unwrap().len();
-    // What was not written before has zeros where the image has holes.
+    // A blank card already has zeros where the image has holes.
     let fresh = dir.path().join("fresh");
     fs_err::File::create(&fresh).unwrap().set_len(size).unwrap();
     must(&mut built().flash(&fresh));
@@ -199,7 +198,8 @@ fn a_used_card_becomes_the_built_image() {
         "diff",
         &["-r", boot.to_str().unwrap(), reference.to_str().unwrap()],
     );
-    // No old table at the end, no old /var: neither its first superblock nor the spare one.
+    // The old backup partition table is wiped, as are the primary and backup superblocks of the old
+    // /var.
     let json = tool("sfdisk", &["--json", card.to_str().unwrap()]);
     let table: serde_json::Value = serde_json::from_str(&json).unwrap();
     let part = &table["partitiontable"]["partitions"][0];
@@ -209,7 +209,7 @@ fn a_used_card_becomes_the_built_image() {
     assert!(is_zero(&card, state, MIB));
     assert!(is_zero(&card, state + 128 * MIB, MIB));
 
-    // Straight from a compressed file: then all of the image is on it.
+    // Flashing from a compressed file writes the entire image.
     let packed = dir.path().join("etcd-0.img.zst");
     let (from, to) = (image.to_str().unwrap(), packed.to_str().unwrap());
     tool("zstd", &["-q", "-1", from, "-o", to]);
@@ -224,8 +224,9 @@ fn a_used_card_becomes_the_built_image() {
     assert_holds(&used, &image);
 }
 
-/// What a person at a terminal sees who gives these answers.
-fn at_a_terminal(command: &Command, answers: &str) -> (bool, String) {
+/// Runs a command on a pseudo-terminal and types `answers`. Returns whether it succeeded, and its
+/// output.
+fn run_in_terminal(command: &Command, answers: &str) -> (bool, String) {
     let words: Vec<String> = std::iter::once(command.get_program())
         .chain(command.get_args())
         .map(|word| format!("'{}'", word.to_str().unwrap()))
@@ -245,7 +246,7 @@ fn at_a_terminal(command: &Command, answers: &str) -> (bool, String) {
         .unwrap();
     let mut input = child.stdin.take().unwrap();
     input.write_all(answers.as_bytes()).unwrap();
-    // The terminal stays until the program has ended.
+    // Keep the terminal open until the program exits.
     let output = child.wait_with_output().unwrap();
     drop(input);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -253,7 +254,7 @@ fn at_a_terminal(command: &Command, answers: &str) -> (bool, String) {
 }
 
 #[test]
-fn a_person_is_asked_once_for_each_card() {
+fn prompts_once_for_each_card() {
     let dir = scratch();
     let card = card(dir.path(), 400);
     let mut command = imgbuild();
@@ -262,10 +263,10 @@ fn a_person_is_asked_once_for_each_card() {
         .arg(&built().recipe)
         .arg("etcd-1")
         .arg(&card);
-    let (done, text) = at_a_terminal(&command, "n\n");
+    let (done, text) = run_in_terminal(&command, "n\n");
     assert!(!done && text.contains("was not changed"), "{text}");
     assert!(!is_zero(&card, 0, MIB));
-    let (done, text) = at_a_terminal(&command, "y\n");
+    let (done, text) = run_in_terminal(&command, "y\n");
     assert!(done, "{text}");
     assert_eq!(text.matches("[y/N]").count(), 1, "{text}");
     let found = json(imgbuild().arg("inspect").arg(&card), "inspect");
@@ -277,7 +278,7 @@ fn a_person_is_asked_once_for_each_card() {
         .arg(&built().recipe)
         .arg("--all")
         .arg(&card);
-    let (done, text) = at_a_terminal(&command, "\ny\n\ny\n\ny\n");
+    let (done, text) = run_in_terminal(&command, "\ny\n\ny\n\ny\n");
     assert!(done, "{text}");
     for node in NODES {
         let says = format!("Insert the card for {node}");
@@ -288,7 +289,7 @@ fn a_person_is_asked_once_for_each_card() {
 }
 
 #[test]
-fn a_loop_device_is_written() {
+fn flashes_a_loop_device() {
     let dir = scratch();
     let card = card(dir.path(), 400);
     let device = Loop::of(&card, 512);
@@ -310,7 +311,7 @@ fn a_loop_device_is_written() {
     );
     assert_holds(path, &image);
 
-    // A file system on it, mounted: it is in use.
+    // A device with a mounted file system counts as in use.
     tool("mkfs.ext4", &["-q", "-F", &device.0]);
     let place = dir.path().join("place");
     fs_err::create_dir(&place).unwrap();
@@ -324,8 +325,8 @@ fn a_loop_device_is_written() {
     tool("e2fsck", &["-fn", &device.0]);
 }
 
-/// A card as a node leaves it: with a state partition behind the boot partition. Where that begins, and
-/// what is in it.
+/// Creates a card as a node leaves it, with a state partition after the boot partition. Returns the
+/// card and that partition's offset and contents.
 fn card_with_state(dir: &Path) -> (PathBuf, u64, Vec<u8>) {
     let card = card(dir, 700);
     must(&mut built().flash(&card));
@@ -350,7 +351,7 @@ fn card_with_state(dir: &Path) -> (PathBuf, u64, Vec<u8>) {
 }
 
 #[test]
-fn a_nodes_data_stay_on_its_disk() {
+fn keep_state_preserves_the_nodes_data() {
     let dir = scratch();
     let (card, state, data) = card_with_state(dir.path());
     let other = |node: &str, device: &Path| {
@@ -371,7 +372,7 @@ fn a_nodes_data_stay_on_its_disk() {
     );
     assert!(bytes(&card, 0, state) == before, "it was written to");
 
-    // Another system for the same node.
+    // Flash a different system for the same node.
     let changed = recipe_copy(&dir.path().join("changed"), "vm-3node");
     let text = fs_err::read_to_string(&changed).unwrap();
     fs_err::write(&changed, text + "\n[kernel]\nargs = [\"quiet\"]\n").unwrap();
@@ -398,7 +399,7 @@ fn a_nodes_data_stay_on_its_disk() {
         &["-r", new.to_str().unwrap(), wanted.to_str().unwrap()],
     );
 
-    // A card without a node's data has nothing that could stay.
+    // A card without node data has no state to keep.
     let empty = dir.path().join("empty");
     fs_err::copy(built().image(), &empty).unwrap();
     let error = must_fail(&mut other("etcd-0", &empty), 10);

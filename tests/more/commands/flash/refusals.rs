@@ -1,9 +1,9 @@
-//! What is not written, or not written to.
+//! Images and targets that `flash` rejects.
 
 use super::*;
 
 #[test]
-fn what_must_not_be_written_to_is_refused() {
+fn rejects_unsuitable_targets() {
     let dir = scratch();
     let small = dir.path().join("small");
     fs_err::File::create(&small)
@@ -22,7 +22,7 @@ fn what_must_not_be_written_to_is_refused() {
     let said = must_fail(&mut built().flash(dir.path()), 10);
     assert_says(&said, &["neither a block device nor a file"]);
 
-    // Another flash has it.
+    // The card is locked by another flash.
     let card = card(dir.path(), 400);
     let text = card.to_str().unwrap();
     let mut other = Command::new("flock")
@@ -39,7 +39,7 @@ fn what_must_not_be_written_to_is_refused() {
     assert_says(&said, &["another flash is writing to it"]);
     kill_tree(&mut other);
 
-    // Nobody can be asked.
+    // There is no terminal to prompt on.
     let mut command = imgbuild();
     command.arg("flash").arg(&built().recipe).arg("etcd-0");
     let said = must_fail(command.arg(&card).stdin(Stdio::null()), 10);
@@ -56,9 +56,9 @@ fn what_must_not_be_written_to_is_refused() {
     assert!(!is_zero(&card, 0, MIB));
 }
 
-/// What stands next to images, and what others make of them, is named before a card is touched.
+/// Other build outputs and converted images are identified before the card is touched.
 #[test]
-fn what_is_no_image_is_named() {
+fn identifies_files_that_are_not_raw_images() {
     let dir = scratch();
     let card = card(dir.path(), 20);
     let at = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
@@ -116,7 +116,7 @@ fn what_is_no_image_is_named() {
             assert_says(&said, &[&file, says[0], says[1]]);
         }
     }
-    // Whatever has no partitions is none either, nor is an image that was cut short.
+    // Files without partitions and truncated images are rejected too.
     tool(
         "sh",
         &["-c", "head -c 30M \"$0\" >\"$1\"", image, &at("cut.img")],
@@ -130,7 +130,7 @@ fn what_is_no_image_is_named() {
     let mut flash = imgbuild();
     let said = must_fail(flash.args(["flash", "--yes", "--image", image, image]), 10);
     assert_says(&said, &["is the image itself"]);
-    // `inspect` names an image in the directory (hints::).
+    // For a directory, `inspect` suggests an image inside it (see `hints`).
     let mut flash = imgbuild();
     flash.args(["flash", "--yes", "--image"]).arg(dir.path());
     let said = must_fail(flash.arg(&card), 6);
@@ -138,9 +138,9 @@ fn what_is_no_image_is_named() {
     assert!(!is_zero(&card, 0, MIB));
 }
 
-/// Nothing is fetched or compiled for a card that is not there.
+/// Nothing is fetched or compiled if the card is missing.
 #[test]
-fn a_card_that_is_missing_is_told_before_anything_is_built() {
+fn reports_a_missing_card_before_building() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let card = dir.path().join("a dir/card.img");
@@ -154,17 +154,17 @@ fn a_card_that_is_missing_is_told_before_anything_is_built() {
     let said = must_fail(&mut flash(), 10);
     let (_, line) = said.split_once("create it first: ").unwrap();
     must(Command::new("sh").args(["-c", line.lines().next().unwrap()]));
-    // With a card there is something to build, for which nothing is available.
+    // Once the card exists, the build starts and fails because its inputs are unavailable.
     must_fail(&mut flash(), 5);
 }
 
-/// A small file that unpacks without end costs no more than the card has space for.
+/// A decompression bomb is only unpacked up to the size of the card.
 #[test]
-fn what_unpacks_to_more_than_the_card_is_refused_early() {
+fn rejects_a_decompression_bomb_early() {
     let dir = scratch();
     let card = card(dir.path(), 20);
     let bomb = dir.path().join("bomb.zst");
-    // Frames can stand behind each other: 512 of 1 GiB each.
+    // zstd frames can be concatenated, so repeat a 1 GiB frame 512 times.
     let make = "head -c 1G /dev/zero | zstd -q >one; for i in $(seq 512); do cat one; done >\"$0\"";
     let mut shell = Command::new("sh");
     must(shell.current_dir(dir.path()).args(["-c", make]).arg(&bomb));
@@ -179,14 +179,14 @@ fn what_unpacks_to_more_than_the_card_is_refused_early() {
         began.elapsed()
     );
     assert!(!is_zero(&card, 0, MIB));
-    // To be looked at it is unpacked to a file, though not forever.
+    // `inspect` decompresses to a file, but only up to a limit.
     let said = must_fail(imgbuild().arg("inspect").arg(&bomb), 6);
     assert_says(&said, &["bomb.zst", "larger than 32 GiB"]);
 }
 
-/// Neither firmware nor Linux would find the partitions of an image on it.
+/// Neither firmware nor Linux would find the image's partitions on such a device.
 #[test]
-fn a_loop_device_with_large_sectors_is_refused() {
+fn rejects_a_loop_device_with_large_sectors() {
     let dir = scratch();
     let card = card(dir.path(), 400);
     let device = Loop::of(&card, 4096);

@@ -1,4 +1,4 @@
-//! What somebody does who wants a changed release to pass.
+//! Helpers that make a tampered release look consistent, as an attacker would.
 
 use super::{SUMS, names, value};
 use crate::support::fixtures::inputs::sha256;
@@ -7,14 +7,14 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Changes a JSON file.
+/// Edits a JSON file in place.
 pub(super) fn edit(file: &Path, change: impl FnOnce(&mut Value)) {
     let mut content = value(file);
     change(&mut content);
     fs_err::write(file, serde_json::to_string_pretty(&content).unwrap() + "\n").unwrap();
 }
 
-/// Writes the sums again, as somebody does who wants what was changed to pass.
+/// Regenerates the checksum file to match the tampered files.
 pub(super) fn fix_sums(release: &Path) {
     let lines: String = names(release)
         .into_iter()
@@ -24,7 +24,7 @@ pub(super) fn fix_sums(release: &Path) {
     fs_err::write(release.join(SUMS), lines).unwrap();
 }
 
-/// Brings the manifest's records of files in line with the files.
+/// Updates the manifest's sizes and digests to match the files.
 pub(super) fn fix_manifest(release: &Path) {
     fn visit(value: &mut Value, release: &Path) {
         match value {
@@ -47,7 +47,7 @@ pub(super) fn fix_manifest(release: &Path) {
     });
 }
 
-/// Brings the provenance in line with the files, without its signature.
+/// Updates the provenance to match the files, and drops its signature.
 pub(super) fn fix_provenance(release: &Path) {
     let file = release.join("provenance.intoto.jsonl");
     let mut envelope = value(&file);

@@ -1,4 +1,4 @@
-//! What a release is made of, and who can check it where.
+//! The contents of a release, and the ways to verify it.
 
 use super::forger::{fix_manifest, fix_provenance, fix_sums};
 use super::{IMAGE, SUMS, command, names, published, text, value, verify};
@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn a_release_is_complete_signed_and_the_same_every_time() {
+fn release_is_complete_signed_and_reproducible() {
     let published = published();
     let release = &published.release;
     let names = names(release);
@@ -44,7 +44,7 @@ fn a_release_is_complete_signed_and_the_same_every_time() {
         let mode = fs_err::metadata(release.join(name)).unwrap().permissions();
         assert_eq!(mode.mode() & 0o777, 0o644, "{name}");
     }
-    // Judges: coreutils, minisign, zstd and its own reader.
+    // Verify with coreutils, minisign, zstd and `imgbuild verify`.
     must(
         Command::new("sha256sum")
             .args(["--check", "--strict", SUMS])
@@ -58,11 +58,11 @@ fn a_release_is_complete_signed_and_the_same_every_time() {
     );
     let said = must(&mut verify(release, Some(published.key())));
     assert_says(&said, &["vm-1node", "signed by the key"]);
-    // No secret was needed or made.
+    // Releasing neither needs nor creates a secret.
     let beside = published.recipe.with_extension("secret");
     assert!(!beside.exists());
 
-    // Again, elsewhere, under another umask, time zone and language.
+    // Release again in a different directory, with a different umask, time zone and locale.
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let again = dir.path().join("again");
@@ -78,7 +78,7 @@ fn a_release_is_complete_signed_and_the_same_every_time() {
 }
 
 #[test]
-fn the_bill_of_materials_is_valid_and_names_everything() {
+fn sbom_is_valid_and_complete() {
     let published = published();
     let bill = value(&published.release.join("sbom-amd64.cdx.json"));
     let schemas = repository().join("builder/attest/tests/schemas");
@@ -126,7 +126,7 @@ fn the_bill_of_materials_is_valid_and_names_everything() {
 }
 
 #[test]
-fn a_release_is_checked_where_it_is_published() {
+fn verifies_a_release_over_http() {
     let published = published();
     let server = Server::start(&published.release);
     let url = server.url("");
@@ -147,13 +147,13 @@ fn a_release_is_checked_where_it_is_published() {
 }
 
 #[test]
-fn a_release_is_what_its_recipe_gives_or_that_is_said() {
+fn rebuild_checks_that_a_release_matches_its_recipe() {
     let published = published();
     let mut rebuild = verify(&published.release, Some(published.key()));
     let said = must(rebuild.arg("--rebuild"));
     assert_says(&said, &["rebuilt", "bit-for-bit identical"]);
 
-    // A recipe that gives other images, in a release that agrees with itself.
+    // Change the recipe, but keep the release self-consistent.
     let (_dir, release) = published.copy();
     let recipe = release.join("recipe/vm-1node.toml");
     let changed = format!("{}\n[kernel]\nargs = [\"quiet\"]\n", text(&recipe));
@@ -167,7 +167,7 @@ fn a_release_is_what_its_recipe_gives_or_that_is_said() {
 }
 
 #[test]
-fn secrets_are_released_only_when_asked_for_and_never_unmarked() {
+fn secrets_are_released_only_on_request_and_are_marked() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let plain = dir.path().join("plain");
@@ -189,7 +189,7 @@ fn secrets_are_released_only_when_asked_for_and_never_unmarked() {
     }
     let mode = fs_err::metadata(&secret).unwrap().permissions();
     assert_eq!(mode.mode() & 0o777, 0o700);
-    // Only those files have the node's layer.
+    // Only the files marked as secret contain the node layer.
     for image in value(&secret.join("manifest.json"))["images"]
         .as_array()
         .unwrap()
@@ -200,7 +200,7 @@ fn secrets_are_released_only_when_asked_for_and_never_unmarked() {
         let name = image["file"]["path"].as_str().unwrap();
         assert_eq!(own, name.contains("SECRET"), "{name}");
     }
-    // What is for anybody is the same with and without.
+    // The public files are identical with and without `--with-secrets`.
     for name in names(&plain).iter().filter(|name| name.starts_with("vm-")) {
         assert_eq!(
             sha256(&plain.join(name)),
@@ -214,15 +214,15 @@ fn secrets_are_released_only_when_asked_for_and_never_unmarked() {
 }
 
 #[test]
-fn what_cannot_be_released_or_checked_is_explained() {
+fn release_and_verify_explain_invalid_arguments() {
     let published = published();
     let dir = scratch();
-    // Somebody's files are not replaced.
+    // Unrelated files are not overwritten.
     fs_err::write(dir.path().join("mine"), "x").unwrap();
     let error = must_fail(&mut command("release", &published.recipe, dir.path()), 7);
     assert_says(&error, &["is not a release", "--out"]);
     assert!(dir.path().join("mine").exists());
-    // What is not a key.
+    // Invalid keys.
     let mut bad = command("release", &published.recipe, &dir.path().join("r"));
     let error = must_fail(bad.arg("--sign-key").arg(dir.path().join("mine")), 1);
     assert_says(&error, &["mine", "minisign"]);
@@ -232,7 +232,7 @@ fn what_cannot_be_released_or_checked_is_explained() {
         .args(["--key", "nonsense"]);
     let error = must_fail(&mut bad, 1);
     assert_says(&error, &["nonsense", "minisign"]);
-    // What is not a release.
+    // Directories that are not releases.
     let error = must_fail(&mut verify(dir.path(), None), 5);
     assert_says(&error, &["SHA256SUMS"]);
     fs_err::write(dir.path().join("build.json"), "{}").unwrap();

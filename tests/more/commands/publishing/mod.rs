@@ -1,5 +1,5 @@
-//! `imgbuild release` makes what can be published, the same every time; `imgbuild verify` finds
-//! everything that is not as it was published.
+//! `imgbuild release` creates reproducible releases, and `imgbuild verify` detects any change to
+//! them.
 
 mod forger;
 mod made;
@@ -18,11 +18,11 @@ use std::sync::OnceLock;
 const SUMS: &str = "SHA256SUMS";
 const IMAGE: &str = "vm-1node-amd64.img.zst";
 
-/// A signed release of one recipe, made once, and the keys.
+/// A signed release of one recipe, built once, along with its keys.
 struct Published {
     release: PathBuf,
     recipe: PathBuf,
-    /// The publisher's key, and another one.
+    /// The publisher's key and an unrelated one.
     keys: [PathBuf; 2],
 }
 
@@ -81,7 +81,7 @@ impl Published {
         &self.keys[0]
     }
 
-    /// A copy to tamper with.
+    /// Returns a copy of the release to tamper with.
     fn copy(&self) -> (tempfile::TempDir, PathBuf) {
         let dir = scratch();
         let copy = dir.path().join("release");
@@ -98,7 +98,7 @@ fn value(file: &Path) -> Value {
     serde_json::from_str(&text(file)).unwrap()
 }
 
-/// The files of a release by their paths in it.
+/// Returns the sorted relative paths of the files in a release.
 fn names(release: &Path) -> Vec<String> {
     let mut names: Vec<String> = files_below(release)
         .iter()

@@ -1,4 +1,4 @@
-//! A release's page, as Chromium shows it, with its scripts and without.
+//! Renders a release's page in Chromium, with and without scripts.
 
 use super::{IMAGE, published, text};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, sha256};
@@ -6,7 +6,7 @@ use crate::support::{extract_boot, must, scratch, shared_store};
 use std::path::Path;
 use std::process::Command;
 
-/// The document as the browser has it after loading `address`.
+/// Returns the DOM after the browser has loaded `address`.
 fn browse(profile: &Path, address: &str) -> String {
     let mut browser = Command::new("chromium");
     browser
@@ -22,7 +22,7 @@ fn browse(profile: &Path, address: &str) -> String {
     must(&mut browser)
 }
 
-/// The texts of the elements that begin with `tag`, without what marks them up.
+/// Returns the unescaped text between each `tag` and the following `end`.
 fn elements(page: &str, tag: &str, end: &str) -> Vec<String> {
     let found = page.split(tag).skip(1);
     let texts = found.map(|rest| rest.split(end).next().unwrap());
@@ -33,7 +33,7 @@ fn elements(page: &str, tag: &str, end: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_browser_shows_what_is_in_a_release() {
+fn page_shows_the_contents_of_a_release() {
     let published = published();
     let (profile, dir) = (scratch(), scratch());
     let release = dir.path().join("release");
@@ -45,8 +45,8 @@ fn a_browser_shows_what_is_in_a_release() {
     );
     let address = format!("file://{}/index.html", release.display());
 
-    // Everything is there without scripts, but for the search that would need them. The browser gives
-    // its document only where it may run scripts.
+    // Everything except the search works without scripts. The browser only dumps the DOM when
+    // scripts are enabled, so strip the script from the page instead.
     let source = text(&release.join("index.html"));
     let (before, rest) = source.split_once("<script>").unwrap();
     let (_, after) = rest.split_once("</script>").unwrap();
@@ -63,7 +63,7 @@ fn a_browser_shows_what_is_in_a_release() {
     let all = rows(&plain, "<tr><td>") - 1;
     assert_says(&plain, &[&format!("{all} packages and modules")]);
 
-    // An address that ends with words shows the packages that have them.
+    // Words in the URL fragment filter the packages.
     let found = browse(profile.path(), &format!("{address}#ssl%20apache"));
     let shown = elements(&found, "<tr><td>", "</tr>");
     assert!(
@@ -73,9 +73,10 @@ fn a_browser_shows_what_is_in_a_release() {
     assert!(rows(&found, "<tr hidden=\"\"><td>") > all / 2);
     assert!(!found.contains("aria-label=\"Search\" hidden"));
 
-    // The commands are what a shell takes. Those for a device are left out.
+    // The listed commands must run in a shell. Skip those that need a device.
     let commands = elements(&plain, "<pre class=\"all\">", "</pre>").join("\n");
-    // Next to the program are others, which have names of tools.
+    // Don't put the binary's own directory on the PATH, since it has other programs that would
+    // shadow real tools.
     let programs = scratch();
     let program = env!("CARGO_BIN_EXE_imgbuild");
     std::os::unix::fs::symlink(program, programs.path().join("imgbuild")).unwrap();
@@ -90,7 +91,8 @@ fn a_browser_shows_what_is_in_a_release() {
     let tried = commands
         .lines()
         .filter(|command| !command.contains("/dev/sdX") && !command.contains("--rebuild"));
-    // `verify` refuses what is not part of the release, and the other commands make images in it.
+    // Run `verify` first. It rejects extra files, and the other commands create images in the
+    // release directory.
     let (verify, others): (Vec<_>, Vec<_>) =
         tried.partition(|command| command.contains("imgbuild verify"));
     for command in &verify {
@@ -101,7 +103,7 @@ fn a_browser_shows_what_is_in_a_release() {
         in_release(command);
     }
     assert!(verify.len() + others.len() >= 15, "{commands}");
-    // The disk of the node has its layer, and is in the file of each platform.
+    // The node's disk includes its layer, and each platform's file contains that disk.
     let raw = release.join("etcd-0.img");
     extract_boot(&raw, &dir.path().join("boot"));
     let layers = fs_err::read_dir(dir.path().join("boot/layers")).unwrap();
@@ -118,7 +120,8 @@ fn a_browser_shows_what_is_in_a_release() {
     let packed = in_release("tar -tzf etcd-0.gcp.tar.gz");
     assert_eq!(packed, "disk.raw\n");
 
-    // What follows on a platform is for a shell, too. libvirt's is tried with its driver for tests.
+    // The commands to run on each platform must be valid shell too. libvirt's are run against its
+    // test driver.
     let mut there = elements(&plain, "<pre class=\"all there\">", "</pre>");
     there.retain(|commands| !commands.contains("New-VM"));
     assert!(there.len() >= 11, "{there:?}");
@@ -133,7 +136,7 @@ fn a_browser_shows_what_is_in_a_release() {
         }
     }
 
-    // It loads nothing from anywhere.
+    // The page loads no external resources.
     assert!(
         !source.contains("http:") && !source.contains("https:"),
         "{source}"

@@ -1,4 +1,4 @@
-//! Whatever is done to a release is found, by what it is called and where it is.
+//! Any tampering with a release is detected, and the error says what changed and where.
 
 use super::forger::{edit, fix_manifest, fix_provenance, fix_sums};
 use super::{IMAGE, SUMS, names, published, text, verify};
@@ -32,12 +32,13 @@ fn sign(release: &Path, key: &Path) {
     );
 }
 
-/// What somebody does to a copy, and what has to be said about it.
+/// A way to tamper with a release: description, mutation and expected messages.
 type Tampering = (&'static str, fn(&Path), &'static [&'static str]);
 
-/// Whoever has no key changes files under an intact signature, or replaces it.
+/// An attacker without the key can change files under an intact signature, or replace the
+/// signature.
 #[test]
-fn every_tampering_without_the_key_is_found() {
+fn detects_tampering_without_the_signing_key() {
     let cases: [Tampering; 18] = [
         (
             "a missing file",
@@ -170,13 +171,13 @@ fn every_tampering_without_the_key_is_found() {
     }
     let error = must_fail(&mut verify(&published.release, Some(&published.keys[1])), 6);
     assert_says(&error, &["it was made with the key"]);
-    // Without a key the sums still tell damage.
+    // Even without a key, the checksums detect corruption.
     let (_dir, release) = published.copy();
     flip(&release.join("RELEASE.md"), 5);
     must_fail(&mut verify(&release, None), 6);
 }
 
-/// A map whose first range has another checksum, with a true checksum of its own.
+/// Returns the block map with a wrong checksum for its first range, but a valid file checksum.
 fn remapped(map: &str) -> String {
     let own = "<BmapFileChecksum> ";
     let zeros = "0".repeat(64);
@@ -191,7 +192,7 @@ fn remapped(map: &str) -> String {
     changed.replacen(&zeros, &sha256(&file), 1)
 }
 
-/// Replaces the image by one in which a byte of a layer differs.
+/// Flips one byte of a layer inside the compressed image.
 fn change_inside(release: &Path) {
     let image = release.join(IMAGE);
     let raw = release.join("raw");
@@ -204,7 +205,7 @@ fn change_inside(release: &Path) {
             &raw.display().to_string(),
         ],
     );
-    // Layers are on the disk as they are: look for what the etcd layer begins with.
+    // Layers are stored verbatim on the disk, so search for the start of the etcd layer.
     let etcd = fs_err::read(release.join(layer(release, "10-"))).unwrap();
     let mut disk = fs_err::read(&raw).unwrap();
     let needle = &etcd[..4096];
@@ -227,10 +228,10 @@ fn change_inside(release: &Path) {
     fs_err::remove_file(&raw).unwrap();
 }
 
-/// Whoever has the key, or a way to its holder, can sign anything; what the files say of each
-/// other must still agree.
+/// An attacker with access to the key or its holder can sign anything, but the files must still be
+/// consistent with each other.
 #[test]
-fn what_is_signed_but_does_not_agree_is_found() {
+fn detects_signed_but_inconsistent_files() {
     let cases: [Tampering; 9] = [
         (
             "a byte inside an image",
@@ -337,9 +338,9 @@ fn what_is_signed_but_does_not_agree_is_found() {
     }
 }
 
-/// The first line of a signature's file is anybody's to write, and says nothing of the release.
+/// The first line of a signature file is not signed, so changing it doesn't invalidate the release.
 #[test]
-fn a_changed_comment_of_the_signature_is_told() {
+fn warns_about_a_changed_signature_comment() {
     let published = published();
     let (_dir, release) = published.copy();
     let signature = release.join("SHA256SUMS.minisig");
@@ -353,9 +354,9 @@ fn a_changed_comment_of_the_signature_is_told() {
     assert_says(&said, &["warning", "was not written by imgbuild"]);
 }
 
-/// What a stranger's release says reaches the terminal without its escape sequences.
+/// Escape sequences in an untrusted release must not reach the terminal.
 #[test]
-fn a_release_cannot_draw_on_the_terminal() {
+fn verify_strips_terminal_escape_sequences() {
     let dir = scratch();
     let sum = "0".repeat(64);
     let hostile = format!("{sum}  \u{1b}[2J\u{1b}[Hrelease is sound\r\n");

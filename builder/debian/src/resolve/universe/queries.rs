@@ -1,21 +1,21 @@
-//! Questions about single packages, once the solver has its answer or has none.
+//! Queries about individual packages, used after the solver has finished.
 
 use super::Universe;
 use crate::relation::{Dependency, Relation, parse_list};
 use resolvo::DenseIndex;
 use std::collections::HashSet;
 
-/// What apt would take for a dependency.
+/// The package that apt would select for a dependency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::resolve) enum PreferredVersions {
-    /// It does not apply, or what would meet it was left out on purpose.
+    /// The dependency does not apply, or would be satisfied by an excluded package.
     Anything,
     Package(usize),
     Nothing,
 }
 
 impl Universe<'_> {
-    /// What apt would take for a dependency.
+    /// Returns the package that apt would select for a dependency.
     pub(in crate::resolve) fn best(&self, wish: &Dependency) -> PreferredVersions {
         let applies = |relation: &&Relation| relation.applies_to(self.arch);
         let relations: Vec<&Relation> = wish.alternatives().iter().filter(applies).collect();
@@ -39,7 +39,7 @@ impl Universe<'_> {
         }
     }
 
-    /// What there is of the packages that a dependency names, with their versions.
+    /// Lists the available versions of the packages named in a dependency.
     pub(in crate::resolve) fn versions(&self, wish: &Dependency) -> Vec<String> {
         let named = wish.alternatives().iter();
         let named = named.filter_map(|relation| self.by_name.get(relation.name.as_str()));
@@ -54,7 +54,7 @@ impl Universe<'_> {
             .collect()
     }
 
-    /// Why packages that a dependency names are ruled out, if they are.
+    /// Returns the reason, if any, that the packages named in a dependency are ruled out.
     pub(in crate::resolve) fn ruled_out(&self, wish: &Dependency) -> Option<String> {
         let named = wish.alternatives().iter();
         let named = named.filter_map(|relation| self.by_name.get(relation.name.as_str()));
@@ -63,7 +63,7 @@ impl Universe<'_> {
         self.strings.borrow().get(reason.to_index()).cloned()
     }
 
-    /// The packages that a package does not go together with by this relation of its.
+    /// Returns the packages that package `number` conflicts with through `relation`.
     pub(in crate::resolve) fn hit(&self, number: usize, relation: &Relation) -> Vec<usize> {
         if !relation.applies_to(self.arch) {
             return Vec::new();
@@ -74,8 +74,7 @@ impl Universe<'_> {
         others.flat_map(|(_, packages)| packages).collect()
     }
 
-    /// Which of the chosen packages meets a dependency: of its alternatives the first that has
-    /// one.
+    /// Returns the selected package that satisfies a dependency, preferring earlier alternatives.
     pub(in crate::resolve) fn met(
         &self,
         wish: &Dependency,
@@ -87,10 +86,10 @@ impl Universe<'_> {
         found.find_map(|(_, packages)| packages.into_iter().find(|at| chosen.contains(at)))
     }
 
-    /// The chosen packages that meet a package's dependencies.
+    /// Returns the selected packages that satisfy a package's dependencies.
     pub(in crate::resolve) fn needs(&self, number: usize, chosen: &HashSet<usize>) -> Vec<usize> {
         let record = self.packages[number].record;
-        // They were read before, or the package would not have been chosen.
+        // These fields already parsed once, or the package would not have been selected.
         let fields = [record.pre_depends, record.depends].into_iter();
         let dependencies = fields.flat_map(|field| parse_list(field).unwrap_or_default());
         dependencies

@@ -1,4 +1,4 @@
-//! What the solver asks of the packages.
+//! Implementations of the solver's traits.
 
 use super::Universe;
 use resolvo::{
@@ -54,8 +54,8 @@ impl Interner for Universe<'_> {
         self.unions.borrow()[union.to_index()].clone().into_iter()
     }
 
-    /// Debian has no conditional dependencies: no condition is ever made, so the solver has
-    /// none to ask about; the answer only has to have the right type.
+    /// Never called, because Debian has no conditional dependencies. The return value is a
+    /// placeholder.
     fn resolve_condition(&self, _: ConditionId) -> Condition {
         Condition::Requirement(VersionSetId::from_index(0))
     }

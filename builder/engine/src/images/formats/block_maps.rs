@@ -1,4 +1,4 @@
-//! A block map next to each image, `IMAGE.bmap`: where bmaptool looks for it.
+//! Writes a block map, `IMAGE.bmap`, next to each image, where bmaptool looks for it.
 
 use crate::built::BuiltImage;
 use crate::graph::StepName;
@@ -10,17 +10,17 @@ use crate::steps::node;
 use imgbuild_base::{AnyError, Digest, Hasher};
 use std::io::Write as _;
 
-/// The version of what is written: a map of another version is made again.
+/// Output format version. Changing it causes existing maps to be regenerated.
 const VERSION: &str = "imgbuild block map 1";
 
-/// A map that is to be there in the end.
+/// A block map that needs to be written.
 struct WantedBlockMap<'a> {
     name: String,
     key: Digest,
     disk: &'a NodeDisk<'a>,
 }
 
-/// Writes the maps of these images, unless they are up to date, and notes them.
+/// Writes any missing or outdated block maps and records their paths in `images`.
 pub(super) fn write(
     request: &Request,
     disks: &[NodeDisk<'_>],

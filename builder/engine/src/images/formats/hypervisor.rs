@@ -1,7 +1,7 @@
-//! Nodes' disks in the formats of hypervisors, straight from the layers.
+//! Writes node disks in hypervisor formats, directly from the layers.
 //!
-//! One file after the other: each writer works on all processors and keeps only what it is
-//! working on in memory.
+//! Files are written one at a time. Each writer uses all CPUs and keeps only its current data in
+//! memory.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -21,10 +21,10 @@ use std::error::Error;
 use std::io::{self, BufReader, Seek as _, SeekFrom};
 use std::num::{NonZeroU16, NonZeroU32};
 
-/// Why a file was not written in the format of a hypervisor.
+/// An error from one of the hypervisor format writers.
 type HypervisorFormatError = Box<dyn Error + Send + Sync>;
 
-/// Writes whole disks in qcow2, unless they are up to date.
+/// Writes standalone qcow2 images, unless they are up to date.
 pub(super) fn qcow2(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -35,7 +35,7 @@ pub(super) fn qcow2(
     each(request, Format::Qcow2, "deflate, 1", disks, out, write)
 }
 
-/// Writes whole disks in VMDK, unless they are up to date.
+/// Writes VMDK images, unless they are up to date.
 pub(super) fn vmdk(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -49,7 +49,7 @@ pub(super) fn vmdk(
     each(request, Format::Vmdk, "1", disks, out, write)
 }
 
-/// Writes whole disks in VHD, unless they are up to date.
+/// Writes VHD images, unless they are up to date.
 pub(super) fn vhd(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
@@ -68,7 +68,7 @@ pub(super) fn vhd(
     Ok(images)
 }
 
-/// Writes whole disks in VHDX, unless they are up to date.
+/// Writes VHDX images, unless they are up to date.
 pub(super) fn vhdx(
     request: &Request,
     disks: &[NodeDisk<'_>],
@@ -95,7 +95,7 @@ pub(super) fn gcp(
     each(assembly.request(), Format::Gcp, "1", disks, out, write)
 }
 
-/// Processors and memory in MiB of an appliance: twice the memory that suffices.
+/// An appliance's CPU count and memory in MiB. The memory is twice the required amount.
 const CPUS: NonZeroU16 = NonZeroU16::MIN;
 const MEMORY: NonZeroU32 = NonZeroU32::new(512).expect("512 is not zero");
 
@@ -120,8 +120,8 @@ pub(super) fn ova(
     each(assembly.request(), Format::Ova, "2", disks, out, write)
 }
 
-/// Writes each disk's file, unless it is up to date, with `write`, whose output
-/// `version` tells from that of another one.
+/// Writes each disk with `write`, unless its file is up to date. `version` identifies the writer's
+/// output format.
 pub(super) fn each<E>(
     request: &Request,
     format: Format,
@@ -163,7 +163,7 @@ where
     target::all_done(targets, digests, out)
 }
 
-/// Writes a file through `write`, which may go back and forth in it, and returns its digest.
+/// Writes a file with `write`, which may seek, and returns its digest.
 pub(super) fn write_file<E>(
     out: &OutDir,
     name: &str,
@@ -182,7 +182,7 @@ where
     Ok(digest)
 }
 
-/// The digest of all that a file holds.
+/// Hashes the whole file.
 fn digest(mut file: &fs_err::File) -> io::Result<Digest> {
     file.seek(SeekFrom::Start(0))?;
     let mut hasher = Hasher::new();

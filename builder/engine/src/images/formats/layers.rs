@@ -1,5 +1,5 @@
-//! The layers as files below `layers/`, named as on a boot partition: what nodes share once,
-//! and each node's own.
+//! Writes the layers as files under `layers/`, named as on a boot partition: one copy of each
+//! shared layer, plus the node layers.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -15,7 +15,7 @@ use rayon::prelude::*;
 use std::io::{self, Write as _};
 
 pub(super) const DIRECTORY: &str = "layers/";
-/// The version of what is written: a layer of another version is written again.
+/// Output format version. Changing it causes existing layer files to be rewritten.
 const VERSION: &str = "imgbuild layer 1";
 
 /// A layer to be written.
@@ -24,7 +24,7 @@ enum LayerSource<'a> {
     Own(&'a LayerFile),
 }
 
-/// Writes the layers, unless they are up to date: the shared ones, then each node's.
+/// Writes the shared layers and then the node layers, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],

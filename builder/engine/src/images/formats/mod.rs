@@ -1,11 +1,11 @@
-//! What a build leaves: the files of every format asked for.
+//! Writes a build's output files in every requested format.
 //!
-//! Nodes' disks are put together once ([`NodeDisk`](super::node_disk::NodeDisk)) and written as whatever is wanted straight from
-//! the layers: [`raw`] images, [`packed`] ones, [`block_maps`] next to both, what a [`hypervisor`]
-//! reads, [`thin`] or whole, and [`vagrant`] boxes. [`layers`] are the same content without a disk,
-//! [`overlay`]s need none. An [`os_list`] and the files for [`libvirt`] tell of images that the others
-//! have written. A file that is still what it would become is left alone; each is recognised by a
-//! keyed digest of all that it is made from ([`target`]).
+//! Each node's disk is assembled once ([`NodeDisk`](super::node_disk::NodeDisk)) and written
+//! directly from the layers in each format: [`raw`] and [`packed`] images with their
+//! [`block_maps`], standalone [`hypervisor`] images, [`thin`] images and [`vagrant`] boxes.
+//! [`layers`] and [`overlay`]s need no disk. The [`os_list`] and [`libvirt`] files describe images
+//! written in other formats. Up-to-date files are left untouched; they are recognised by a keyed
+//! digest of all their inputs ([`target`]).
 
 mod block_maps;
 mod hypervisor;
@@ -31,8 +31,8 @@ use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Format;
 use std::collections::BTreeSet;
 
-/// Writes the files of a build, unless they are up to date: by format, in the order of
-/// the recipe. What earlier builds left and nothing asks for any longer is removed.
+/// Writes a build's files unless they are up to date, grouped by format, in recipe order. Removes
+/// obsolete files from earlier builds.
 pub(crate) fn write(
     assembly: &Assembly<'_>,
     composer: &Composer<'_>,
@@ -102,15 +102,15 @@ fn write_all(
         files.extend(overlay::write(assembly, composer, secret, out)?);
     }
     let current: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
-    out.retain(|name, state| current.contains(name) || is_of_use(request, name, state))?;
+    out.retain(|name, state| current.contains(name) || should_keep(request, name, state))?;
     out.remember_names(request.names.template());
     Ok(files)
 }
 
-/// Whether a file that this build did not write may stay: a node's in another format, or of a
-/// node that was not wanted. Files that are named by their content are known to be of no use
-/// only when this build wrote all of their kind.
-fn is_of_use(request: &Request, name: &str, state: &ImageState) -> bool {
+/// Whether to keep a file that this build did not write, such as a node's image in a different
+/// format, or a file of an unselected node. Content-addressed files are only known to be obsolete
+/// if this build wrote all files of their kind.
+fn should_keep(request: &Request, name: &str, state: &ImageState) -> bool {
     let recipe = &request.project.recipe;
     let all = request.nodes().len() == recipe.nodes.len();
     let is_complete = |format| all && request.formats.contains(&format);
@@ -129,7 +129,7 @@ fn is_of_use(request: &Request, name: &str, state: &ImageState) -> bool {
     is_for_all || node.is_some_and(|node| own != name || !is_renamed(request, name, node))
 }
 
-/// Whether this build wrote the same file of a node under another name.
+/// Whether this build wrote the same node's file under a different name.
 fn is_renamed(request: &Request, name: &str, node: &NodeName) -> bool {
     let has_name = name.strip_prefix(request.names.stem(node));
     if has_name.is_some_and(|rest| rest.starts_with('.')) {

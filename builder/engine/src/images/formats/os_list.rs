@@ -1,8 +1,8 @@
-//! A list of the images for Raspberry Pi Imager, as its own repository: `os-list.json`
-//! (os-list-schema.json in Imager's sources; `init_format` and `devices` as its own list has them).
+//! Writes `os-list.json`, a custom image repository for Raspberry Pi Imager. The format follows
+//! os-list-schema.json in Imager's source; `init_format` and `devices` follow its official list.
 //!
-//! Imager takes addresses as they stand and knows no relative ones, so the user says where the
-//! files will be found. It checks the SHA-256 of what it downloads and of what it writes.
+//! Imager does not support relative URLs, so the user must supply a base URL. It verifies the
+//! SHA-256 of both the download and the written image.
 
 use super::target::OutputFile;
 use crate::built::BuiltImage;
@@ -17,9 +17,9 @@ use serde::Serialize;
 use std::io::Write as _;
 
 pub(super) const NAME: &str = "os-list.json";
-/// The version of what is written: a list of another version is made again.
+/// Output format version. Changing it causes an existing list to be regenerated.
 const VERSION: &str = "imgbuild os list 1";
-/// One of the pictures that come with Imager.
+/// An icon bundled with Imager.
 const ICON: &str = "icons/use_custom.png";
 
 #[derive(Serialize)]
@@ -38,14 +38,14 @@ struct OsListEntry<'a> {
     image_download_size: u64,
     image_download_sha256: Digest,
     release_date: &'a str,
-    /// Imager offers no settings of its own: nodes have theirs from the recipe.
+    /// Turns off Imager's customisation, since nodes are configured by the recipe.
     init_format: &'static str,
     devices: &'a [&'static str],
 }
 
-/// Imager's names of the boards that an image starts on: those whose device trees it has.
+/// Returns Imager's names for the boards that an image can boot on, based on its device trees.
 fn devices(arch: Arch, boot: &Tree) -> Vec<&'static str> {
-    // A Zero 2 W goes by the name of the Pi 3, a CM4 by that of the Pi 4.
+    // A Zero 2 W counts as a Pi 3, and a CM4 as a Pi 4.
     let boards: &[(&str, &str)] = match arch {
         Arch::Arm64 => &[
             ("bcm2712-", "pi5-64bit"),

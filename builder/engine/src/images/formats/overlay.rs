@@ -1,8 +1,8 @@
-//! Overlay archives: a node for a machine that has an operating system already.
+//! Overlay archives, which install a node on a machine with an existing operating system.
 //!
-//! An archive has the etcd layer's files and the node's own part
-//! ([`imgbuild_cluster::overlay`]), of which the second holds keys: like images, archives are
-//! made in memory and written to the output directory only.
+//! An archive contains the etcd layer's files and a node-specific part
+//! ([`imgbuild_cluster::overlay`]). The latter includes keys, so, like images, archives are built
+//! in memory and written only to the output directory.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -26,10 +26,10 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io::{self, Write};
 
-/// The version of what is written: an archive of another version is made again.
+/// Output format version. Changing it causes existing archives to be regenerated.
 const VERSION: &str = "imgbuild overlay 1";
 
-/// Writes the archives of the nodes wanted, unless they are up to date.
+/// Writes the archives of the selected nodes, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     composer: &Composer<'_>,
@@ -82,22 +82,22 @@ pub(super) fn write(
     target::all_done(targets, written, out)
 }
 
-/// A tree that an archive cannot hold.
+/// Wraps the error for a tree that cannot be archived.
 fn unfit(error: io::Error) -> AnyError {
     Failure::Other.error(error)
 }
 
-/// The part that archives with this layer share.
+/// Builds the part shared by all archives that use this etcd layer.
 fn etcd_part(etcd: &LayerFile) -> Result<Vec<u8>, AnyError> {
     let tree = squashfs::read(etcd.body.bytes());
     let mut tree = tree.map_err(|error| Failure::Storage.error(error))?;
-    // On such a machine a unit runs etcd, not a container.
+    // With an overlay, etcd runs as a systemd unit rather than in a container.
     tree.retain(|path, _| !path.is_within(container::STORE_HOME));
     overlay::leave_out_common(&mut tree);
     archive::part(&tree).map_err(unfit)
 }
 
-/// What an archive is made from, as a digest that only the secret's holder can compute.
+/// Returns a digest of an archive's inputs, keyed with the cluster secret.
 fn key(secret: &ClusterSecret, etcd: &SharedLayer, seal: Digest) -> Digest {
     let mut hasher = Hasher::new();
     hasher

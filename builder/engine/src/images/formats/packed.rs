@@ -1,4 +1,4 @@
-//! Compressed images, all nodes' at once: what they have in common is compressed once.
+//! Compresses all nodes' images in one pass, so that shared content is compressed only once.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -16,7 +16,7 @@ use imgbuild_recipe::resolved::Format;
 use rayon::prelude::*;
 use std::io;
 
-/// Writes the images in a format that this codec makes, unless they are up to date.
+/// Writes the images compressed with `codec`, unless they are up to date.
 pub(super) fn write(
     request: &Request,
     format: Format,

@@ -1,4 +1,4 @@
-//! Nodes' disks as files: raw images, sparse, hashed while they are written.
+//! Writes node disks as sparse raw images, hashing them at the same time.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -17,7 +17,7 @@ use imgbuild_recipe::resolved::Format;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-/// An image to be written: its file, and what is on it.
+/// An output file and the disk to write to it.
 type PendingImage<'a> = (&'a OutputFile<'a>, &'a Disk);
 
 /// Writes the images, unless they are up to date.
@@ -38,7 +38,7 @@ pub(super) fn write(
         .events
         .start("writing images", Some(missing.len() as u64), Unit::Items);
     let (written, maps) = std::thread::scope(|scope| {
-        // These are needed next, and processors are idle while the disk works.
+        // Block maps are needed next, so compute them while the CPUs wait for I/O.
         let maps = scope.spawn(|| block_maps(&sources, out.ranges()));
         let written = write_and_digest(request, &missing, &sources, out, &task);
         (written, maps.join())
@@ -63,13 +63,13 @@ pub(super) fn write(
     Ok(images)
 }
 
-/// How much an image takes on a disk that has holes.
+/// Returns an image's allocated size on a file system that supports sparse files.
 fn content((_, disk): &PendingImage<'_>) -> u64 {
     disk.image.content().get()
 }
 
-/// Writes images and hashes them meanwhile. Each is on the disk, and moved into place, when
-/// this returns; threads of their own write, because they wait for the disk at the end of each.
+/// Writes and hashes images concurrently. On return, every image has been synced and moved into
+/// place. Writes use dedicated threads because each one ends with a blocking sync.
 fn write_and_digest(
     request: &Request,
     images: &[PendingImage<'_>],
@@ -84,7 +84,7 @@ fn write_and_digest(
                 out.write(&target.name, |file| disk.image.write_sparse(file))
             });
             if written.is_err() {
-                // The others need not begin.
+                // Stop the other threads from starting more images.
                 next.store(images.len(), Ordering::Relaxed);
                 return written;
             }

@@ -1,4 +1,4 @@
-//! A file that is to be there in the end.
+//! Tracks whether an output file is up to date.
 
 use crate::built::{BuiltImage, OwningNode};
 use crate::graph::StepName;
@@ -9,12 +9,12 @@ use crate::steps::node;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_recipe::resolved::{Format, Node};
 
-/// A file that is to be there in the end.
+/// A file that the build must produce, unless it is already up to date.
 pub(super) struct OutputFile<'a> {
     format: Format,
-    /// The file's name in the output directory.
+    /// File name in the output directory.
     pub(super) name: String,
-    /// Whose it is, if it is one node's.
+    /// `None` if the file is shared by several nodes.
     node: Option<&'a Node>,
     key: Digest,
     /// The digest of the file, if it already exists.
@@ -49,12 +49,12 @@ impl<'a> OutputFile<'a> {
         }
     }
 
-    /// Whether it has to be written.
+    /// Whether the file needs to be written.
     pub(super) const fn is_missing(&self) -> bool {
         self.found.is_none()
     }
 
-    /// Writes the file through `write`, and reports how long that took.
+    /// Runs `write` and reports how long it took.
     pub(super) fn timed<T, E>(
         &self,
         events: &Events,
@@ -67,8 +67,7 @@ impl<'a> OutputFile<'a> {
         timed(events, &StepName::new(kind, self.name.as_str()), write)
     }
 
-    /// Remembers the file, which is in place now. `written` is its digest, if it had to be
-    /// written.
+    /// Records the finished file. `written` is its digest if this build wrote it.
     pub(super) fn done(
         self,
         out: &mut OutDir,
@@ -96,7 +95,7 @@ impl<'a> OutputFile<'a> {
     }
 }
 
-/// Remembers files of which the missing ones were written; `written` has their digests.
+/// Records all `targets`. `written` holds the digests of those that were missing, in order.
 pub(super) fn all_done(
     targets: Vec<OutputFile<'_>>,
     written: Vec<Digest>,

@@ -1,9 +1,8 @@
-//! Thin qcow2: what nodes share is in one file, and each node's file has only what sets its
-//! disk apart.
+//! Thin qcow2 images: shared content goes in one backing file, and each node's file holds only its
+//! differences.
 //!
-//! The shared file holds a disk that lacks a node's layer, so it is not a secret. Nodes' files
-//! name it, and would be damaged if it changed: its name follows from its content, and one that
-//! is there is never written again.
+//! The backing file has no node layer, so it contains no secrets. Changing it would corrupt the
+//! node files that refer to it, so it is named after its content and never rewritten.
 
 use super::hypervisor::{each, write_file};
 use super::target::OutputFile;
@@ -18,19 +17,20 @@ use imgbuild_base::{AnyError, Failure, Hasher};
 use imgbuild_formats::{FileName, FileNameError, qcow2};
 use imgbuild_recipe::resolved::Format;
 
-/// What the names of shared files begin with. No node's does: host names have no underscore.
+/// File name prefix of backing files. It cannot clash with a node name, since host names have no
+/// underscores.
 pub(super) const BASE: &str = "shared_";
-/// The version of what is written: a file of another version is made again.
+/// Output format version. Changing it causes existing files to be regenerated.
 const VERSION: &str = "deflate, 1";
 
-/// A disk that nodes share, and its file's name.
+/// A shared disk and the name of its backing file.
 struct BackingDisk<'a> {
     shared: &'a SharedDisk,
     disk: Disk,
     name: FileName,
 }
 
-/// Writes shared and own files, unless they are up to date.
+/// Writes the backing files and the node files, unless they are up to date.
 pub(super) fn write(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
@@ -73,7 +73,7 @@ pub(super) fn write(
                 .find(|base| base.shared.nodes.contains(&one.node.name));
             match below {
                 Some(base) => qcow2::write_thin(&base.disk.image, &base.name, disk, &mut file),
-                // Every node that is built has a platform; a file without a base is whole.
+                // Unreachable, as every built node has a platform. Fall back to a standalone image.
                 None => qcow2::write(disk, &mut file),
             }
         },

@@ -1,7 +1,8 @@
 //! Boxes for Vagrant's libvirt provider, one for each node.
 //!
-//! A node is configured by its image, and has no user for Vagrant. So a box brings a Vagrantfile that leaves
-//! out what Vagrant does over ssh, and puts the machine on the cluster's network, with the node's address.
+//! A node is configured by its image and has no Vagrant user. Each box therefore includes a
+//! Vagrantfile that disables Vagrant's SSH steps and attaches the VM to the cluster network with
+//! the node's address.
 
 use super::hypervisor::each;
 use super::libvirt::{MEMORY, gateway, host, mac, machine};
@@ -16,7 +17,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Firmware, Format, Node};
 use std::net::IpAddr;
 
-/// The version of what is written: a box of another version is made again.
+/// Output format version. Changing it causes existing boxes to be regenerated.
 const VERSION: &str = "1";
 
 /// Writes the boxes, unless they are up to date.
@@ -31,7 +32,8 @@ pub(super) fn write(
     let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
         vagrant::write(disk, &settings(recipe, one.node), made, &mut file)
     };
-    // A node's settings follow from the whole recipe: its network has the gateway of any of its nodes.
+    // A node's settings depend on the whole recipe, since the network's gateway may come from any
+    // node.
     let settings = recipe.nodes.iter().map(|node| settings(recipe, node));
     let version = format!(
         "{VERSION} {}",
@@ -40,7 +42,7 @@ pub(super) fn write(
     each(request, Format::VagrantLibvirt, &version, disks, out, write)
 }
 
-/// The Vagrantfile of a node's box.
+/// Renders the Vagrantfile for a node's box.
 fn settings(recipe: &Recipe, node: &Node) -> String {
     let (_, machine) = machine(recipe.image.arch);
     format!(
@@ -82,7 +84,8 @@ end
     )
 }
 
-/// The line that has the machine start by UEFI, unless its disk starts by a BIOS as well.
+/// Returns the lines that select UEFI firmware, or an empty string if the disk can also boot from a
+/// BIOS.
 fn loader(recipe: &Recipe, node: &Node) -> String {
     let file = match (node.image.firmware, recipe.image.arch) {
         (Firmware::Hybrid, _) => return String::new(),
@@ -95,8 +98,9 @@ fn loader(recipe: &Recipe, node: &Node) -> String {
     )
 }
 
-/// The cluster's network, by the name that it has in `--format libvirt`. Vagrant makes it where it is
-/// missing, unless nodes ask for their addresses or have those of IPv6: Vagrant's networks know neither.
+/// Returns the options for the cluster network, named as in `--format libvirt`. Vagrant creates the
+/// network if it is missing, unless the nodes use DHCP or IPv6, which Vagrant's networks do not
+/// support.
 fn network(recipe: &Recipe, node: &Node) -> String {
     let mut options = vec![
         format!("libvirt__network_name: \"{}\"", recipe.cluster.name),

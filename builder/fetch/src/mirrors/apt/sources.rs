@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn one_line_style() {
+    fn parses_one_line_format() {
         let sources = one_line(
             "\
 # deb http://commented.example/debian trixie main
@@ -152,7 +152,7 @@ debian http://d.example/debian x
     }
 
     #[test]
-    fn deb822_style() {
+    fn parses_deb822_format() {
         let sources = deb822(
             "\
 Types: deb deb-src
@@ -200,7 +200,7 @@ uris: http://c.example/debian",
 
     proptest! {
         #[test]
-        fn no_text_panics(text in "(?s).*") {
+        fn parsing_never_panics(text in "(?s).*") {
             for Source { uri, .. } in one_line(&text).into_iter().chain(deb822(&text)) {
                 prop_assert!(!uri.is_empty() && !uri.contains(char::is_whitespace));
             }

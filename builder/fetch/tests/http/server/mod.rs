@@ -1,5 +1,5 @@
-//! A small HTTP/1.1 server that answers each path as its script says: the first request with
-//! the first reply, the next with the second, and all further ones with the last.
+//! A small HTTP/1.1 server with a scripted list of replies per path. Requests get the replies in
+//! order, and the last one repeats.
 
 use imgbuild_fetch::Location;
 use std::collections::HashMap;
@@ -9,36 +9,36 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// How a request is answered.
+/// A scripted response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Reply {
-    /// All of it, or from where the Range begins.
+    /// Sends the body, starting at the requested range if there is one.
     Whole(&'static [u8]),
-    /// All of it, whatever the Range.
+    /// Sends the whole body, ignoring `Range`.
     Rangeless(&'static [u8]),
-    /// As `Whole`, but the connection ends after so many bytes of the body.
+    /// Like `Whole`, but closes the connection after the given number of body bytes.
     Cut(&'static [u8], usize),
-    /// As `Whole`, but nothing comes after so many bytes of the body.
+    /// Like `Whole`, but stalls after the given number of body bytes.
     Stall(&'static [u8], usize),
-    /// All of it in a chunked body, which does not tell its length beforehand.
+    /// Sends the whole body with chunked encoding and no length.
     Unannounced(&'static [u8]),
-    /// A part that begins elsewhere than was asked.
+    /// Sends a different range than requested.
     OtherPart(&'static [u8]),
-    /// A body without length and end.
+    /// Sends an endless body with no length.
     Endless,
-    /// A head without an end.
+    /// Sends endless headers.
     EndlessHead,
-    /// Interim responses (RFC 9110, section 15.2) without an end.
+    /// Sends endless interim responses (RFC 9110, section 15.2).
     EndlessInterim,
-    /// All of it, but only one byte each time this many milliseconds have passed.
+    /// Sends the body one byte at a time, with the given delay in milliseconds.
     Trickle(&'static [u8], u64),
     Status(u16),
-    /// A status with this `Retry-After`.
+    /// Sends a status with a `Retry-After` header.
     RetryAfter(u16, &'static str),
     Redirect(&'static str),
 }
 
-/// A request that came.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub(crate) struct Asked {
     pub(crate) path: String,
@@ -68,7 +68,7 @@ impl Server {
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let (scripts, log) = (scripts.clone(), log.clone());
-                // A client that goes away is part of the game.
+                // Client disconnects are expected.
                 tokio::spawn(async move { serve(stream, &scripts, &log).await.ok() });
             }
         });
@@ -100,7 +100,7 @@ impl Server {
     }
 }
 
-/// One connection, one request.
+/// Serves a single request on a connection.
 async fn serve(
     stream: TcpStream,
     scripts: &Scripts,

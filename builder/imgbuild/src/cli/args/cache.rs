@@ -1,4 +1,4 @@
-//! Options about caches that machines share, and what can be done with one.
+//! Options and subcommands for shared caches.
 
 use super::complete;
 use super::values::age;

@@ -1,4 +1,4 @@
-//! Options that several commands have.
+//! Options shared by several commands.
 
 use super::cache::CacheArgs;
 use super::complete;
@@ -60,7 +60,7 @@ pub(crate) struct GlobalArgs {
     pub(crate) color: Color,
 }
 
-/// The global options that a command uses, by their names in the program.
+/// Returns the clap IDs of the global options that `command` uses.
 pub(super) fn used_by(command: &str) -> Vec<&'static str> {
     let output = ["quiet", "json", "color"];
     let work = ["store", "mirror", "etcd_mirror", "jobs", "offline"];
@@ -105,7 +105,7 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
 }
 
 impl GlobalArgs {
-    /// What they say of store, network and threads; caches that machines share are opened apart.
+    /// Returns the store, network and thread options. Shared caches are opened separately.
     pub(crate) fn resources(&self) -> crate::failure::Result<ResourceOptions> {
         Ok(ResourceOptions {
             store: self.store.clone(),
@@ -120,12 +120,12 @@ impl GlobalArgs {
     }
 }
 
-/// As many as there are threads in any machine.
+/// Parses `--jobs`. The upper bound exceeds any real machine's thread count.
 fn jobs() -> impl TypedValueParser<Value = NonZeroUsize> {
     number::<usize>(1, 4096).try_map(NonZeroUsize::try_from)
 }
 
-/// The words that `--format` takes.
+/// Parses the values of `--format`.
 fn formats() -> impl TypedValueParser<Value = Format> {
     let words = Format::ALL.map(|one| PossibleValue::new(one.as_str()).help(one.about()));
     PossibleValuesParser::new(words).try_map(|word| word.parse::<Format>())
@@ -135,7 +135,7 @@ fn formats() -> impl TypedValueParser<Value = Format> {
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BuildArgs {
     /// The output directory [default: images/NAME].
-    // `-i` was its only letter for a while.
+    // `-i` used to be the only short option.
     #[arg(
         id = "images",
         long = "out",
@@ -183,7 +183,7 @@ pub(crate) struct BuildArgs {
 }
 
 impl BuildArgs {
-    /// What they ask a build for.
+    /// Converts the arguments to build options.
     pub(crate) fn options(&self) -> BuildOptions {
         BuildOptions {
             out: self.out.clone(),
@@ -216,7 +216,7 @@ pub(crate) struct IdentityArgs {
 }
 
 impl IdentityArgs {
-    /// The secret in `file`, or in the usual one.
+    /// Returns the options for opening the secret in `file`, or in the default location.
     pub(crate) fn options(&self, file: Option<&PathBuf>) -> SecretOptions {
         SecretOptions {
             file: file.cloned(),
@@ -240,7 +240,7 @@ pub(crate) struct AuthorityArgs {
 }
 
 impl AuthorityArgs {
-    /// The files of the CA.
+    /// Returns the CA's certificate and key files.
     pub(crate) fn files(&self) -> AuthorityFiles {
         AuthorityFiles {
             cert: self.ca_cert.clone(),
@@ -264,7 +264,7 @@ pub(crate) struct KeyArgs {
 }
 
 impl KeyArgs {
-    /// The build of these nodes' disks; of all when none is named.
+    /// Returns the arguments for building these nodes' disks. An empty list means all nodes.
     pub(crate) fn build(&self, node: Vec<String>) -> BuildArgs {
         BuildArgs {
             node,

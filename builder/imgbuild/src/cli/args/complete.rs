@@ -1,8 +1,9 @@
-//! What a shell offers for a word of the command line: recipes, and the nodes of the recipe that
-//! the line names already.
+//! Shell completion for recipe names, and for the nodes of the recipe that is already on the
+//! command line.
 //!
-//! The script of `imgbuild completions` calls the program back with the words so far, marked by an
-//! environment variable, so what is offered is always what this program and this directory have.
+//! The script from `imgbuild completions` calls back into the program with the words typed so far,
+//! signalled by an environment variable. Completions therefore always match the current binary and
+//! directory.
 
 use super::machine::ImitatedMachine;
 use clap::{ArgMatches, Command};
@@ -16,20 +17,20 @@ use std::io;
 use std::path::Path;
 use std::sync::OnceLock;
 
-/// Set by the script when it calls back.
+/// The environment variable that the script sets when it calls back.
 const VARIABLE: &str = "IMGBUILD_COMPLETE";
 
-/// The program as the script calls it: found in PATH.
+/// The program name that the script looks up in PATH.
 const PROGRAM: &str = "imgbuild";
 
-/// Makes the command line whose words are completed.
+/// Builds the clap command to complete against.
 type Factory = fn() -> Command;
 
-/// Set before anything is completed: the options name the functions here, and these look at the
-/// whole line.
+/// Set before completion starts. The option definitions refer to the completers here, which in turn
+/// need to parse the whole command line.
 static COMMAND: OnceLock<Factory> = OnceLock::new();
 
-/// Answers a shell and ends the program, if it is a shell that called.
+/// Prints completions and exits if the program was invoked by a completion script.
 pub(crate) fn answer(command: Factory) {
     COMMAND.get_or_init(|| command);
     CompleteEnv::with_factory(command)
@@ -38,7 +39,7 @@ pub(crate) fn answer(command: Factory) {
         .complete();
 }
 
-/// The script for a shell.
+/// Returns the completion script for `shell`.
 pub(crate) fn script(shell: clap_complete::Shell) -> io::Result<String> {
     let name = shell.to_string();
     let unknown = || io::Error::other(format!("{name} is not supported"));
@@ -49,7 +50,7 @@ pub(crate) fn script(shell: clap_complete::Shell) -> io::Result<String> {
     String::from_utf8(script).map_err(io::Error::other)
 }
 
-/// Completes a recipe's name, or the path of its file.
+/// Completes a recipe name or file path.
 pub(super) fn recipes() -> ArgValueCompleter {
     ArgValueCompleter::new(offered_recipes)
 }
@@ -59,7 +60,7 @@ pub(super) fn nodes() -> ArgValueCompleter {
     ArgValueCompleter::new(offered_nodes)
 }
 
-/// Completes a machine of `run`, also behind a node's name.
+/// Completes a machine kind for `run`, optionally after `NODE=`.
 pub(super) fn machines() -> ArgValueCompleter {
     ArgValueCompleter::new(|current: &OsStr| {
         let text = current.to_string_lossy();
@@ -74,15 +75,15 @@ pub(super) fn machines() -> ArgValueCompleter {
 
 /// Completes a recipe, then one of its nodes, then a file.
 pub(super) fn recipe_node_device() -> ArgValueCompleter {
-    ArgValueCompleter::new(|current: &OsStr| match what_words(words()) {
+    ArgValueCompleter::new(|current: &OsStr| match flash_arg_count(words()) {
         0 | 1 => offered_recipes(current),
         2 => offered_nodes(current),
         _ => PathCompleter::any().complete(current),
     })
 }
 
-/// How many of `flash`'s words a line has, with the one that is not complete yet.
-fn what_words(words: Vec<OsString>) -> usize {
+/// Counts the positional arguments of `flash`, including the one being completed.
+fn flash_arg_count(words: Vec<OsString>) -> usize {
     let matches = matches(words);
     let flash = matches.as_ref().and_then(|matches| matches.subcommand());
     let given = flash.and_then(|(_, flash)| flash.try_get_many::<String>("what").ok().flatten());
@@ -125,24 +126,26 @@ fn beginning_with(
     all.filter(fits).collect()
 }
 
-/// The words that the shell hands over, behind `--`. bash makes a word of each `=`.
+/// Returns the words that the shell passes after `--`, dropping each `=` that bash splits into a
+/// separate word.
 fn words() -> Vec<OsString> {
     let words = std::env::args_os().skip_while(|word| word != "--").skip(1);
     words.filter(|word| word != "=").collect()
 }
 
-/// What an unfinished line says.
+/// Parses an incomplete command line, ignoring errors.
 fn matches(words: Vec<OsString>) -> Option<ArgMatches> {
     let command = COMMAND.get()?();
     command.ignore_errors(true).try_get_matches_from(words).ok()
 }
 
-/// The recipe that a line names, though it is not complete yet.
+/// Returns the recipe named on an incomplete command line.
 fn named_recipe(words: Vec<OsString>) -> Option<String> {
     named_in(&matches(words)?)
 }
 
-/// By `--recipe`, or by the NAME of the command, which of `flash` is the first of several words.
+/// Finds the recipe in `--recipe` or the subcommand's NAME, which for `flash` is the first
+/// positional argument.
 fn named_in(matches: &ArgMatches) -> Option<String> {
     let given = |id: &str| matches.try_get_one::<String>(id).ok().flatten();
     let own = ["name", "recipe", "what"]
@@ -159,7 +162,7 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn the_recipe_of_an_unfinished_line() {
+    fn finds_recipe_on_an_incomplete_line() {
         COMMAND.get_or_init(|| Cli::command);
         let named = |line: &str| named_recipe(line.split(' ').map(OsString::from).collect());
         let some = |name: &str| Some(name.to_owned());
@@ -178,9 +181,9 @@ mod tests {
     }
 
     #[test]
-    fn the_words_of_flash_are_counted() {
+    fn counts_positional_arguments_of_flash() {
         COMMAND.get_or_init(|| Cli::command);
-        let count = |line: &str| what_words(line.split(' ').map(OsString::from).collect());
+        let count = |line: &str| flash_arg_count(line.split(' ').map(OsString::from).collect());
         assert_eq!(count("imgbuild flash vm-"), 1);
         assert_eq!(count("imgbuild flash --yes vm-3node "), 2);
         assert_eq!(count("imgbuild flash vm-3node etcd-0 /dev/s"), 3);

@@ -1,4 +1,4 @@
-//! What can be done with many clusters.
+//! Subcommands of `fleet`.
 
 use super::common::IdentityArgs;
 use clap::{Args, Subcommand};

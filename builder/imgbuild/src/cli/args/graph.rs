@@ -36,7 +36,7 @@ pub(crate) enum GraphForm {
     Svg,
 }
 
-/// What `--format` takes: at first it had the formats of images, for which there is `--image-format` now.
+/// A value of `--format`. It originally took image formats, which now belong to `--image-format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FormOrImage {
     Form(GraphForm),
@@ -54,7 +54,7 @@ fn forms() -> impl TypedValueParser<Value = FormOrImage> {
 }
 
 impl GraphArgs {
-    /// The form; of several, the last.
+    /// Returns the output form. If several are given, the last one wins.
     pub(crate) fn form(&self) -> GraphForm {
         let forms = self.form.iter().rev();
         let mut forms = forms.filter_map(|one| match one {
@@ -64,7 +64,7 @@ impl GraphArgs {
         forms.next().unwrap_or(GraphForm::Dot)
     }
 
-    /// The build to show the steps of.
+    /// Returns the arguments of the build to graph.
     pub(crate) fn build(&self) -> BuildArgs {
         let mut build = self.build.clone();
         build

@@ -26,12 +26,12 @@ const SOURCES: WordParser<Source> = WordParser {
     other: |_| None,
 };
 
-/// What `--dns` says.
+/// A value of `--dns`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameServer {
-    /// There is none, not even the gateway.
+    /// No name server, not even the gateway.
     None,
-    /// One at this address.
+    /// A name server at this address.
     At(IpAddr),
 }
 
@@ -43,7 +43,6 @@ impl NameServer {
         }
     }
 
-    /// Its address.
     pub(crate) const fn address(self) -> Option<IpAddr> {
         match self {
             Self::None => None,

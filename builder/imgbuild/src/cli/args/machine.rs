@@ -1,4 +1,4 @@
-//! The machines that `run` imitates, and how they are named: `KIND`, or `NODE=KIND`.
+//! The machines that `run` emulates, selected with `KIND` or `NODE=KIND`.
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Command, Error};
@@ -7,34 +7,32 @@ use imgbuild_lab::{Profile, profile};
 use imgbuild_recipe::resolved::Board;
 use std::ffi::OsStr;
 
-/// A machine, and the node that it is for, if it is for one.
+/// A machine kind, optionally for a specific node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MachineChoice {
-    /// All nodes for which no other is named, where it is none.
+    /// If `None`, applies to all nodes that have no explicit choice.
     pub(crate) node: Option<String>,
-    /// The machine.
     pub(crate) machine: ImitatedMachine,
 }
 
-/// What `run` imitates.
+/// A machine that `run` can emulate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ImitatedMachine {
-    /// What QEMU runs fastest.
+    /// The fastest QEMU configuration.
     Fast,
-    /// QEMU's model of the Pi: the SD card, the board's own devices; slow.
+    /// QEMU's model of the Pi, with its SD card and on-board devices. Slow.
     Board,
     /// A platform's virtual machine.
     Platform(&'static Profile),
 }
 
 impl ImitatedMachine {
-    /// All that there are.
     fn all() -> impl Iterator<Item = Self> {
         let platforms = profile::PROFILES.iter().map(Self::Platform);
         [Self::Fast, Self::Board].into_iter().chain(platforms)
     }
 
-    /// Its name.
+    /// Returns the name used on the command line.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Fast => "fast",
@@ -43,7 +41,7 @@ impl ImitatedMachine {
         }
     }
 
-    /// What it is, in a line.
+    /// Returns a one-line description.
     pub(super) fn about(self) -> String {
         match self {
             Self::Fast => "what QEMU runs fastest, for every image".to_owned(),
@@ -52,7 +50,7 @@ impl ImitatedMachine {
         }
     }
 
-    /// The names of those that start images for this board and architecture.
+    /// Returns the names of the machines that can boot images for this board and architecture.
     pub(crate) fn fitting(board: Board, arch: Arch) -> Vec<&'static str> {
         let fits = |machine: &Self| match machine {
             Self::Fast => true,
@@ -62,13 +60,13 @@ impl ImitatedMachine {
         Self::all().filter(fits).map(Self::name).collect()
     }
 
-    /// The names of all.
+    /// Returns the name and description of every machine.
     pub(super) fn names() -> impl Iterator<Item = (&'static str, String)> {
         Self::all().map(|machine| (machine.name(), machine.about()))
     }
 }
 
-/// Reads `KIND` and `NODE=KIND`.
+/// Parses `KIND` and `NODE=KIND`.
 #[derive(Clone)]
 pub(super) struct MachineParser;
 

@@ -1,4 +1,4 @@
-//! Options of the commands about running clusters.
+//! Options of the commands that operate on running clusters.
 
 use super::common::{BuildArgs, KeyArgs};
 use super::complete;
@@ -139,7 +139,7 @@ pub(crate) struct NodesArgs {
 }
 
 impl NodesArgs {
-    /// The build of what these nodes are to run; of all when none is named.
+    /// Returns the arguments for building these nodes' systems. An empty list means all nodes.
     pub(crate) fn build(&self, node: Vec<String>) -> BuildArgs {
         BuildArgs {
             out: self.out.clone(),

@@ -1,4 +1,4 @@
-//! What can be done with a cluster's secret.
+//! Subcommands of `secret`.
 
 use super::common::IdentityArgs;
 use super::complete;

@@ -1,4 +1,4 @@
-//! What can be done with the store.
+//! Subcommands of `store`.
 
 use super::complete;
 use super::values::age;

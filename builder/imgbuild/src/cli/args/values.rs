@@ -1,12 +1,11 @@
-//! How words of the command line become values. What is wrong with one is said in words that name
-//! what was expected.
+//! Value parsers for command-line arguments. Their errors describe the expected input.
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Command, Error};
 use std::ffi::OsStr;
 use std::time::Duration;
 
-/// A whole number from `least` to `most`.
+/// Parses an integer from `least` to `most`, inclusive.
 pub(super) fn number<T>(least: u64, most: u64) -> impl TypedValueParser<Value = T>
 where
     T: TryFrom<u64> + Clone + Send + Sync + 'static,
@@ -19,7 +18,7 @@ where
     })
 }
 
-/// A time as `30d`: weeks, days, hours or minutes; without a unit it is days.
+/// Parses a duration in weeks, days, hours or minutes, such as `30d`. The default unit is days.
 pub(super) fn age(text: &str) -> Result<Duration, String> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -37,14 +36,14 @@ pub(super) fn age(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected a number of days, or a duration such as 30d, 2w or 12h".to_owned())
 }
 
-/// One of some words.
+/// A parser for a fixed set of keywords.
 #[derive(Clone)]
 pub(super) struct WordParser<T: 'static> {
-    /// The values and their words.
+    /// The accepted values.
     pub(super) all: &'static [T],
-    /// The word of a value.
+    /// Returns a value's keyword.
     pub(super) word: fn(T) -> &'static str,
-    /// What is to be said of another word, if it is known.
+    /// Returns a hint for a common but unsupported keyword.
     pub(super) other: fn(&str) -> Option<String>,
 }
 
@@ -78,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_have_units() {
+    fn parses_ages_with_units() {
         let days = |days: u64| Ok(Duration::from_secs(days * 86_400));
         assert_eq!(age("30"), days(30));
         assert_eq!(age("30d"), days(30));

@@ -1,4 +1,4 @@
-//! `imgbuild cache audit`: what a cache gave against what is made here.
+//! `imgbuild cache audit`: compares cached results with local rebuilds.
 
 use crate::cli::args::GlobalArgs;
 use crate::failure::Result;

@@ -1,4 +1,5 @@
-//! `imgbuild fleet plan`: who would build what, and what only one of them has to make.
+//! `imgbuild fleet plan`: shows which worker would build each cluster, and which results are built
+//! only once.
 
 use crate::cli::args::GlobalArgs;
 use crate::cli::request;
@@ -41,7 +42,8 @@ fn part(fleet: &Fleet, shard: Shard) -> messages::fleet::PlannedShard {
     }
 }
 
-/// What a cache would have of the fleet: each once, however many clusters need it.
+/// Returns the fleet's cacheable results, each listed once with the number of clusters that need
+/// it.
 fn shared(
     terminal: &Terminal,
     global: &GlobalArgs,

@@ -1,6 +1,6 @@
-//! The examples of the manual pages.
+//! Examples for the manual pages.
 
-/// What commands are used for: the command, what is done, the line.
+/// Each example's command, description and command line.
 pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     (
         "",
@@ -269,9 +269,9 @@ mod tests {
     use super::*;
     use crate::cli::args::grammar;
 
-    /// Every command has an example, and every example is a line that the program takes.
+    /// Every command has an example, and every example parses.
     #[test]
-    fn examples_are_command_lines() {
+    fn examples_parse_and_cover_every_command() {
         let mut all = grammar();
         all.build();
         for (of, _, line) in EXAMPLES {

@@ -1,4 +1,4 @@
-//! What a running lab can be asked to do, as lines.
+//! The text commands that a running lab accepts.
 
 use super::states::{self, lines};
 use imgbuild_base::{AnyError, Untrusted, quoted};
@@ -15,13 +15,13 @@ disconnect NODE     disconnect a node from the network; `connect NODE` reconnect
 power-off NODE      cut a node's power; `start NODE` turns it on again, `restart NODE` does both
 quit                stop all nodes and exit";
 
-/// What nodes showed on their consoles, below the output directory.
+/// The subdirectory of the output directory for console logs.
 pub(super) const CONSOLES: &str = "consoles";
 
-/// How much of a console is shown.
+/// The number of console lines to show.
 const LINES: usize = 40;
 
-/// Does what a line says; the answer for people.
+/// Runs a command line and returns a human-readable reply.
 pub(super) fn act(lab: &mut Lab, built: &Built, line: &str) -> Result<String, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let done = match words.as_slice() {
@@ -49,7 +49,7 @@ pub(super) fn act(lab: &mut Lab, built: &Built, line: &str) -> Result<String, St
     }
 }
 
-/// The end of a node's console, without what would steer a terminal.
+/// Returns the tail of a node's console, with control characters escaped.
 pub(super) fn console(lab: &Lab, node: &str) -> Result<String, AnyError> {
     let text = fs_err::read(lab.console(node)?).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
@@ -57,7 +57,8 @@ pub(super) fn console(lab: &Lab, node: &str) -> Result<String, AnyError> {
     Ok(Untrusted(last).lines())
 }
 
-/// The text on a node's screen, without what would steer a terminal, and where its picture is.
+/// Returns the text on a node's screen, with control characters escaped, and the path of a
+/// screenshot.
 fn screen(lab: &mut Lab, built: &Built, node: &str) -> Result<String, String> {
     let dir = built.out.join(CONSOLES);
     fs_err::create_dir_all(&dir).map_err(|error| error.to_string())?;
@@ -69,7 +70,7 @@ fn screen(lab: &mut Lab, built: &Built, node: &str) -> Result<String, String> {
     Ok(format!("{text}\npicture: {}", quoted(picture)))
 }
 
-/// The end of a node's journal, without what would steer a terminal.
+/// Returns the tail of a node's journal, with control characters escaped.
 fn logs(lab: &mut Lab, node: &str, unit: Option<&str>) -> Result<String, String> {
     let text = lab.journal(node, unit).map_err(|error| error.to_string())?;
     Ok(match text.as_str() {

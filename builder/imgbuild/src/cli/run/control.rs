@@ -1,4 +1,5 @@
-//! The sources of commands for a running lab: standard input, its page, and `--attach` of another terminal.
+//! Command sources for a running lab: standard input, the web page, and `--attach` from another
+//! terminal.
 
 use crate::terminal::Terminal;
 use std::io::{self, BufRead as _, Read as _, Write as _};
@@ -7,20 +8,20 @@ use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-/// The file of an output directory that says where a running lab takes requests. Only its user can read
-/// it, and nobody else knows the address.
+/// The file in the output directory that holds a running lab's control URL. Only its owner can read
+/// it, which keeps the URL secret.
 pub(super) const FILE: &str = ".control";
 
-/// How long an answer may take: a node's image may be copied first.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Reply timeout. A command may need to copy a node's image first.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What came of a line.
+/// The result of a command.
 pub(super) type CommandReply = Result<String, String>;
 
 /// A command for the lab.
 pub(super) struct PendingCommand {
     pub(super) line: String,
-    /// Where the reply goes; without a receiver it is printed.
+    /// The channel for the reply. If `None`, the reply is printed.
     back: Option<Sender<CommandReply>>,
 }
 
@@ -34,7 +35,7 @@ impl PendingCommand {
     }
 }
 
-/// Passes on each line of standard input.
+/// Forwards each line of standard input as a command.
 pub(super) fn read_input(commands: Sender<PendingCommand>) {
     std::thread::spawn(move || {
         for line in io::stdin().lock().lines().map_while(|line| line.ok()) {
@@ -46,7 +47,7 @@ pub(super) fn read_input(commands: Sender<PendingCommand>) {
     });
 }
 
-/// Has a line done, and waits for the answer.
+/// Submits a command and waits for the reply.
 pub(super) fn pass_on(commands: &Sender<PendingCommand>, line: &str) -> CommandReply {
     let (back, answer) = channel();
     let asked = PendingCommand {
@@ -55,24 +56,24 @@ pub(super) fn pass_on(commands: &Sender<PendingCommand>, line: &str) -> CommandR
     };
     let ended = || "it has ended".to_owned();
     commands.send(asked).map_err(|_| ended())?;
-    match answer.recv_timeout(PATIENCE) {
+    match answer.recv_timeout(REPLY_TIMEOUT) {
         Ok(answer) => answer,
-        // `quit` is not answered.
+        // `quit` gets no reply.
         Err(_) => Ok(ended()),
     }
 }
 
-/// Asks the lab that runs the images in `out`.
+/// Sends a command to the lab that is running the images in `out`.
 ///
 /// # Errors
-/// When none does, or it refuses.
+/// Fails if no such lab is running or it rejects the command.
 pub(super) fn ask(out: &Path, line: &str) -> io::Result<String> {
     let nobody = |_| io::Error::other("these images are not running");
     let address = fs_err::read_to_string(out.join(FILE)).map_err(nobody)?;
     let address = address.trim().strip_prefix("http://").unwrap_or_default();
     let (host, path) = address.split_once('/').unwrap_or_default();
     let mut stream = TcpStream::connect(host).map_err(nobody)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(REPLY_TIMEOUT))?;
     write!(
         stream,
         "POST /{path}do HTTP/1.0\r\nHost: {host}\r\nContent-Length: {}\r\n\r\n{line}",

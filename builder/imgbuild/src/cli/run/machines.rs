@@ -1,4 +1,4 @@
-//! From what was built to the machines that are to run it.
+//! Maps built images to the virtual machines that run them.
 
 use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
@@ -15,7 +15,7 @@ use imgbuild_recipe::values::{MacAddress, VlanId};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-/// The lab that the options ask for.
+/// Returns the lab specification for the given options.
 pub(super) fn spec(
     args: &RunArgs,
     request: &Request,
@@ -56,7 +56,8 @@ pub(super) fn spec(
     })
 }
 
-/// The machine that the options name for a node: the last that names the node, else the last for all.
+/// Returns a node's machine: the last `--machine` for that node, otherwise the last one for all
+/// nodes.
 fn choice(args: &RunArgs, node: &NodeName) -> ImitatedMachine {
     let last = |wanted: Option<&str>| {
         let mut choices = args.machine.iter().rev();
@@ -106,8 +107,8 @@ fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKi
     })
 }
 
-/// What the nodes' network lets through: what their platform's does. Nodes on different platforms share
-/// an Ethernet.
+/// Returns the network rules of the nodes' platform. Nodes on different platforms share a plain
+/// Ethernet.
 fn rules<'a>(args: &RunArgs, nodes: impl Iterator<Item = &'a NodeName>) -> NetworkRules {
     let mut all = nodes.map(|node| match choice(args, node) {
         ImitatedMachine::Platform(profile) => profile.network,
@@ -137,7 +138,7 @@ fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
     }
 }
 
-/// Refuses what cannot be run, before anything is built for it.
+/// Rejects configurations that cannot run, before anything is built.
 pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
     let (recipe, nodes) = (&request.project.recipe, request.nodes());
     let mut names = args
@@ -178,7 +179,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
     Ok(())
 }
 
-/// A node as the lab's network sees it.
+/// Converts a recipe node to a lab node.
 fn lab_node(
     args: &RunArgs,
     request: &Request,
@@ -213,8 +214,7 @@ fn lab_node(
             "name a network in `clients` of [firewall]; one outside the subnet needs a `gateway`",
         )
     })?;
-    // Where nodes reach each other through a router only, there is always one: the subnet's first address,
-    // unless the recipe names another.
+    // A routed network always needs a router. It defaults to the subnet's first address.
     let first = || recipe.subnet.hosts().next();
     let router = router.or_else(|| (reach == Reach::Routed).then(first)?);
     Ok(LabNode {
@@ -245,14 +245,14 @@ fn unlock(request: &Request, node: &Node) -> Result<Option<Unlock>> {
     })
 }
 
-/// Whom the node's firewall lets in: any of the subnet (`Some(None)`), or the first host of the
-/// first network that it knows a way back to.
+/// Picks a client address that the node's firewall admits: `Some(None)` if any address in the
+/// subnet works, otherwise the first host of the first allowed network that the node can reply to.
 fn client_of(recipe: &Recipe, node: &Node, routed: bool) -> Option<Option<IpAddr>> {
     let Some(firewall) = &node.firewall else {
         return Some(None);
     };
     let subnet = recipe.subnet;
-    // Others are reached over ssh only, and run without that, too.
+    // Non-members are reached only over ssh, and can also run without it.
     let clients = match node.member() {
         Some(_) => &firewall.clients,
         None if firewall.ssh.is_empty() => return Some(None),
@@ -267,7 +267,7 @@ fn client_of(recipe: &Recipe, node: &Node, routed: bool) -> Option<Option<IpAddr
         .filter(|net| net.addr().is_ipv4() == node.address.is_ipv4())
         .filter(|net| routed || subnet.contains(*net))
         .find_map(|net| {
-            // The first address of an IPv6 network is its routers'.
+            // The first address of an IPv6 network is reserved for routers.
             let router = |address: &IpAddr| net.prefix_len() < 127 && *address == net.network();
             net.hosts()
                 .find(|address| !taken(address) && !router(address))

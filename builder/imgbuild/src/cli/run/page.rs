@@ -1,8 +1,8 @@
-//! A page on this machine that shows the nodes as they are, and lets them be switched off and on.
+//! A local web page that shows the nodes' state and can power them off and on.
 //!
-//! The server also takes what `--attach` asks. It listens on loopback, and every path begins with a word
-//! that only this process and its user know: another web site that the browser has open cannot ask
-//! for anything.
+//! The server also handles `--attach` commands. It listens on loopback, and every path starts with
+//! a secret token known only to this process and its user, so other sites open in the browser
+//! cannot send requests to it.
 
 use super::control::{self, PendingCommand};
 use super::{actions, states};
@@ -24,17 +24,17 @@ use std::time::Duration;
 use tiny_http::{Header, Method, Request, Response, Server};
 
 const HTML: &str = include_str!("page.html");
-/// How often the members are polled while the page is open.
-const PERIOD: Duration = Duration::from_secs(3);
-/// The longest line that is read.
-const LONGEST: u64 = 1 << 10;
+/// Polling interval for the members while the page is open.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// Maximum length of a command, in bytes.
+const MAX_COMMAND_LEN: u64 = 1 << 10;
 
-/// All that the page shows.
+/// The state displayed on the page.
 #[derive(Clone, Debug, Default, Serialize)]
 struct PageState {
-    /// Of each a [`NodePanel`].
+    /// A [`NodePanel`] for each node.
     nodes: Value,
-    /// What `imgbuild status` says; null before the members were asked.
+    /// The output of `imgbuild status`. Null until the members have been polled.
     cluster: Value,
 }
 
@@ -42,13 +42,13 @@ struct PageState {
 struct NodePanel {
     #[serde(flatten)]
     node: run::RunningNode,
-    /// When each state began, in seconds since the nodes were started.
+    /// The start time of each state, in seconds since the nodes were started.
     stages: Vec<(String, f64)>,
-    /// What it said last on its console.
+    /// The tail of the node's console.
     console: String,
 }
 
-/// What is shown, for all who watch.
+/// The page state, shared by all viewers.
 #[derive(Default)]
 struct Dashboard {
     state: Mutex<(u64, PageState)>,
@@ -63,7 +63,7 @@ impl Dashboard {
         self.changed.notify_all();
     }
 
-    /// The state, once it is another one than `seen`.
+    /// Waits until the state's version differs from `seen`, then returns the version and the state.
     fn next(&self, seen: u64) -> (u64, PageState) {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let state = self.changed.wait_while(state, |state| state.0 == seen);
@@ -71,18 +71,19 @@ impl Dashboard {
     }
 }
 
-/// The page of a running lab.
+/// The web page of a running lab.
 pub(super) struct LabPage {
     address: String,
-    /// Where `--attach` finds the address.
+    /// The file from which `--attach` reads the URL.
     file: Option<PathBuf>,
     board: Arc<Dashboard>,
     stages: BTreeMap<String, Vec<(String, f64)>>,
 }
 
 impl LabPage {
-    /// Serves it until this process ends. What is asked there goes to `commands`. `is_first`: no other
-    /// process runs the same images, which `--attach` would mean.
+    /// Serves the page until the process exits, forwarding its commands to `commands`. `is_first`
+    /// means that no other process is running the same images, so `--attach` should connect to this
+    /// one.
     pub(super) fn serve(
         built: &Built,
         status: &[NodeStatus],
@@ -102,7 +103,7 @@ impl LabPage {
             for request in server.incoming_requests() {
                 let (board, commands) = (Arc::clone(&shown), commands.clone());
                 let path = format!("/{word}/");
-                // A client that disconnects is not waited for.
+                // Ignore errors from clients that disconnect.
                 std::thread::spawn(move || drop(answer(request, &path, &board, &commands)));
             }
         });
@@ -119,7 +120,7 @@ impl LabPage {
         &self.address
     }
 
-    /// Shows the nodes as they are now.
+    /// Updates the page with the nodes' current state.
     pub(super) fn show(&mut self, lab: &Lab, status: &[NodeStatus], elapsed: Duration) {
         let seconds = elapsed.as_secs_f64();
         let nodes = status.iter().map(|node| {
@@ -148,7 +149,7 @@ impl Drop for LabPage {
     }
 }
 
-/// An unguessable token.
+/// Generates an unguessable token.
 fn word() -> io::Result<String> {
     let mut bytes = [0; 16];
     fs_err::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
@@ -158,7 +159,7 @@ fn word() -> io::Result<String> {
 /// Writes a file that only this user can read.
 fn private(path: &std::path::Path, text: &str) -> io::Result<()> {
     use fs_err::os::unix::fs::OpenOptionsExt as _;
-    // One that a killed run left may be anybody's.
+    // A file left by a killed run may have any owner.
     let _ = fs_err::remove_file(path);
     let mut options = fs_err::OpenOptions::new();
     let mut file = options
@@ -169,7 +170,7 @@ fn private(path: &std::path::Path, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())
 }
 
-/// Asks the members how they are for as long as the page is served.
+/// Polls the members' status for as long as the page is served.
 fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
     let client = Credentials::read(&built.admin).ok();
     let Some(client) = client.and_then(|credentials| EtcdClient::new(&credentials).ok()) else {
@@ -179,9 +180,9 @@ fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
     let board = Arc::downgrade(board);
     std::thread::spawn(move || {
         loop {
-            std::thread::sleep(PERIOD);
+            std::thread::sleep(POLL_INTERVAL);
             let Some(board) = board.upgrade() else { return };
-            // Nobody watches but the page's own threads.
+            // Poll only while a client is connected. The page's own threads hold three references.
             if Arc::strong_count(&board) > 3 {
                 let survey = Survey::take(&client, &addresses.members);
                 let seen = status::check_status(&survey, &BTreeMap::new(), &[], &name);
@@ -203,7 +204,7 @@ fn answer(
         (Method::Get, Some("")) => {
             let kind = Header::from_bytes("Content-Type", "text/html; charset=utf-8");
             let mut page = Response::from_string(HTML);
-            // A constant that is always one.
+            // The header is a constant, so it is always valid.
             if let Ok(kind) = kind {
                 page = page.with_header(kind);
             }
@@ -214,7 +215,7 @@ fn answer(
             let mut line = String::new();
             request
                 .as_reader()
-                .take(LONGEST)
+                .take(MAX_COMMAND_LEN)
                 .read_to_string(&mut line)?;
             let (code, text) = match control::pass_on(commands, &line) {
                 Ok(text) => (200, text),
@@ -226,7 +227,7 @@ fn answer(
     }
 }
 
-/// Sends the state whenever it changes (server-sent events).
+/// Streams the state on every change, as server-sent events.
 fn events(request: Request, board: &Dashboard) -> io::Result<()> {
     let mut to = request.into_writer();
     to.write_all(

@@ -1,4 +1,4 @@
-//! How far nodes are, in words.
+//! Describes the state of nodes.
 
 use crate::messages::run;
 use imgbuild_lab::{NodeStatus, Phase};
@@ -21,7 +21,7 @@ pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
     })
 }
 
-/// All nodes in one sentence.
+/// Describes all nodes in one sentence.
 pub(super) fn in_words(status: &[NodeStatus]) -> String {
     let states: Vec<String> = status
         .iter()
@@ -30,7 +30,7 @@ pub(super) fn in_words(status: &[NodeStatus]) -> String {
     states.join(", ")
 }
 
-/// All nodes, one a line.
+/// Describes all nodes, one per line.
 pub(super) fn in_lines(status: &[NodeStatus]) -> String {
     let lines: Vec<String> = status
         .iter()
@@ -39,13 +39,13 @@ pub(super) fn in_lines(status: &[NodeStatus]) -> String {
     lines.join("\n")
 }
 
-/// A node's state, and whether it is cut off.
+/// Describes a node's state, including whether it is disconnected.
 pub(super) fn state(node: &NodeStatus) -> String {
     let cut = if node.cut { ", disconnected" } else { "" };
     format!("{}{cut}", describe(&node.phase))
 }
 
-/// A node as programs are told of it, so many seconds after the start.
+/// Converts a node's status to its JSON form. `seconds` is the time since the start.
 pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
     run::RunningNode {
         node: node.name.to_string(),
@@ -60,19 +60,19 @@ pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
     }
 }
 
-/// Where a member is reached from this machine.
+/// Returns a member's client URL on this machine.
 fn endpoint(node: &NodeStatus) -> Option<String> {
     let port = node.ports.client?;
     Some(format!("https://127.0.0.1:{port}"))
 }
 
-/// Where all members are, as etcdctl takes it; empty without etcd.
+/// Returns all members' URLs in etcdctl's format. Empty if there is no etcd.
 pub(super) fn endpoints(status: &[NodeStatus]) -> String {
     let all: Vec<String> = status.iter().filter_map(endpoint).collect();
     all.join(",")
 }
 
-/// Where the nodes answer on this machine.
+/// Returns the nodes' addresses on this machine.
 pub(super) fn addresses(status: &[NodeStatus]) -> Addresses {
     let mut addresses = Addresses::default();
     for one in status {
@@ -92,7 +92,7 @@ pub(super) fn addresses(status: &[NodeStatus]) -> Addresses {
     addresses
 }
 
-/// The last lines of a text.
+/// Returns the last `count` lines of `text`.
 pub(super) fn lines(text: &str, count: usize) -> String {
     let all: Vec<&str> = text.lines().collect();
     all[all.len().saturating_sub(count)..].join("\n")
@@ -140,14 +140,14 @@ mod tests {
     }
 
     #[test]
-    fn a_disconnected_node_says_so() {
+    fn state_mentions_disconnection() {
         let mut cut = node("a", Phase::Unhealthy(String::new()));
         cut.cut = true;
         assert_eq!(state(&cut), "etcd has no quorum, disconnected");
     }
 
     #[test]
-    fn a_node_whose_etcd_does_not_start_is_found_among_others() {
+    fn finds_the_node_with_a_failing_etcd() {
         let mut nodes = vec![node("a", Phase::System), node("b", Phase::Kernel)];
         assert_eq!(failure(&nodes), None);
         nodes.push(node("c", Phase::Failing("no such file".to_owned())));

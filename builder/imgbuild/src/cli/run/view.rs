@@ -1,4 +1,4 @@
-//! What a terminal, or a program that reads `--json`, is shown of the nodes.
+//! Displays the nodes on a terminal or as `--json` output.
 
 use super::states;
 use crate::messages::{self, Message};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Shows the nodes: a live table on a terminal, a line for each change elsewhere.
+/// Displays the nodes as a live table on a terminal, and otherwise as one line per change.
 pub(super) struct View {
     terminal: Terminal,
     bars: BTreeMap<String, ProgressBar>,
@@ -96,9 +96,9 @@ impl View {
         self.terminal.message(&Message::Healthy(healthy));
     }
 
-    /// How to log in to each node that has an ssh server. The admin bundle knows the nodes'
-    /// host keys by their names.
-    pub(super) fn ways_in(&self, status: &[NodeStatus]) {
+    /// Prints the ssh command for each node that has an ssh server. The admin bundle lists the host
+    /// keys by node name.
+    pub(super) fn print_ssh_commands(&self, status: &[NodeStatus]) {
         for node in status {
             let Some(port) = node.ports.ssh else {
                 continue;

@@ -1,4 +1,4 @@
-//! Sections whose keys are names that the user chooses, and whose values are all of one form.
+//! Sections with user-defined keys and values of a single form.
 
 use super::{At, Form, Pair};
 use crate::checker::{Located, Reported, mistake};
@@ -14,7 +14,7 @@ impl HasShape for MapSection {
     }
 }
 
-/// In the order in which they are written.
+/// Returns the entries in source order.
 impl<N, V> Form<Vec<Pair<N, V>>> for MapSection
 where
     N: FromStr,

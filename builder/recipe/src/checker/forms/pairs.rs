@@ -1,4 +1,4 @@
-//! Sections whose keys the user chooses: dotted names, and strings or whole numbers.
+//! Sections that map user-defined dotted names to strings or integers.
 
 use super::{At, Form};
 use crate::checker::{Located, Reported, mistake};
@@ -9,7 +9,7 @@ use std::str::FromStr;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// A name and what it is set to.
+/// A name and its value.
 pub(crate) type Pair<K, V> = (Located<K>, Located<V>);
 
 impl HasShape for Pairs {
@@ -18,8 +18,8 @@ impl HasShape for Pairs {
     }
 }
 
-/// In the order of the names. TOML reads a dotted name without quotes as tables in tables:
-/// both ways of writing it are the same here.
+/// Returns the entries sorted by name. TOML parses an unquoted dotted name as nested tables; the
+/// quoted and unquoted spellings are equivalent here.
 impl<K, V> Form<Vec<Pair<K, V>>> for Pairs
 where
     K: FromStr,
@@ -107,7 +107,7 @@ impl Pairs {
     }
 }
 
-/// Leaves with their dotted names; a name's place runs from its first part to its last.
+/// Collects the leaves with their dotted names. A name's span covers all of its components.
 fn flatten<'t, 'a>(
     prefix: &str,
     start: Option<usize>,
@@ -119,7 +119,8 @@ fn flatten<'t, 'a>(
             "" => key.get_ref().to_string(),
             prefix => format!("{prefix}.{}", key.get_ref()),
         };
-        // A header such as [kernel.sysctl.vm] is elsewhere: then the last part must do.
+        // With a header such as [kernel.sysctl.vm] the name is not contiguous, so fall back to its
+        // last component.
         let start = start.filter(|&start| start < key.span().start);
         let start = start.unwrap_or(key.span().start);
         match value.get_ref() {

@@ -1,11 +1,10 @@
-//! `[[etcd.role]]`.
+//! Keys of `[[etcd.role]]`.
 
 use crate::checker::{Key, ListOf, Located, Required};
 use crate::keys::forms::{KEYS, ROLE as ROLE_FORM};
 use crate::language::Section;
 use crate::values::{KeyPattern, RoleName};
 
-/// `[[etcd.role]]`
 pub(crate) static ROLE: Section = Section {
     name: "etcd.role",
     doc: "A role: which of etcd's keys its users can read and write. `/app/*` means every key that \
@@ -14,7 +13,7 @@ pub(crate) static ROLE: Section = Section {
     own: &[&NAME.spec, &READ.spec, &WRITE.spec, &READ_WRITE.spec],
 };
 
-/// A list of keys.
+/// A recipe key whose value is a list of etcd key patterns.
 pub(crate) type KeyPatterns = Key<Vec<Located<KeyPattern>>, Required>;
 
 pub(crate) static NAME: Key<RoleName, Required> = Key::required(

@@ -1,11 +1,10 @@
-//! `[[etcd.user]]`.
+//! Keys of `[[etcd.user]]`.
 
 use crate::checker::{Key, ListOf, Located, Required};
 use crate::keys::forms::{COMMON_NAME, ROLE};
 use crate::language::Section;
 use crate::values::{RoleName, SubjectName};
 
-/// `[[etcd.user]]`
 pub(crate) static USER: Section = Section {
     name: "etcd.user",
     doc: "A user of etcd, identified by the common name of its client certificate. If there are no \

@@ -1,4 +1,4 @@
-//! `[[network.bond]]`, `[[network.bridge]]`, and the same of nodes.
+//! Keys of `[[network.bond]]`, `[[network.bridge]]` and their per-node equivalents.
 
 use crate::checker::{Key, ListOf, Located, OneOf, Required};
 use crate::keys::forms::{BUNDLE, INTERFACE};
@@ -6,7 +6,6 @@ use crate::language::{KeySpec, Section};
 use crate::resolved::BondMode;
 use crate::values::InterfaceName;
 
-/// `[[network.bond]]`
 pub(crate) static BOND: Section = Section {
     name: "network.bond",
     doc: "Several network cards that work as one, on all nodes. To use it, set `interface` to its name.",
@@ -14,7 +13,6 @@ pub(crate) static BOND: Section = Section {
     own: BOND_KEYS,
 };
 
-/// `[[node.network.bond]]`
 pub(crate) static NODE_BOND: Section = Section {
     name: "node.network.bond",
     doc: "Network cards of this node that work as one. These sections replace all of `[[network.bond]]`.",
@@ -22,7 +20,6 @@ pub(crate) static NODE_BOND: Section = Section {
     own: BOND_KEYS,
 };
 
-/// `[[network.bridge]]`
 pub(crate) static BRIDGE: Section = Section {
     name: "network.bridge",
     doc: "A switch in the node, which connects its network cards with each other and with containers or \
@@ -31,7 +28,6 @@ pub(crate) static BRIDGE: Section = Section {
     own: BRIDGE_KEYS,
 };
 
-/// `[[node.network.bridge]]`
 pub(crate) static NODE_BRIDGE: Section = Section {
     name: "node.network.bridge",
     doc: "A switch in this node. These sections replace all of `[[network.bridge]]`.",

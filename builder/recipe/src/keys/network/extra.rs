@@ -1,4 +1,4 @@
-//! `[[network.extra]]` and `[[node.network.extra]]`.
+//! Keys of `[[network.extra]]` and `[[node.network.extra]]`.
 
 use super::link::{MAC, MTU, VLAN};
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
@@ -7,7 +7,6 @@ use crate::keys::texts::Ip;
 use crate::language::Section;
 use crate::values::{InterfaceAddress, InterfaceName};
 
-/// `[[network.extra]]`
 pub(crate) static EXTRA: Section = Section {
     name: "network.extra",
     doc: "An additional interface on all nodes; the boot does not wait for it. It uses DHCP; set \
@@ -16,7 +15,6 @@ pub(crate) static EXTRA: Section = Section {
     own: &[&INTERFACE.spec, &VLAN.spec, &MTU.spec, &DEFAULT_ROUTE.spec],
 };
 
-/// `[[node.network.extra]]`
 pub(crate) static NODE_EXTRA: Section = Section {
     name: "node.network.extra",
     doc: "An additional interface of this node; the system does not wait for it at boot. These \

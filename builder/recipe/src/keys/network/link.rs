@@ -1,4 +1,4 @@
-//! What says which link an interface is: keys of the node's own interface and of further ones.
+//! Link settings shared by a node's main interface and its additional interfaces.
 
 use crate::checker::{Between, Key, ListOf, Located, Optional, Required};
 use crate::keys::forms::{INTERFACE_ADDRESS, MAC as MAC_FORM};

@@ -1,11 +1,10 @@
-//! `[[network.route]]` and `[[node.network.route]]`.
+//! Keys of `[[network.route]]` and `[[node.network.route]]`.
 
 use crate::checker::{Between, Key, Optional, Required};
 use crate::keys::forms::{IP, NET};
 use crate::keys::texts::{Ip, Subnet};
 use crate::language::{KeySpec, Section};
 
-/// `[[network.route]]`
 pub(crate) static ROUTE: Section = Section {
     name: "network.route",
     doc: "A route to another network, on all nodes.",
@@ -13,7 +12,6 @@ pub(crate) static ROUTE: Section = Section {
     own: KEYS,
 };
 
-/// `[[node.network.route]]`
 pub(crate) static NODE_ROUTE: Section = Section {
     name: "node.network.route",
     doc: "A route of this node to another network. These sections replace all of `[[network.route]]`.",

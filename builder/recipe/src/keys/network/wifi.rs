@@ -1,4 +1,4 @@
-//! `[network.wifi]` and `[node.network.wifi]`.
+//! Keys of `[network.wifi]` and `[node.network.wifi]`.
 
 use crate::checker::{Flag, Key, OneOf, Optional, Required};
 use crate::keys::forms::{
@@ -9,7 +9,6 @@ use crate::language::Section;
 use crate::resolved::WifiSecurity;
 use crate::values::{Country, EnvName, HostPath, InterfaceName, Ssid};
 
-/// `[network.wifi]`
 pub(crate) static WIFI: Section = Section {
     name: "network.wifi",
     doc: "The wireless network. This adds firmware, the regulatory database and wpa_supplicant to \
@@ -26,7 +25,6 @@ pub(crate) static WIFI: Section = Section {
     ],
 };
 
-/// `[node.network.wifi]`
 pub(crate) static NODE_WIFI: Section = Section {
     name: "node.network.wifi",
     doc: "This node's wireless network, where it differs.",

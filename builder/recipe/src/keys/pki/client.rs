@@ -1,4 +1,4 @@
-//! `[[pki.client]]`.
+//! Keys of `[[pki.client]]`.
 
 use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH};
@@ -8,7 +8,6 @@ use crate::resolved::{KeyKind, KeyMode};
 use crate::values::{AccountName, SubjectName};
 use imgbuild_base::{HostName, NodeName};
 
-/// `[[pki.client]]`
 pub(crate) static CLIENT: Section = Section {
     name: "pki.client",
     doc: "An additional client certificate: in the admin bundle, on nodes, or both.",

@@ -1,4 +1,4 @@
-//! `[pki.files]` and `[node.pki.files]`.
+//! Keys of `[pki.files]` and `[node.pki.files]`.
 
 use crate::checker::Key;
 use crate::keys::forms::FILE;
@@ -6,7 +6,6 @@ use crate::keys::words::LayoutKind;
 use crate::language::{OptionalDefaultPerWord, Section};
 use crate::values::PkiFileName;
 
-/// `[pki.files]`
 pub(crate) static FILES: Section = Section {
     name: "pki.files",
     doc: "Names of the certificate files, below `pki.dir`. With `layout = \"shared\"`, the server's \
@@ -25,7 +24,6 @@ pub(crate) static FILES: Section = Section {
     ],
 };
 
-/// `[node.pki.files]`
 pub(crate) static NODE_FILES: Section = Section {
     name: "node.pki.files",
     doc: "This node's names of the certificate files, where they differ.",
@@ -33,7 +31,7 @@ pub(crate) static NODE_FILES: Section = Section {
     own: &[],
 };
 
-/// A key that names a file, which not every layout has.
+/// A key that names a file that exists only in some layouts.
 pub(crate) type PkiFileKey = Key<PkiFileName, OptionalDefaultPerWord<LayoutKind>>;
 
 macro_rules! file {

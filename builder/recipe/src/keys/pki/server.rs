@@ -1,4 +1,4 @@
-//! `[[pki.server]]`.
+//! Keys of `[[pki.server]]`.
 
 use crate::checker::{Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
@@ -10,7 +10,6 @@ use crate::resolved::{KeyKind, KeyMode};
 use crate::values::{AccountName, San, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
-/// `[[pki.server]]`
 pub(crate) static SERVER: Section = Section {
     name: "pki.server",
     doc: "A certificate for a service on nodes, such as a DNS or web server. Each node has its own, \

@@ -1,4 +1,4 @@
-//! The URLs that members tell others to use: each member's own, and names that others know.
+//! Checks advertised URLs: they must be unique to each member and resolvable by the others.
 
 use super::names;
 use super::one_node::OneMember;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.advertised;
-    // Members reach each other by these: one that two have leads to only one of them.
+    // Members reach each other through these URLs, so a shared one would reach only one of them.
     for url in &own.peer {
         check_own(at, &etcd::ADVERTISE_PEER, url, |node| &node.advertised.peer);
         check_address(at, &etcd::ADVERTISE_PEER, url);
@@ -21,7 +21,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         if let Some(reader) = at.others().find(|other| !can_resolve(at, other, url)) {
             refuse_name(at, url, &reader);
         }
-        if is_nobodys(at, url) {
+        if is_unassigned(at, url) {
             warnings.push(Warning::UnknownPeerAddress {
                 node: at.node.name.clone(),
                 url: url.to_string(),
@@ -56,7 +56,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Whether no earlier node has the URL.
+/// Whether no earlier member advertises `url`.
 fn first(
     at: &OneMember<'_>,
     of: fn(MemberNode<'_>) -> &Vec<AdvertisedUrl>,
@@ -88,7 +88,7 @@ fn check_own(
     );
 }
 
-/// An address must not be another node's.
+/// Rejects a URL that uses another node's address.
 fn check_address(at: &OneMember<'_>, key: &'static dyn KeyDeclaration, url: &AdvertisedUrl) {
     let San::Ip(address) = url.host() else {
         return;
@@ -105,7 +105,7 @@ fn check_address(at: &OneMember<'_>, key: &'static dyn KeyDeclaration, url: &Adv
     );
 }
 
-/// An address that every machine has.
+/// Whether the URL's host is a loopback address or `localhost`.
 fn is_loopback(url: &AdvertisedUrl) -> bool {
     match url.host() {
         San::Ip(address) => address.is_loopback(),
@@ -113,8 +113,8 @@ fn is_loopback(url: &AdvertisedUrl) -> bool {
     }
 }
 
-/// Whether the URL has an address of the cluster's own network that the recipe gives to no machine.
-fn is_nobodys(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
+/// Whether the URL's address is in the cluster's subnet but not assigned to any node.
+fn is_unassigned(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
     let San::Ip(address) = url.host() else {
         return false;
     };
@@ -122,7 +122,7 @@ fn is_nobodys(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
     at.recipe().subnet.contains(address) && !nodes.any(|node| node.address == *address)
 }
 
-/// Other machines cannot reach a node by an address that every machine has.
+/// Rejects a loopback peer URL, which other members cannot reach.
 fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
     if !is_loopback(url) || at.others().next().is_none() {
         return;
@@ -136,7 +136,8 @@ fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
     );
 }
 
-/// The node's own address needs a listener; another one may be a router's, which forwards.
+/// Requires a listener for a URL with the node's own address. Any other address may belong to a
+/// forwarding router.
 fn check_port(
     at: &OneMember<'_>,
     key: &'static dyn KeyDeclaration,
@@ -165,10 +166,10 @@ fn check_port(
     );
 }
 
-/// Whether `reader` finds an address for the URL's host.
+/// Whether `reader` can resolve the URL's host.
 fn can_resolve(at: &OneMember<'_>, reader: &Node, url: &AdvertisedUrl) -> bool {
     match url.host() {
-        San::Dns(name) => names::is_found(at.recipe(), reader, name),
+        San::Dns(name) => names::is_resolvable(at.recipe(), reader, name),
         San::Ip(_) => true,
     }
 }

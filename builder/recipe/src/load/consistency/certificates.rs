@@ -1,5 +1,5 @@
-//! Options of etcd that let in only certain certificates, against the certificates that are
-//! made (see the crate cluster's layouts).
+//! Checks etcd's certificate allowlist options against the generated certificates (see the layouts
+//! in the cluster crate).
 
 use super::one_node::OneMember;
 use crate::checker::mistake;
@@ -61,7 +61,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             );
         }
         if let Some(hosts) = hosts
-            && !hosts.iter().any(|host| is_named(at.recipe(), &other, host))
+            && !hosts.iter().any(|host| certificate_covers(at.recipe(), &other, host))
         {
             refuse(
                 PEER_HOSTS,
@@ -74,12 +74,12 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     let Some(hosts) = list(at, CLIENT_HOSTS) else {
         return;
     };
-    // Clients' certificates have no names, but for the one pair of the shared layout.
+    // Client certificates have no SANs, except for the single pair of the shared layout.
     let shared = matches!(at.node.pki.layout, PkiLayout::Shared { .. });
     if !shared
         || !hosts
             .iter()
-            .any(|host| is_named(at.recipe(), &at.node, host))
+            .any(|host| certificate_covers(at.recipe(), &at.node, host))
     {
         refuse(
             CLIENT_HOSTS,
@@ -90,7 +90,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// The common name of what a node shows to other members.
+/// Returns the common name of a node's peer certificate.
 fn common_name(node: &Node) -> &str {
     match node.pki.layout {
         PkiLayout::Kubeadm { .. } => node.name.as_str(),
@@ -98,9 +98,9 @@ fn common_name(node: &Node) -> &str {
     }
 }
 
-/// Whether the certificate that a node shows to others holds for a host, as Go's
-/// `VerifyHostname` sees it. That of the shared layout holds for all nodes of that layout.
-fn is_named(recipe: &Recipe, node: &Node, host: &str) -> bool {
+/// Whether a node's certificate is valid for `host` according to Go's `VerifyHostname`. The shared
+/// layout's certificate covers all nodes with that layout.
+fn certificate_covers(recipe: &Recipe, node: &Node, host: &str) -> bool {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     let wanted: Option<San> = bare.to_ascii_lowercase().parse().ok();
     let holders: Vec<&Node> = match node.pki.layout {

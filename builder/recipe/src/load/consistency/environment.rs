@@ -1,5 +1,5 @@
-//! `[etcd.environment]`: variables by which Go's runtime ends etcd before it begins, or sends what
-//! members say to each other elsewhere.
+//! Checks `[etcd.environment]` for variables that make the Go runtime abort at startup or redirect
+//! peer traffic.
 
 use super::one_node::OneMember;
 use crate::checker::mistake;
@@ -9,12 +9,12 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 
 const MEMORY_LIMIT: &str = "GOMEMLIMIT";
-/// Settings of Go's runtime that it passes over without a word where they are not numbers.
+/// Go runtime settings that are silently ignored if they are not numeric.
 const NUMBERS: [(&str, &str); 2] = [
     ("GOGC", "a percentage such as \"50\", or \"off\""),
     ("GOMAXPROCS", "a number of processors, such as \"2\""),
 ];
-/// Go's `httpproxy.FromEnvironment` reads both spellings, the first before the second.
+/// Go's `httpproxy.FromEnvironment` reads both spellings and prefers the first.
 const PROXY: [&str; 2] = ["HTTPS_PROXY", "https_proxy"];
 const NO_PROXY: [&str; 2] = ["NO_PROXY", "no_proxy"];
 
@@ -66,7 +66,7 @@ fn value<'a>(node: MemberNode<'a>, wanted: &str) -> Option<&'a str> {
     all.find_map(|(name, value)| (name.as_str() == wanted).then(|| value.as_str()))
 }
 
-/// Whether Go's runtime takes a setting (its `readGOGC` and `procinit`).
+/// Whether the Go runtime accepts the value (see its `readGOGC` and `procinit`).
 fn is_number(name: &str, text: &str) -> bool {
     let number = text.parse::<i32>();
     match name {
@@ -75,7 +75,7 @@ fn is_number(name: &str, text: &str) -> bool {
     }
 }
 
-/// Whether Go's runtime reads a memory limit (its `parseByteCount`).
+/// Whether the Go runtime accepts `text` as a memory limit (see its `parseByteCount`).
 fn is_limit(text: &str) -> bool {
     let number = ["KiB", "MiB", "GiB", "TiB", "B", ""]
         .into_iter()
@@ -84,7 +84,7 @@ fn is_limit(text: &str) -> bool {
     text == "off" || digits.parse::<i64>().is_ok() && digits.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// Whether a list as in `NO_PROXY` has an address: by itself, within a network, or by `*`.
+/// Whether a `NO_PROXY` list matches `address` exactly, by network, or with `*`.
 fn excludes(list: &str, address: IpAddr) -> bool {
     list.split(',').map(str::trim).any(|entry| {
         entry == "*"
@@ -99,9 +99,9 @@ fn excludes(list: &str, address: IpAddr) -> bool {
 mod tests {
     use super::*;
 
-    /// As etcd 3.6.16, compiled by Go 1.26, took or refused them.
+    /// Expected results are from etcd 3.6.16 built with Go 1.26.
     #[test]
-    fn limits_are_those_of_go() {
+    fn memory_limit_parsing_matches_go() {
         for good in ["100MiB", "100", "1TiB", "5B", "off"] {
             assert!(is_limit(good), "{good}");
         }
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_those_of_go() {
+    fn number_parsing_matches_go() {
         for (name, text, right) in [
             ("GOGC", "50", true),
             ("GOGC", "off", true),
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn exclusions() {
+    fn no_proxy_matches_addresses_networks_and_wildcard() {
         let address = IpAddr::from([10, 0, 0, 11]);
         for list in ["*", "10.0.0.11", "localhost, 10.0.0.0/24"] {
             assert!(excludes(list, address), "{list}");

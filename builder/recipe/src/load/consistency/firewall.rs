@@ -1,4 +1,4 @@
-//! A firewall that keeps out whom the recipe lets in elsewhere.
+//! Warns if the firewall blocks access that the recipe grants elsewhere.
 
 use super::one_node::OneNode;
 use crate::resolved::Warning;

@@ -1,4 +1,4 @@
-//! Units that a recipe writes and that nothing starts.
+//! Warns about units that the recipe defines but nothing starts.
 
 use super::one_node::OneNode;
 use crate::checker::Table;
@@ -21,10 +21,10 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             let of_same_stem = other.name.as_str().split_once('.').map(|(stem, _)| stem);
             match other.action.content() {
                 _ if other.name == own.name => true,
-                // A timer, a socket or a path starts the service of its name.
+                // A timer, socket or path unit starts the service of the same name.
                 _ if of_same_stem == Some(stem) => false,
                 Some(ContentSource::Text(text)) => !text.contains(name),
-                // What a file next to the recipe says is known when building.
+                // The content of a source file is not known until build time.
                 Some(ContentSource::Source(_)) => false,
                 None => true,
             }
@@ -35,7 +35,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             ContentSource::Source(_) => true,
         });
         let is_idle = !own.name.is_template() && !is_called && system.units.iter().all(is_silent);
-        if is_idle && !is_settled(at, name) {
+        if is_idle && !has_explicit_enable(at, name) {
             warnings.push(Warning::IdleUnit {
                 node: at.node.name.clone(),
                 unit: own.name.clone(),
@@ -44,8 +44,8 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Whether the recipe itself says that the unit is not enabled.
-fn is_settled(at: &OneNode<'_>, name: &str) -> bool {
+/// Whether the recipe sets `enable` explicitly for the unit.
+fn has_explicit_enable(at: &OneNode<'_>, name: &str) -> bool {
     let own = at.document.nodes.get(at.index);
     let own = own.and_then(|own| own.sections(&node::UNIT).ok());
     let shared = at.document.root.sections(&keys::UNIT).ok();

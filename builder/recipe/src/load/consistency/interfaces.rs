@@ -1,5 +1,5 @@
-//! Names of interfaces: those that the kernel gives on a node, whose command line turns the
-//! names that follow from firmware and slots off (`net.ifnames=0`).
+//! Checks interface names. Nodes use the kernel's names, because their command line disables
+//! predictable naming (`net.ifnames=0`).
 
 use super::one_node::OneNode;
 use crate::checker::mistake;
@@ -7,22 +7,22 @@ use crate::keys::network;
 use crate::resolved::{Board, Warning, WifiSecurity};
 use crate::values::{InterfaceName, MacAddress};
 
-/// Debian's packages that join a wireless network, as files of the recipe's say.
+/// Debian packages that can join a wireless network when configured by files in the recipe.
 const SUPPLICANTS: [&str; 4] = ["connman", "iwd", "network-manager", "wpasupplicant"];
 
-/// What an interface's name says about it.
+/// The naming scheme of an interface.
 enum Naming {
-    /// The kernel may give it: a prefix and a number.
+    /// A kernel name: a prefix and a number.
     Kernel,
-    /// Of the scheme that is off (systemd.net-naming-scheme(7)).
+    /// A predictable name (systemd.net-naming-scheme(7)), which nodes do not use.
     Predictable,
     Loopback,
-    /// Of no known scheme: something of the recipe's would have to make it.
+    /// An unknown scheme. The recipe would have to create the interface.
     Other,
 }
 
 fn naming(name: &str) -> Naming {
-    // The names that drivers give interfaces before udev renames them.
+    // Prefixes that drivers use before udev renames an interface.
     const KERNEL: [&str; 5] = ["eth", "wlan", "usb", "wwan", "ib"];
     const KINDS: [&str; 5] = ["en", "wl", "ww", "ib", "sl"];
     if name == "lo" {
@@ -35,7 +35,7 @@ fn naming(name: &str) -> Naming {
     if KERNEL.iter().any(numbered) {
         return Naming::Kernel;
     }
-    // A slot, a path on a bus, an index of the firmware's, a MAC address, a device tree alias.
+    // Named after a slot, bus path, firmware index, MAC address or device tree alias.
     let by_place = |kind: &&str| {
         let rest = name.strip_prefix(*kind).unwrap_or_default();
         let mut letters = rest.chars();
@@ -53,8 +53,8 @@ fn naming(name: &str) -> Naming {
     }
 }
 
-/// Whether nothing of the recipe's has a wireless interface join a network.
-fn is_alone(at: &OneNode<'_>, name: &InterfaceName) -> bool {
+/// Whether `name` is a wireless interface that nothing in the recipe connects to a network.
+fn is_unconfigured_wifi(at: &OneNode<'_>, name: &InterfaceName) -> bool {
     let joined = at.node.network.wifi.as_ref();
     let packages = &at.recipe().image.packages;
     name.as_str().starts_with("wlan")
@@ -93,7 +93,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 "not a network card",
                 "name a network card, such as \"eth0\"",
             ),
-            (Naming::Kernel, None) if is_alone(at, name) => refuse(
+            (Naming::Kernel, None) if is_unconfigured_wifi(at, name) => refuse(
                 &format!("{name} is a wireless interface, but no Wi-Fi network is configured"),
                 "there is no [network.wifi]",
                 match at.recipe().image.board {

@@ -1,11 +1,11 @@
-//! Kernel parameters that keep etcd from its network, or from starting.
+//! Rejects kernel settings that stop etcd from starting or from reaching the network.
 
 use super::one_node::OneNode;
 use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::{self, kernel, node};
 use crate::resolved::Firmware;
 
-/// Words with which systemd starts hardly anything (kernel-command-line(7)).
+/// Parameters that make systemd boot into rescue or emergency mode (kernel-command-line(7)).
 const RESCUE: [&str; 9] = [
     "-b",
     "1",
@@ -18,7 +18,7 @@ const RESCUE: [&str; 9] = [
     "systemd.unit=rescue.target",
 ];
 
-/// Units without which a node is not a member.
+/// Units that a node needs in order to be a member.
 const NEEDED: [&str; 2] = ["etcd.service", "systemd-networkd.service"];
 
 pub(super) fn check(at: &OneNode<'_>) {
@@ -48,7 +48,7 @@ pub(super) fn check(at: &OneNode<'_>) {
                 "there is no state partition to encrypt",
             );
         } else if by_grub && word.contains('\\') {
-            // The kernel would get two, whatever is written in GRUB's script.
+            // GRUB passes two backslashes to the kernel, however its script escapes them.
             let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, &kernel::ARGS);
             at.report(
                 mistake(

@@ -1,4 +1,4 @@
-//! The link with a node's address: its largest packet, and the router that leads to the others.
+//! Checks the link that carries a node's address: its MTU and its route to the other nodes.
 
 use super::one_node::OneNode;
 use crate::checker::mistake;
@@ -31,7 +31,7 @@ pub(super) fn check(at: &OneNode<'_>) {
     }
 }
 
-/// A routed network needs a router, which no node is.
+/// Checks that a routed network has a router that is not one of the nodes.
 fn check_router(at: &OneNode<'_>) {
     let recipe = at.recipe();
     let (span, path) = at.network(&network::ROUTED);

@@ -1,4 +1,4 @@
-//! Where etcd listens: on addresses that the node has, and on none twice.
+//! Checks that etcd listens only on the node's own addresses, and on each only once.
 
 use super::one_node::OneMember;
 use crate::checker::{KeyDeclaration, mistake};
@@ -63,7 +63,7 @@ fn check_address(
     );
 }
 
-/// The ssh server has its port on all addresses.
+/// Rejects port 22 if there is an ssh server, which binds it on all addresses.
 fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn KeyDeclaration) {
     if listener.port() != 22 || at.node.access.ssh.is_none() {
         return;
@@ -76,7 +76,7 @@ fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn KeyDecl
     );
 }
 
-/// `listen-client-http-urls`: URLs of addresses, none of them taken.
+/// Checks that `listen-client-http-urls` uses IP addresses and free ports.
 fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     let tuning = &at.node.tuning;
     let Some(OptionValue::List(urls)) = tuning.options.get(HTTP) else {
@@ -118,7 +118,7 @@ fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Where etcd listens anyway.
+/// Returns the addresses that etcd already listens on.
 fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
     let tuning = &node.tuning;
     let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -139,8 +139,8 @@ fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
     taken
 }
 
-/// What etcd binds to for a URL: `localhost` or an address, and a port (embed's
-/// `checkBindURLs`).
+/// Returns the address that etcd binds for a URL, which needs `localhost` or an IP address, and a
+/// port (embed's `checkBindURLs`).
 fn socket(url: &str) -> Option<SocketAddr> {
     let rest = url
         .strip_prefix("http://")

@@ -1,4 +1,5 @@
-//! etcd's log: outputs that its unit may write, rotation that has a file to rotate.
+//! Checks etcd's logging options: outputs must be writable by its unit, and rotation needs a log
+//! file.
 
 use super::one_node::OneMember;
 use crate::checker::mistake;
@@ -89,7 +90,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Whether the unit lets etcd write a file, in a directory that is there.
+/// Whether etcd's unit can write `file` and its directory will exist.
 fn writable(at: &OneMember<'_>, file: &str, makes_directories: bool) -> bool {
     let file = file.strip_prefix("file://").unwrap_or(file);
     // The unit starts etcd in its data directory.
@@ -110,7 +111,7 @@ fn writable(at: &OneMember<'_>, file: &str, makes_directories: bool) -> bool {
     })
 }
 
-/// Whether a drop-in of the recipe opens other directories to etcd's unit.
+/// Whether a drop-in from the recipe may make more directories writable for etcd.
 fn opens_more(at: &OneMember<'_>) -> bool {
     at.node.system.units.iter().any(|unit| {
         let drop_in = matches!(unit.action, UnitAction::DropIn { .. });
@@ -125,14 +126,14 @@ fn opens_more(at: &OneMember<'_>) -> bool {
                 ]
                 .iter()
                 .any(|key| text.contains(key)),
-                // What is in a file is known when images are built.
+                // The content of a source file is not known until build time.
                 Some(ContentSource::Source(_)) => true,
                 None => false,
             }
     })
 }
 
-/// Reads the JSON as etcd does: an object of lumberjack's settings.
+/// Validates the JSON as etcd does: it must be an object of lumberjack settings.
 fn rotation(text: &str) -> Result<(), String> {
     let value: serde_json::Value =
         serde_json::from_str(text).map_err(|why| format!("it is not JSON: {why}"))?;

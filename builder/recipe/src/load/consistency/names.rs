@@ -1,4 +1,4 @@
-//! Names for which a node must find an address: it asks a name server, or reads its /etc/hosts.
+//! Checks that a node can resolve the names it needs, through DNS or /etc/hosts.
 
 use super::one_node::OneNode;
 use crate::checker::mistake;
@@ -10,7 +10,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     let recipe = at.recipe();
     let own = &at.node.network;
     let unknown = own.ntp.iter().find_map(|server| match server {
-        San::Dns(name) if !is_found(recipe, at.node, name) => Some(name),
+        San::Dns(name) if !is_resolvable(recipe, at.node, name) => Some(name),
         _ => None,
     });
     if let Some(name) = unknown {
@@ -25,7 +25,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     ];
     for (what, url) in servers {
         if let Some(San::Dns(name)) = url.and_then(|url| url.host())
-            && !is_found(recipe, at.node, &name)
+            && !is_resolvable(recipe, at.node, &name)
         {
             warnings.push(Warning::UnknownServerName {
                 node: at.node.name.clone(),
@@ -34,7 +34,8 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             });
         }
     }
-    // A virtual machine gets the time from its host. The usual time servers have names.
+    // A virtual machine gets the time from its host. A Pi needs DNS to reach the default time
+    // servers.
     if recipe.image.board == Board::RaspberryPi && own.ntp.is_empty() && !has_name_server(at.node) {
         warnings.push(Warning::NoTime {
             node: at.node.name.clone(),
@@ -42,13 +43,13 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// With DHCP the server names some.
+/// Whether the node has a name server, either configured or from DHCP.
 fn has_name_server(node: &Node) -> bool {
     !node.network.dns.is_empty() || node.network.addressing == Addressing::Dhcp
 }
 
-/// Whether the node finds an address for the name.
-pub(super) fn is_found(recipe: &Recipe, reader: &Node, name: &str) -> bool {
+/// Whether `reader` can resolve `name`.
+pub(super) fn is_resolvable(recipe: &Recipe, reader: &Node, name: &str) -> bool {
     let of_node = recipe.nodes.iter().any(|node| {
         let domain = node.network.domain.as_ref();
         node.names().any(|own| {

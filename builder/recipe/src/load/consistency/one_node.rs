@@ -1,4 +1,4 @@
-//! A node of the resolved recipe, together with the file that it was read from.
+//! A node of the resolved recipe, paired with the source document.
 
 use crate::checker::{KeyDeclaration, Table, TableKey};
 use crate::error::Mistake;
@@ -9,24 +9,23 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::{Deref, Range};
 
-/// A resolved recipe, and the file it was read from.
+/// A resolved recipe and its source document.
 pub(super) struct Document<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) root: &'a Table<'a>,
     pub(super) nodes: Vec<Table<'a>>,
-    /// Where a mistake was reported, and its help: an error in `[etcd]` is reported for one node, not
-    /// for each.
+    /// Span and help text of each reported error, so that an error in `[etcd]` is reported once
+    /// rather than for every node.
     pub(super) reported: RefCell<BTreeSet<(usize, usize, Option<String>)>>,
 }
 
-/// One node of the document.
 pub(super) struct OneNode<'a> {
     pub(super) document: &'a Document<'a>,
     pub(super) index: usize,
     pub(super) node: &'a Node,
 }
 
-/// The same of a member, of which etcd's settings are checked, too.
+/// Like [`OneNode`], for a cluster member, which also has etcd settings to check.
 pub(super) struct OneMember<'a> {
     pub(super) node: MemberNode<'a>,
     pub(super) one: &'a OneNode<'a>,
@@ -41,7 +40,7 @@ impl<'a> Deref for OneMember<'a> {
 }
 
 impl<'a> OneMember<'a> {
-    /// The other members.
+    /// Returns the other members.
     pub(super) fn others(&self) -> impl Iterator<Item = MemberNode<'a>> {
         let others = self.one.others();
         others.filter_map(Node::member)
@@ -58,7 +57,7 @@ impl<'a> OneNode<'a> {
         all.filter(move |(at, _)| *at != own).map(|(_, node)| node)
     }
 
-    /// The addresses that the node certainly has.
+    /// Returns the addresses that the node is guaranteed to have.
     pub(super) fn addresses(&self) -> Vec<IpAddr> {
         let extras = self.node.network.extra.iter().flat_map(|extra| {
             let addresses: &[_] = match &extra.addressing {
@@ -79,7 +78,7 @@ impl<'a> OneNode<'a> {
         }
     }
 
-    /// The node's section of a kind, and the cluster's.
+    /// Returns the node's section followed by the corresponding cluster section.
     pub(super) fn sections(
         &self,
         own: &'static TableKey,
@@ -91,12 +90,12 @@ impl<'a> OneNode<'a> {
         own.into_iter().chain(shared).collect()
     }
 
-    /// Where a key of `[etcd]` is written that holds for this node, and its name in errors.
+    /// Returns the span and dotted name of the `[etcd]` key that applies to this node.
     pub(super) fn etcd(&self, key: &'static dyn KeyDeclaration) -> (Range<usize>, String) {
         self.place(&node::ETCD, &keys::ETCD, key)
     }
 
-    /// The same of `[network]`.
+    /// Returns the span and dotted name of the `[network]` key that applies to this node.
     pub(super) fn network(&self, key: &'static dyn KeyDeclaration) -> (Range<usize>, String) {
         self.place(&node::NETWORK, &keys::NETWORK, key)
     }
@@ -119,7 +118,7 @@ impl<'a> OneNode<'a> {
         })
     }
 
-    /// Where an option of etcd is written that holds for this node, and its name in errors.
+    /// Returns the span and dotted name of the etcd option that applies to this node.
     pub(super) fn option(&self, name: &str) -> (Range<usize>, String) {
         let key = &keys::etcd::OPTIONS;
         let sections = self.sections(&node::ETCD, &keys::ETCD);

@@ -1,5 +1,5 @@
-//! `[etcd.options]` as etcd's own validation reads them together: embed's `Config.Validate`,
-//! and tlsutil's names of cipher suites.
+//! Checks `[etcd.options]` against etcd's own validation: embed's `Config.Validate` and tlsutil's
+//! cipher suite names.
 
 use super::one_node::OneMember;
 use crate::checker::mistake;
@@ -12,8 +12,8 @@ const MIN: &str = "tls-min-version";
 const MAX: &str = "tls-max-version";
 const GATES: &str = "feature-gates";
 
-/// The cipher suites of Go's crypto/tls, secure and not, of TLS 1.2 and before; and two older
-/// names that etcd takes.
+/// The cipher suites in Go's crypto/tls for TLS 1.2 and earlier, including insecure ones, plus two
+/// legacy names that etcd accepts.
 const SUITES_12: [&str; 24] = [
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
@@ -41,7 +41,7 @@ const SUITES_12: [&str; 24] = [
     "TLS_RSA_WITH_RC4_128_SHA",
 ];
 
-/// Those of TLS 1.3, which are not configurable in Go: naming them has no effect.
+/// The TLS 1.3 cipher suites. Go does not allow configuring them, so listing them has no effect.
 const SUITES_13: [&str; 3] = [
     "TLS_AES_128_GCM_SHA256",
     "TLS_AES_256_GCM_SHA384",
@@ -61,10 +61,10 @@ const GATES_36: [&str; 9] = [
     "TxnModeWriteWithSharedBuffer",
 ];
 
-/// Those that 3.7 has besides.
+/// The feature gates added in etcd 3.7.
 const GATES_37: [&str; 2] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
-/// The feature gates of a series; 3.5 has none.
+/// Returns the feature gates of a series. 3.5 has none.
 fn known_gates(series: Series) -> Vec<&'static str> {
     match series {
         Series::V3_5 => Vec::new(),
@@ -81,11 +81,11 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     check_ranges(at);
     check_durations(at);
     check_origins(at);
-    check_second_store(at);
+    check_v2_deprecation(at);
     warn_of_idle(at, warnings);
 }
 
-/// Options that do nothing unless another one is switched on.
+/// Warns about options that have no effect unless another option is enabled.
 fn warn_of_idle(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     const TRACING: &str = "distributed-tracing-";
     let options = &at.node.tuning.options;
@@ -179,7 +179,7 @@ fn check_suites(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             refuse(at, SUITES, &why, "etcd refuses to start", help);
         }
     }
-    // Without TLS 1.3 a suite must fit the key of the certificate.
+    // Without TLS 1.3, at least one suite must match the certificate's key type.
     if text(at, MAX) != Some("TLS1.2") {
         return;
     }
@@ -224,7 +224,7 @@ const BECAME_GATES: [(&str, &str); 6] = [
     ),
 ];
 
-/// 3.6 has some options under two names, and refuses both at once.
+/// Rejects an option set under both of its 3.6 names, which etcd does not allow.
 fn check_twice(at: &OneMember<'_>) {
     let options = &at.node.tuning.options;
     for name in options.keys() {
@@ -290,7 +290,7 @@ fn check_gates(at: &OneMember<'_>) {
     }
 }
 
-/// Numbers that etcd would refuse, or replace by its own in silence.
+/// Rejects numbers that etcd would refuse or silently replace with its default.
 fn check_ranges(at: &OneMember<'_>) {
     let number = |name: &str| match at.node.tuning.options.get(name) {
         Some(OptionValue::Number(number)) => Some(*number),
@@ -308,7 +308,7 @@ fn check_ranges(at: &OneMember<'_>) {
             1..=u64::MAX,
             "a token would never be valid",
         ),
-        // The members' own entries, such as their names and URLs, are requests too.
+        // Members' own entries, such as their names and URLs, also count as requests.
         (
             "max-request-bytes",
             1024..=u64::MAX,
@@ -348,7 +348,7 @@ fn check_ranges(at: &OneMember<'_>) {
     }
 }
 
-/// Lengths of time that cannot be zero.
+/// Rejects durations that must not be zero.
 fn check_durations(at: &OneMember<'_>) {
     for name in [
         "compact-hash-check-time",
@@ -367,8 +367,7 @@ fn check_durations(at: &OneMember<'_>) {
     }
 }
 
-/// `cors`: etcd takes `*`, or addresses as it writes its own, with a port and without a path
-/// (`types.NewURLs`).
+/// Checks `cors`. etcd accepts `*` or URLs with a port and no path (`types.NewURLs`).
 fn check_origins(at: &OneMember<'_>) {
     const CORS: &str = "cors";
     let is_origin = |text: &str| {
@@ -394,9 +393,9 @@ fn check_origins(at: &OneMember<'_>) {
     }
 }
 
-/// The help text of 3.6 and 3.7 still lists `not-yet`, but neither takes it. Another value came with patch
-/// releases.
-fn check_second_store(at: &OneMember<'_>) {
+/// Checks `v2-deprecation`. 3.6 and 3.7 reject `not-yet` although their help text still lists it,
+/// and `write-only-skip-check` was added in patch releases.
+fn check_v2_deprecation(at: &OneMember<'_>) {
     const STORE: &str = "v2-deprecation";
     if text(at, STORE) == Some("write-only-skip-check") {
         let first = match at.node.etcd.series() {
@@ -404,7 +403,7 @@ fn check_second_store(at: &OneMember<'_>) {
             Some(Series::V3_6) => 13,
             Some(Series::V3_7) | None => 0,
         };
-        // Debian's has the patches of its own release only.
+        // Debian's package has only the patches of its own release.
         let patch = at.node.etcd.version().map(|version| version.patch);
         if patch.unwrap_or_default() < first {
             refuse(

@@ -1,9 +1,10 @@
-//! Packages that cannot do their work on a node, and what does it instead.
+//! Warns about packages that cannot work on a node, and suggests alternatives.
 
 use super::one_node::OneNode;
 use crate::resolved::Warning;
 
-/// Names, or their ends behind a `*`; why the package is idle; what to do instead.
+/// Package names (a leading `*` matches by suffix), the reason they do not work, and the
+/// alternative.
 const IDLE: [(&[&str], &str, &str); 8] = [
     (
         &[

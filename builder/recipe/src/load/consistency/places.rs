@@ -1,4 +1,4 @@
-//! Places on a node that two things would have: each file and directory is one thing's alone.
+//! Detects conflicting paths on a node: each file or directory may have only one use.
 
 use super::one_node::OneNode;
 use crate::checker::{KeyDeclaration, Table, TableKey, mistake};
@@ -7,14 +7,14 @@ use crate::load::files::builders;
 use imgbuild_base::TreePath;
 use std::ops::Range;
 
-/// Where something is written in the recipe, and what its key is called.
+/// A key's span in the recipe and its dotted name.
 type KeyLocation = (Range<usize>, String);
 
-/// A file that the builder writes where the recipe says.
+/// A generated file whose path the recipe can configure.
 struct GeneratedFile {
     path: TreePath,
     what: &'static str,
-    /// What the recipe says about it; nothing where it has its usual place.
+    /// The key that sets the path, or `None` for the default path.
     said: Option<KeyLocation>,
 }
 
@@ -60,8 +60,8 @@ fn overlap(one: &TreePath, other: &TreePath) -> bool {
     one.is_within(other.as_str()) || other.is_within(one.as_str())
 }
 
-/// Where one of these keys is written for the node, the first before the others.
-fn said(
+/// Returns the location of the first of `keys` that is set for the node.
+fn key_location(
     at: &OneNode<'_>,
     own: &'static TableKey,
     shared: &'static TableKey,
@@ -81,7 +81,7 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
         let path = dir.join(name).ok();
         files.extend(path.map(|path| GeneratedFile { path, what, said }));
     };
-    let of_etcd = |key| said(at, &node::ETCD, &keys::ETCD, &[key]);
+    let of_etcd = |key| key_location(at, &node::ETCD, &keys::ETCD, &[key]);
     if let Some((_, bin_dir)) = at.node.programs() {
         for program in ["etcd", "etcdctl", "etcdutl"] {
             let place = of_etcd(&etcd::BIN_DIR);
@@ -92,7 +92,7 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     let pairs = at.node.certificates().into_iter();
     let certificates = pairs.flat_map(|pair| [&pair.cert, &pair.key]);
     for name in std::iter::once(&names.ca).chain(certificates) {
-        let place = said(at, &node::PKI, &keys::PKI, &[&pki::FILES, &pki::DIR]);
+        let place = key_location(at, &node::PKI, &keys::PKI, &[&pki::FILES, &pki::DIR]);
         add(dir, &name.to_string(), "a certificate's file", place);
     }
     let member = at.node.member();
@@ -105,7 +105,8 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     files
 }
 
-/// Snapshots are root's and outlive etcd's data; a directory of etcd's is its own.
+/// Rejects a snapshot directory that overlaps one of etcd's. Snapshots belong to root and must
+/// outlive etcd's data.
 fn check_snapshots(at: &OneNode<'_>) {
     let (Some(member), Some(wished)) = (at.node.member(), &at.recipe().snapshots) else {
         return;

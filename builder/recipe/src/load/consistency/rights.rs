@@ -1,13 +1,13 @@
-//! etcd's users, against the certificates that are made.
+//! Checks etcd's users against the generated certificates.
 
 use crate::checker::Table;
 use crate::keys;
 use crate::resolved::{API_SERVER, EtcdAccess, HEALTHCHECK, Permission, ROOT, Recipe, Warning};
 
-/// What the keys begin with in which nodes arrange their updates (`overlays/updates/update`).
+/// The etcd key prefix that nodes use to coordinate updates (`overlays/updates/update`).
 const UPDATES: &str = "imgbuild/updates/";
 
-/// Warns of users without a certificate, and of certificates without a user.
+/// Warns about users without a certificate and certificates without a user.
 pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warning>) {
     let Some(rights) = &recipe.rights else {
         let etcd = root.section(&keys::ETCD).ok();
@@ -50,7 +50,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warnin
     }
 }
 
-/// Whether a user may read and write the keys about updates.
+/// Whether a user can read and write the update coordination keys.
 fn may_update(rights: &EtcdAccess, user: &str) -> bool {
     let mut users = rights.users.iter();
     let user = users.find(|known| known.name.as_str() == user);

@@ -1,4 +1,4 @@
-//! Routes to other networks: each router must be in one of the node's own.
+//! Checks that each route's gateway is in one of the node's networks.
 
 use super::one_node::OneNode;
 use crate::checker::mistake;
@@ -12,7 +12,7 @@ pub(super) fn check(at: &OneNode<'_>) {
     for (nth, wanted) in own.routes.iter().enumerate() {
         let (router, name) = (wanted.gateway, &at.node.name);
         let is_itself = at.addresses().contains(&router);
-        if !is_itself && own.way_to(router, &at.recipe().subnet).is_some() {
+        if !is_itself && own.interface_for(router, &at.recipe().subnet).is_some() {
             continue;
         }
         let (span, path) = place(at, nth, wanted);
@@ -42,7 +42,7 @@ pub(super) fn check(at: &OneNode<'_>) {
     }
 }
 
-/// Where the route's router is written: in the node's sections, or else in the cluster's.
+/// Returns the location of the route's gateway, in the node's sections or else the cluster's.
 fn place(at: &OneNode<'_>, nth: usize, wanted: &Route) -> (Range<usize>, String) {
     let sections = at.sections(&node::NETWORK, &keys::NETWORK);
     let written = sections.iter().find_map(|table| {

@@ -1,4 +1,4 @@
-//! Name and time servers that can be none, or that are only the node itself.
+//! Checks for name and time servers that are invalid, unreachable or only the node itself.
 
 use super::one_node::OneNode;
 use crate::checker::{KeyDeclaration, mistake};
@@ -8,7 +8,7 @@ use crate::values::San;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr};
 
-/// Debian's packages that answer the node's own questions for names.
+/// Debian packages that provide a local DNS resolver.
 const RESOLVERS: [&str; 9] = [
     "bind9",
     "dnsdist",
@@ -37,7 +37,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             ntp.clone().flatten().collect::<Vec<_>>().into_iter(),
         ),
     ] {
-        let lost = addresses.find(|address| !has_way_to(at, *address));
+        let lost = addresses.find(|address| !can_reach(at, *address));
         warnings.extend(lost.map(|address| Warning::UnreachableServer {
             node: at.node.name.clone(),
             server,
@@ -58,7 +58,8 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// Whether there are servers, and all are the node; a name counts as another host.
+/// Whether `servers` is non-empty and refers only to the node itself. A host name counts as a
+/// different host.
 fn only_itself(at: &OneNode<'_>, servers: impl Iterator<Item = Option<IpAddr>>) -> bool {
     let own = at.addresses();
     let mut servers = servers.peekable();
@@ -66,8 +67,8 @@ fn only_itself(at: &OneNode<'_>, servers: impl Iterator<Item = Option<IpAddr>>) 
         && servers.all(|server| server.is_some_and(|ip| ip.is_loopback() || own.contains(&ip)))
 }
 
-/// Whether the node can send anything there: into a network that it is in, or by a router.
-fn has_way_to(at: &OneNode<'_>, address: IpAddr) -> bool {
+/// Whether the node can reach `address`, directly or through a router.
+fn can_reach(at: &OneNode<'_>, address: IpAddr) -> bool {
     let network = &at.node.network;
     let gateway = match network.addressing {
         Addressing::Static { gateway } => gateway,
@@ -95,7 +96,7 @@ fn has_way_to(at: &OneNode<'_>, address: IpAddr) -> bool {
         })
 }
 
-/// Whether an address stands for a whole network, or for all machines in it.
+/// Whether `address` is the network or broadcast address of `net`.
 fn is_of_network(net: IpNet, address: IpAddr) -> bool {
     let hosts = net.max_prefix_len() - net.prefix_len() > 1;
     hosts && net.addr().is_ipv4() && [net.network(), net.broadcast()].contains(&address)

@@ -1,11 +1,11 @@
-//! Kernel parameters that no kernel has, by the names of those that people set.
+//! Detects misspelled sysctl names by comparing them with commonly used ones.
 
 use super::one_node::OneNode;
 use crate::resolved::Warning;
 use crate::values::SysctlName;
 
-/// Parameters that are often set, and their neighbours (the kernel's Documentation/admin-guide/sysctl
-/// and networking/ip-sysctl). There are many more: only what nearly is one of these is doubted.
+/// Commonly set parameters and related ones (the kernel's Documentation/admin-guide/sysctl and
+/// networking/ip-sysctl). The list is not exhaustive, so only near misses get a warning.
 const KNOWN: [&str; 118] = [
     "fs.aio-max-nr",
     "fs.file-max",
@@ -143,10 +143,10 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// The known parameter that an unknown one nearly is, for the same interface.
+/// Returns the known parameter closest to an unknown one, keeping the interface name.
 fn near(name: &SysctlName) -> Option<String> {
-    /// Letters that may be wrong: more would make one known parameter another.
-    const WRONG: usize = 2;
+    /// Maximum edit distance. A larger one would confuse known parameters with each other.
+    const MAX_DISTANCE: usize = 2;
     let mut parts: Vec<&str> = name.as_str().split('.').collect();
     let interface = match &mut parts[..] {
         ["net", _, "conf", interface, _] => Some(std::mem::replace(interface, "*")),
@@ -159,7 +159,7 @@ fn near(name: &SysctlName) -> Option<String> {
     let distances = KNOWN.map(|known| (strsim::osa_distance(&general, known), known));
     let (distance, known) = distances.into_iter().min()?;
     let named = || known.replace('*', interface.unwrap_or("*"));
-    (distance <= WRONG).then(named)
+    (distance <= MAX_DISTANCE).then(named)
 }
 
 #[cfg(test)]
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_near_misses_are_doubted() {
+    fn suggests_only_for_near_misses() {
         for (name, expected) in [
             ("vm.swapiness", Some("vm.swappiness")),
             (

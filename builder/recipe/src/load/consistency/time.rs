@@ -1,9 +1,9 @@
-//! The pace of members.
+//! Checks the members' Raft timing.
 
 use crate::resolved::{MemberNode, Recipe, Warning};
 
-/// etcd wants the same heartbeat and election time on all members.
-pub(super) fn check_pace(recipe: &Recipe) -> Option<Warning> {
+/// Warns if members have different heartbeat or election times, which etcd expects to match.
+pub(super) fn check_raft_timing(recipe: &Recipe) -> Option<Warning> {
     let pace = |node: &MemberNode<'_>| (node.tuning.heartbeat_ms, node.tuning.election_ms);
     let mut members = recipe.members();
     let first = members.next()?;

@@ -1,5 +1,5 @@
-//! etcd's authentication tokens, as its package auth reads `auth-token`; and files that options
-//! name, which must be on the node.
+//! Validates `auth-token` as etcd's `auth` package does, and checks that files named by options
+//! exist on the node.
 
 use super::one_node::OneMember;
 use crate::checker::mistake;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 const TOKEN: &str = "auth-token";
 
-/// Methods that sign with a secret, with RSA keys, with keys on P-256, P-384 and P-521.
+/// JWT signing methods, which use a shared secret, RSA keys, or keys on P-256, P-384 and P-521.
 const METHODS: [&str; 13] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "HS256",
     "HS384", "HS512", "EdDSA",
@@ -49,7 +49,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-/// The files of a token's keys, or what is wrong with it and what to do.
+/// Returns the key files named in an `auth-token` value, or an error message and a hint.
 fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
     const EXAMPLE: &str = "for example \"jwt,pub-key=/etc/etcd/jwt.pub,priv-key=/etc/etcd/jwt.key,\
                            sign-method=RS256,ttl=10m\", with the files as [[file]]; or \"simple\"";
@@ -99,8 +99,8 @@ fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
             "invalid ttl {ttl:?}: expected, for example, 10m"
         )));
     }
-    // With a secret there is one file; with key pairs either half will do to check tokens, but
-    // only the private one signs them.
+    // A shared secret needs one file. With a key pair, either key can verify tokens but only the
+    // private key can sign them.
     if !given.contains_key("priv-key") {
         return Err(wrong(match method.starts_with("HS") {
             true => "jwt needs `priv-key`, the file of the secret".to_owned(),

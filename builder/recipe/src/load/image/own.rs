@@ -1,4 +1,4 @@
-//! What may differ between the images of nodes: `[image]` and `[node.image]`.
+//! The keys of `[image]` and `[node.image]` that may differ between nodes.
 
 use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
 use crate::keys::image as keys;
@@ -6,20 +6,20 @@ use crate::keys::texts::DiskSizeText;
 use crate::resolved::{Board, DiskSize, Encryption, Firmware, NodeImage, SecureBoot};
 use imgbuild_base::{Arch, ByteSize};
 
-/// What the boot partition and a first state partition need beside the reserve, at least.
+/// Minimum size of the boot partition and the initial state partition, excluding the reserve.
 const SMALLEST: ByteSize = ByteSize::mib(192);
-/// The least that the reserve comes to where the recipe leaves it to the build.
+/// Minimum boot reserve when the recipe does not set one.
 const RESERVE: ByteSize = ByteSize::mib(64);
 const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 
-/// What decides which firmware and sizes there are.
+/// The settings that determine the available firmware and sizes.
 pub(super) struct BoardAndArch {
     pub(super) board: Located<Board>,
     pub(super) arch: Arch,
     pub(super) secure_boot: SecureBoot,
 }
 
-/// The keys as written; those of a node over the cluster's, those of the cluster over defaults.
+/// The unresolved keys. Node values override cluster values, which override the defaults.
 #[derive(Clone)]
 pub(super) struct ImageKeys {
     firmware: OptionalValue<Firmware>,
@@ -29,7 +29,7 @@ pub(super) struct ImageKeys {
 }
 
 impl ImageKeys {
-    /// Those of `[image]` or of a node.
+    /// Reads the keys from `[image]` or `[node.image]`.
     pub(super) fn of(table: &Table<'_>) -> Self {
         let reserve = table.given(&keys::BOOT_RESERVE);
         Self {
@@ -40,7 +40,7 @@ impl ImageKeys {
         }
     }
 
-    /// These, and what they leave out as in `cluster`.
+    /// Fills in omitted keys from `cluster`.
     pub(super) fn over(self, cluster: &Self) -> Self {
         Self {
             firmware: own_or(self.firmware, &cluster.firmware),
@@ -50,7 +50,7 @@ impl ImageKeys {
         }
     }
 
-    /// What they come to on this kind of machine.
+    /// Resolves the keys to their final values for `machine`.
     pub(super) fn settle(
         &self,
         table: &Table<'_>,
@@ -82,7 +82,7 @@ impl ImageKeys {
         })
     }
 
-    /// Complains about a size that has no space for what must be there.
+    /// Reports a size that is too small for the required content.
     pub(super) fn check_size(&self, table: &Table<'_>) {
         let (Ok(Some(size)), Ok(reserve)) = (&self.size, &self.reserve) else {
             return;
@@ -90,7 +90,8 @@ impl ImageKeys {
         let DiskSize::Exactly(bytes) = size.value.0 else {
             return;
         };
-        // A node may have the cluster's size, which was looked at there, and a larger reserve.
+        // A node may inherit the cluster's size, which was already checked, but set a larger
+        // reserve.
         let span = table
             .written_at(&keys::SIZE)
             .or_else(|| table.written_at(&keys::BOOT_RESERVE));
@@ -149,7 +150,7 @@ fn check_encryption(
     ))
 }
 
-/// Only PCs have a BIOS.
+/// Rejects `hybrid` firmware unless the machine can boot from a PC BIOS.
 fn check_firmware(
     table: &Table<'_>,
     machine: &BoardAndArch,

@@ -1,4 +1,4 @@
-//! `image.secure_boot`, and the files of an own signing key.
+//! Reads `image.secure_boot` and the files of a user-supplied signing key.
 
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::image as keys;

@@ -1,4 +1,4 @@
-//! Bonds and bridges, and the interfaces in them.
+//! Reads bonds and bridges, and their member interfaces.
 
 use crate::checker::{KeyDeclaration, Located, Reported, Table, TablesKey, mistake};
 use crate::keys::network as keys;
@@ -6,7 +6,8 @@ use crate::keys::network::bundle;
 use crate::resolved::{BondMode, BundleKind, InterfaceBundle, Network};
 use crate::values::InterfaceName;
 
-/// The sections of a place, of both kinds; `None` for a kind that has none there.
+/// The bond and bridge sections of the cluster or a node. A field is `None` if there are no
+/// sections of that kind.
 pub(super) struct Sections {
     bonds: Option<Vec<InterfaceBundle>>,
     bridges: Option<Vec<InterfaceBundle>>,
@@ -35,7 +36,7 @@ impl Sections {
         })
     }
 
-    /// These, and those of `cluster` of a kind that has none here.
+    /// Returns the bonds and bridges, falling back to `cluster` for a kind that is not set here.
     pub(super) fn over(self, cluster: &[InterfaceBundle]) -> Vec<InterfaceBundle> {
         let of = |is_bond| {
             let shared = cluster.iter();
@@ -48,7 +49,7 @@ impl Sections {
     }
 }
 
-/// What earlier sections have.
+/// Names and interfaces used by earlier sections.
 #[derive(Default)]
 struct EarlierBundles {
     names: Vec<Located<InterfaceName>>,
@@ -131,7 +132,8 @@ fn check_name(
     Ok(name.value)
 }
 
-/// What is in a bond or bridge has no address, and only bridges contain others.
+/// Checks that members of a bond or bridge have no address, and that the only nesting is a bond in
+/// a bridge.
 pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let refuse =
         |written: &'static dyn KeyDeclaration, message: String, label: &str, help: String| {

@@ -1,4 +1,4 @@
-//! `[[network.extra]]` and `[[node.network.extra]]`: additional interfaces.
+//! Reads additional interfaces from `[[network.extra]]` and `[[node.network.extra]]`.
 
 use super::mtu;
 use super::reach::is_on_link;
@@ -12,15 +12,15 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 use std::ops::Range;
 
-/// How long a name Linux gives an interface, without its end (IFNAMSIZ).
-const LONGEST_NAME: usize = 15;
+/// Maximum length of a Linux interface name (IFNAMSIZ without the trailing NUL).
+const MAX_NAME_LEN: usize = 15;
 
-/// The addresses of interfaces that earlier nodes have, and where they were written.
+/// Interface addresses used by earlier nodes, with their spans.
 #[derive(Default)]
 pub(in crate::load) struct SeenAddresses(Vec<(IpAddr, Range<usize>)>);
 
 impl SeenAddresses {
-    /// Complains about additional addresses of a node's `table` that another interface has.
+    /// Reports additional addresses in a node's `table` that another interface already uses.
     pub(in crate::load) fn check(&mut self, table: &Table<'_>) {
         self.check_list(table, &link::ADDRESSES);
         let Ok(extras) = table.sections(&network::NODE_EXTRA) else {
@@ -160,7 +160,8 @@ fn addressing(
     }
 }
 
-/// Two ways into one network would send answers out of the other interface.
+/// Rejects addresses that overlap the cluster's subnet, because replies could leave through the
+/// wrong interface.
 fn check_addresses(
     table: &Table<'_>,
     found: Vec<Located<InterfaceAddress>>,
@@ -189,7 +190,7 @@ fn check_addresses(
     checked.into_iter().collect()
 }
 
-/// Those of the interface that has the node's address.
+/// Checks the additional addresses of the node's main interface.
 pub(super) fn check_own_addresses(
     table: &Table<'_>,
     found: Vec<Located<InterfaceAddress>>,
@@ -216,7 +217,7 @@ pub(super) fn check_own_addresses(
     checked.into_iter().collect()
 }
 
-/// Every link once, and every name short enough.
+/// Checks that no link is defined twice and no interface name is too long.
 pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let own = (&network.interface, network.vlan, network.mac);
     let extras = network
@@ -235,11 +236,11 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             table.written_at(written).unwrap_or_else(|| table.span())
         };
         let name = link_name(interface, *vlan);
-        if name.len() > LONGEST_NAME {
+        if name.len() > MAX_NAME_LEN {
             let message = format!("the VLAN's interface {name} has a name too long for Linux");
             return Err(table.checker().report(
                 mistake(place(), message)
-                    .label(format!("expected at most {LONGEST_NAME} bytes"))
+                    .label(format!("expected at most {MAX_NAME_LEN} bytes"))
                     .help("with `mac` the interface is only a label: choose a shorter one"),
             ));
         }

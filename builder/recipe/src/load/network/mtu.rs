@@ -1,4 +1,4 @@
-//! The largest packets of interfaces, where they do not go together with something else.
+//! Checks MTUs for conflicts with other settings.
 
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::error::Mistake;
@@ -7,7 +7,7 @@ use crate::resolved::{ExtraAddressing, Network};
 use crate::values::{Mtu, link_name};
 use std::ops::Range;
 
-/// An additional interface's. With DHCP it has IPv6 as well.
+/// Checks the MTU of an additional interface. DHCP implies IPv6.
 pub(super) fn check_extra(
     table: &Table<'_>,
     mtu: Option<Located<Mtu>>,
@@ -29,15 +29,15 @@ pub(super) fn check_extra(
     }
 }
 
-/// An interface with IPv6 takes no smaller one (RFC 8200, 5).
+/// Returns the error for an MTU below the IPv6 minimum (RFC 8200, section 5).
 pub(in crate::load) fn too_small_for_ipv6(span: Range<usize>, path: &str, mtu: Mtu) -> Mistake {
     mistake(span, format!("`{path}`: {mtu} bytes are too few for IPv6"))
         .label("expected at least 1280")
         .help("write 1280 or more; only interfaces with static IPv4 addresses can have less")
 }
 
-/// A VLAN's packets pass through the interface that it is on. One without addresses follows its
-/// VLANs.
+/// Checks that a VLAN's MTU does not exceed that of its parent interface. A parent without
+/// addresses adapts to its VLANs.
 pub(super) fn check_vlans(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let own = (&network.interface, network.vlan, network.mtu);
     let extras = network.extra.iter();

@@ -1,15 +1,15 @@
-//! Which addresses a host of a subnet can reach or have.
+//! Checks which addresses a host in a subnet can use or reach.
 
 use crate::resolved::Neighbours;
 use ipnet::IpNet;
 use std::net::IpAddr;
 
-/// fe80::/10 (RFC 4291 2.5.6).
+/// Whether `address` is in fe80::/10 (RFC 4291, section 2.5.6).
 pub(super) fn is_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.segments()[0] & 0xffc0 == 0xfe80)
 }
 
-/// Why no host of `subnet` can have the address.
+/// Returns a reason and a hint if `address` is not a valid host address in `subnet`.
 pub(in crate::load) fn unusable(address: IpAddr, subnet: &IpNet) -> Option<(&'static str, String)> {
     if !subnet.contains(&address) {
         return Some((
@@ -34,9 +34,9 @@ pub(in crate::load) fn unusable(address: IpAddr, subnet: &IpNet) -> Option<(&'st
     None
 }
 
-/// Whether a router outside the subnet is reached all the same: a link-local address of IPv6 is
-/// on every link, and a host that is alone in its subnet (/32, /128), or as good as alone because
-/// the network is routed, has its router on the link.
+/// Whether a router outside the subnet is still reachable. IPv6 link-local addresses are on every
+/// link, and the router is assumed to be on-link if the host is alone in its subnet (/32, /128) or
+/// the network is routed.
 pub(super) fn is_on_link(router: IpAddr, subnet: &IpNet, neighbours: Neighbours) -> bool {
     let same_family = router.is_ipv4() == subnet.addr().is_ipv4();
     let alone = subnet.prefix_len() == subnet.max_prefix_len() && router != subnet.addr();

@@ -1,5 +1,5 @@
-//! `[[network.route]]` and `[[node.network.route]]`. Whether a node reaches the router is checked once
-//! its networks are known.
+//! Reads `[[network.route]]` and `[[node.network.route]]`. Gateway reachability is checked later,
+//! once a node's networks are known.
 
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::network::route as keys;

@@ -1,4 +1,4 @@
-//! `[network.wifi]` and `[node.network.wifi]`.
+//! Reads `[network.wifi]` and `[node.network.wifi]`.
 
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::network;
@@ -6,7 +6,7 @@ use crate::keys::network::wifi as keys;
 use crate::resolved::{Board, Network, PassphraseSource, Wifi};
 use crate::values::MacAddress;
 
-/// The wireless network of the cluster, if its section is there.
+/// Reads the cluster's Wi-Fi settings, if the section is present.
 pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wifi>, Reported> {
     if !table.is_written() {
         return Ok(None);
@@ -15,7 +15,7 @@ pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wif
     let interface = table.get(&keys::INTERFACE);
     let country = table.get(&keys::COUNTRY);
     let ssid = table.get(&keys::SSID);
-    let passphrase = passphrase(table).and_then(|given| given.ok_or_else(|| unknown(table)));
+    let passphrase = passphrase(table).and_then(|given| given.ok_or_else(|| missing_passphrase(table)));
     let security = table.get(&keys::SECURITY);
     let hidden = table.get(&keys::HIDDEN);
     board?;
@@ -29,7 +29,7 @@ pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wif
     }))
 }
 
-/// A node's, from what it says and what the cluster's says.
+/// Reads a node's Wi-Fi settings, falling back to the cluster's.
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Option<&Wifi>,
@@ -70,7 +70,7 @@ pub(super) fn read_node(
         ssid: ssid
             .or_else(|| cluster.map(|cluster| cluster.ssid.clone()))
             .ok_or_else(|| needed(&keys::SSID))?,
-        passphrase: passphrase.ok_or_else(|| unknown(table))?,
+        passphrase: passphrase.ok_or_else(|| missing_passphrase(table))?,
         security: match (security?, cluster) {
             (Some(found), _) => found.value,
             (None, Some(cluster)) => cluster.security,
@@ -84,7 +84,7 @@ pub(super) fn read_node(
     }))
 }
 
-/// Where the passphrase is, if the section says.
+/// Returns the source of the passphrase, if the section sets one.
 fn passphrase(table: &Table<'_>) -> Result<Option<PassphraseSource>, Reported> {
     let file = table.given(&keys::PASSPHRASE_FILE);
     let variable = table.given(&keys::PASSPHRASE_ENV);
@@ -108,7 +108,7 @@ fn passphrase(table: &Table<'_>) -> Result<Option<PassphraseSource>, Reported> {
     }
 }
 
-fn unknown(table: &Table<'_>) -> Reported {
+fn missing_passphrase(table: &Table<'_>) -> Reported {
     let message = format!(
         "`{}` or `{}` is missing",
         table.path(&keys::PASSPHRASE_FILE),
@@ -136,7 +136,7 @@ fn check_board(table: &Table<'_>, board: Option<Board>) -> Result<(), Reported> 
     ))
 }
 
-/// Whether one of the interfaces is the wireless one.
+/// Whether `network` uses the wireless interface.
 pub(super) fn uses(network: &Network, wifi: &Wifi) -> bool {
     let extras = network.extra.iter().map(|extra| &extra.interface);
     std::iter::once(&network.interface)
@@ -144,7 +144,7 @@ pub(super) fn uses(network: &Network, wifi: &Wifi) -> bool {
         .any(|interface| *interface == wifi.interface)
 }
 
-/// A wireless network that no interface is on leads nowhere.
+/// Rejects Wi-Fi settings that no interface uses.
 pub(super) fn check_used(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let Some(wifi) = network.wifi.as_ref().filter(|wifi| !uses(network, wifi)) else {
         return Ok(());
@@ -164,7 +164,7 @@ pub(super) fn check_used(table: &Table<'_>, network: &Network) -> Result<(), Rep
     ))
 }
 
-/// wpa_supplicant is started for an interface by its name.
+/// Rejects `mac` on the wireless interface, because wpa_supplicant selects it by name.
 pub(super) fn check_found_by_name(
     table: &Table<'_>,
     network: &Network,

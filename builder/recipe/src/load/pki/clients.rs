@@ -1,4 +1,4 @@
-//! `[[pki.client]]`: client certificates, and the nodes that hold them.
+//! Reads `[[pki.client]]`: client certificates and the nodes that hold them.
 
 use super::days::check_days;
 use crate::checker::{Located, Reported, Table, mistake};
@@ -134,7 +134,7 @@ fn place(
     }
 }
 
-/// Settles on which nodes the certificates of clients and servers are: those the recipe names, else all.
+/// Resolves which nodes hold each client and server certificate. The default is all nodes.
 pub(in crate::load) fn settle(
     table: &Table<'_>,
     pki: &mut Pki,

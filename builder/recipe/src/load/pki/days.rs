@@ -1,8 +1,8 @@
-//! How long certificates are valid.
+//! Checks certificate validity periods.
 
 use crate::checker::{KeyDeclaration, Located, Table, mistake};
 
-/// Complains about days that are more than the authority's.
+/// Reports a validity period longer than the CA's.
 pub(super) fn check_days(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,

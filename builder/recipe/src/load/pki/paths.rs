@@ -1,4 +1,4 @@
-//! Which certificate files there are, and where: `[pki]`, `[pki.files]` and those of nodes.
+//! Resolves certificate file paths from `[pki]`, `[pki.files]` and their per-node overrides.
 
 use crate::checker::{Located, OptionalValue, Reported, Table, TableKey, mistake, own_or};
 use crate::keys::pki as keys;
@@ -23,10 +23,10 @@ const FILES: [&PkiFileKey; 9] = [
     &files::APISERVER_KEY,
 ];
 
-/// File names by the names of their keys.
+/// File names, indexed by recipe key.
 type FileNames<T> = BTreeMap<&'static str, T>;
 
-/// The keys as written; those of a node over the cluster's.
+/// The unresolved keys. Node values override cluster values.
 #[derive(Clone)]
 pub(super) struct PkiPaths {
     layout: OptionalValue<LayoutKind>,
@@ -35,7 +35,7 @@ pub(super) struct PkiPaths {
 }
 
 impl PkiPaths {
-    /// Those of `[pki]` or of a node.
+    /// Reads the keys from `[pki]` or `[node.pki]`.
     pub(super) fn of(table: &Table<'_>, files: &'static TableKey) -> Self {
         let dir = table.given(&keys::DIR).and_then(|dir| {
             dir.map(|dir| Ok(dir.with(persistent_path(table, &keys::DIR, &dir)?)))
@@ -48,8 +48,8 @@ impl PkiPaths {
         }
     }
 
-    /// These, and what they leave out as in `cluster`: where the layout is another, that has
-    /// a directory and names of its own.
+    /// Fills in omitted keys from `cluster`. A node with a different layout does not inherit the
+    /// directory or file names.
     pub(super) fn over(self, cluster: &Self) -> Self {
         let layout = own_or(self.layout, &cluster.layout);
         if kind(&layout) != kind(&cluster.layout) {
@@ -70,7 +70,7 @@ impl PkiPaths {
         }
     }
 
-    /// What they come to.
+    /// Resolves the keys to a layout and file names.
     pub(super) fn settle(&self, table: &Table<'_>) -> Result<(PkiLayout, PkiFiles), Reported> {
         let layout = match self.layout.clone() {
             Ok(Some(found)) => Ok(found.value),
@@ -134,7 +134,7 @@ fn settle_files(
             key: name(key)?,
         })
     };
-    // Both are there in either layout.
+    // Both layouts have these files.
     let (Some(ca), Some(server)) = (name(&files::CA), pair(&files::SERVER, &files::SERVER_KEY))
     else {
         return Err(table.refuse("`pki.files`: there is no server certificate"));

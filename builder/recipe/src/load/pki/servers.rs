@@ -1,4 +1,4 @@
-//! `[[pki.server]]`: certificates of services on nodes.
+//! Reads `[[pki.server]]`: certificates for services on nodes.
 
 use super::days::check_days;
 use crate::checker::{Located, Reported, Table, mistake};
@@ -25,7 +25,7 @@ pub(super) fn read(
     servers.into_iter().collect()
 }
 
-/// Keys are derived from names.
+/// Rejects duplicate names, because keys are derived from them.
 fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostName>]) {
     let Some(first) = seen.iter().find(|first| first.value == name.value) else {
         return;

@@ -1,11 +1,11 @@
-//! Builtins that lead elsewhere: break, continue, return, exit, exec, eval, `.`, trap.
+//! Control flow builtins: break, continue, return, exit, exec, eval, `.` and trap.
 
 use super::super::run::stop;
 use super::super::state::{Flow, Shell, Unwind};
 use crate::syntax::Dialect;
 use crate::{CommandStatus, RefusalReason};
 
-/// A count or status given as an argument; anything else ends the shell.
+/// Parses a count or status argument. A non-numeric argument is a fatal error.
 fn number(shell: &mut Shell<'_>, text: &str) -> Result<u32, Unwind> {
     match text.parse() {
         Ok(number) => Ok(number),
@@ -62,7 +62,7 @@ pub(super) fn exec(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
     if arguments.is_empty() {
         return Ok(CommandStatus::SUCCESS);
     }
-    // The shell is gone, and its trap with it.
+    // `exec` replaces the shell, so the exit trap never runs.
     let status = shell.program(arguments)?;
     shell.exit_trap = None;
     Err(Unwind::Exit(status))
@@ -77,7 +77,8 @@ pub(super) fn eval(shell: &mut Shell<'_>, arguments: &[String], tested: bool) ->
     }
 }
 
-/// `.`: interprets a file of the tree in this shell. A name without a slash is looked up in `PATH`.
+/// Implements `.`, which runs a file from the tree in the current shell. A name without a slash is
+/// looked up on `PATH`.
 pub(super) fn source(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let Some((name, rest)) = arguments.split_first() else {
         return Ok(CommandStatus::SUCCESS);
@@ -134,7 +135,7 @@ fn in_path(shell: &mut Shell<'_>, name: &str) -> Option<String> {
     candidates.find(|candidate| shell.world.files.exists(candidate))
 }
 
-/// Only the exit trap can ever run: there are no signals here.
+/// Implements `trap`. There are no signals here, so only the exit trap can run.
 pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let arguments = match arguments.first().map(String::as_str) {
         Some("--") => &arguments[1..],

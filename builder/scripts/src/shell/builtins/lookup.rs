@@ -1,4 +1,4 @@
-//! What a name calls: the table of builtins, and those that look into it (command, type, alias).
+//! The table of builtins, and the builtins for name lookup (command, type, alias).
 
 use super::super::state::{Flow, Shell, Unwind};
 use super::{control, options, read, variables};
@@ -9,12 +9,13 @@ const KEYWORDS: [&str; 15] = [
     "{", "}",
 ];
 
-/// The function behind a builtin. The flag is that of the command: its status is looked at.
+/// The implementation of a builtin. The flag is `tested`, which is true if the caller checks the
+/// exit status.
 pub(in crate::shell) type Run = fn(&mut Shell<'_>, &[String], bool) -> Flow;
 
 #[derive(Clone, Copy)]
 pub(in crate::shell) enum Builtin {
-    /// Errors in it end the shell, assignments before it stay.
+    /// A special builtin. Its errors are fatal, and assignments that precede it persist.
     Special(Run),
     Regular(Run),
 }
@@ -47,7 +48,7 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
         "command" => Regular(command),
         "declare" | "typeset" | "local" => Regular(variables::local),
         "getopts" => Regular(read::getopts),
-        // Nothing to hash, to wait for, to limit, to list.
+        // No-ops, since there is no hash table, job control or resource limit to manage.
         "bg" | "fg" | "hash" | "jobs" | "shopt" | "ulimit" | "wait" => {
             Regular(|_, _, _| Ok(CommandStatus::SUCCESS))
         }
@@ -61,8 +62,8 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
     })
 }
 
-/// Calls its arguments without looking at functions; a special builtin's errors do not end the
-/// shell. With `-v` and `-V` it tells what would be called.
+/// Implements `command`, which bypasses functions and makes errors in special builtins non-fatal.
+/// With `-v` or `-V`, it prints what would run instead.
 fn command(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
     let mut words = arguments;
     let mut tell = None;
@@ -80,7 +81,7 @@ fn command(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
         words = rest;
     }
     if let Some(verbose) = tell {
-        return tell_all(shell, words, verbose, CommandStatus::NOT_FOUND);
+        return describe_all(shell, words, verbose, CommandStatus::NOT_FOUND);
     }
     let Some((name, rest)) = words.split_first() else {
         return Ok(CommandStatus::SUCCESS);
@@ -105,12 +106,12 @@ fn describe(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
             .filter(|word| !word.starts_with('-'))
             .cloned()
             .collect();
-        return tell_all(shell, &words, false, CommandStatus::NOT_FOUND);
+        return describe_all(shell, &words, false, CommandStatus::NOT_FOUND);
     }
-    tell_all(shell, arguments, true, CommandStatus::NOT_FOUND)
+    describe_all(shell, arguments, true, CommandStatus::NOT_FOUND)
 }
 
-fn tell_all(
+fn describe_all(
     shell: &mut Shell<'_>,
     names: &[String],
     verbose: bool,
@@ -163,8 +164,8 @@ fn origin(shell: &mut Shell<'_>, name: &str) -> Option<LookupResult> {
     Some(LookupResult::Program(found.path(name)))
 }
 
-/// `alias NAME=TEXT`: the text instead of the name, with what follows it. A function that does the
-/// same stands for it, so the text has to be its own command.
+/// Implements `alias NAME=TEXT` by defining a function that runs `TEXT` with its arguments
+/// appended. `TEXT` must therefore be a complete command.
 fn alias(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
     let mut status = CommandStatus::SUCCESS;
     for argument in arguments {

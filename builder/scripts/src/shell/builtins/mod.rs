@@ -1,4 +1,4 @@
-//! The commands that are part of the shell (POSIX 2.14; dash(1), Builtins).
+//! Shell builtins (POSIX 2.14; dash(1), Builtins).
 
 mod control;
 mod lookup;

@@ -1,10 +1,10 @@
-//! set, cd, pwd, umask, kill, times.
+//! The set, cd, pwd, umask, kill and times builtins.
 
 use super::super::state::{Flow, Shell, ShellOptions};
 use crate::CommandStatus;
 
 impl ShellOptions {
-    /// Switches the option with that letter; `false` when there is none.
+    /// Turns the option `letter` on or off. Returns `false` if there is no such option.
     pub(in super::super) fn set(&mut self, letter: char, on: bool) -> bool {
         match letter {
             'a' => self.all_export = on,
@@ -15,7 +15,7 @@ impl ShellOptions {
             'u' => self.nounset = on,
             'v' => self.verbose = on,
             'x' => self.xtrace = on,
-            // Job control, editing, privileges: nothing here.
+            // Job control, line editing and privilege options have no effect here.
             'b' | 'E' | 'h' | 'I' | 'i' | 'm' | 'p' | 's' | 'V' => {}
             _ => return false,
         }
@@ -43,7 +43,7 @@ impl ShellOptions {
         self.set(letter, on)
     }
 
-    /// The letters of what is on, for `$-`.
+    /// Returns the letters of the enabled options, for `$-`.
     pub(in super::super) fn letters(self) -> String {
         let all = [
             (self.errexit, 'e'),
@@ -167,7 +167,7 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
     Ok(CommandStatus::SUCCESS)
 }
 
-/// A path without `.`, `..` and double slashes, as written (POSIX cd, step 8).
+/// Lexically removes `.`, `..` and repeated slashes from a path (POSIX cd, step 8).
 fn logical(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in path.split('/') {
@@ -221,7 +221,7 @@ pub(super) fn umask(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
     Ok(CommandStatus::SUCCESS)
 }
 
-/// There are no processes: only the shell itself could be asked for.
+/// Implements `kill`. The shell itself is the only process that exists.
 pub(super) fn kill(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let own = super::super::state::PROCESS_ID.to_string();
     match arguments {

@@ -1,10 +1,10 @@
-//! read, getopts.
+//! The read and getopts builtins.
 
 use super::super::state::{Flow, Shell};
 use crate::syntax::ast::is_name;
 use crate::{CommandStatus, decode};
 
-/// Reads a line into variables, split at IFS.
+/// Reads a line and splits it into variables using IFS.
 pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     let mut raw = false;
     let mut at = 0;
@@ -42,7 +42,7 @@ pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
     Ok(CommandStatus::of(complete))
 }
 
-/// A character and whether a backslash stood before it.
+/// A character and whether it was backslash-escaped.
 type Escaped = (char, bool);
 
 fn line(
@@ -80,7 +80,7 @@ fn line(
     }
 }
 
-/// At most `count` fields; the last one has the rest of the line.
+/// Splits a line into at most `count` fields. The last field takes the rest of the line.
 fn split(line: &[Escaped], separators: &str, count: usize) -> Vec<String> {
     let is_separator = |(char, escaped): &Escaped| !escaped && separators.contains(*char);
     let is_blank = |it: &Escaped| is_separator(it) && matches!(it.0, ' ' | '\t' | '\n');
@@ -114,8 +114,8 @@ fn split(line: &[Escaped], separators: &str, count: usize) -> Vec<String> {
     fields
 }
 
-/// The rest of a line without blanks at its end; a single separator that ends a single field goes
-/// too.
+/// Trims trailing whitespace from the rest of a line. If only one field remains, its trailing
+/// separator is removed too.
 fn last_field<'l>(
     rest: &'l [Escaped],
     is_separator: &impl Fn(&Escaped) -> bool,

@@ -1,10 +1,10 @@
-//! export, readonly, local, unset, shift.
+//! The export, readonly, local, unset and shift builtins.
 
 use super::super::state::{Flow, Shell, Unwind};
 use crate::CommandStatus;
 use crate::syntax::ast::is_name;
 
-/// A value that the shell would read as it is.
+/// Quotes a value so that the shell reads it back unchanged.
 pub(super) fn quoted(value: &str) -> String {
     format!("'{}'", value.replace('\'', "'\"'\"'"))
 }
@@ -56,7 +56,7 @@ fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) 
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Performs `NAME=value`, or nothing for `NAME`; answers the name.
+/// Handles a `NAME=value` or `NAME` operand, assigning the value if there is one. Returns the name.
 fn declare(shell: &mut Shell<'_>, operand: &str, command: &str) -> Result<String, Unwind> {
     let (name, value) = match operand.split_once('=') {
         Some((name, value)) => (name, Some(value)),
@@ -71,7 +71,7 @@ fn declare(shell: &mut Shell<'_>, operand: &str, command: &str) -> Result<String
     Ok(name.to_owned())
 }
 
-/// A variable of the function: when it ends, the variable is what it was.
+/// Declares function-local variables, whose previous values are restored when the function returns.
 pub(super) fn local(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     for operand in arguments {
         if operand.starts_with('-') && operand.len() > 1 {

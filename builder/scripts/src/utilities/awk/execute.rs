@@ -1,4 +1,4 @@
-//! Running awk's programs.
+//! The awk interpreter.
 
 mod functions;
 mod places;
@@ -12,17 +12,18 @@ use crate::utilities::escapes::{self, Escape};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A program at work.
+/// The state of a running awk program.
 pub(super) struct AwkInterpreter<'p> {
     program: &'p AwkProgram,
     variables: BTreeMap<String, AwkValue>,
     arrays: BTreeMap<String, BTreeMap<String, AwkValue>>,
-    /// For each function being called: its own variables, and the arrays its parameters stand for.
+    /// One frame per active call, holding its local variables and the arrays bound to its
+    /// parameters.
     frames: Vec<Frame>,
     record: String,
     fields: Vec<String>,
     pending: VecDeque<String>,
-    /// Files still to be read, and assignments among them.
+    /// The remaining operands, which are input files and assignments.
     operands: VecDeque<String>,
     read_any: bool,
     in_range: Vec<bool>,
@@ -37,12 +38,12 @@ struct Frame {
     arrays: BTreeMap<String, String>,
 }
 
-/// Why a statement does not simply end.
+/// Non-local control flow out of a statement.
 enum StatementExit {
     Break,
     Continue,
     Next,
-    /// Without a status the one from before stays.
+    /// `None` keeps the previous exit status.
     Exit(Option<u8>),
     Return(AwkValue),
     Stop(InterpretError),
@@ -83,7 +84,7 @@ impl<'p> AwkInterpreter<'p> {
         }
     }
 
-    /// `NAME=value` among the arguments; `false` when it is none.
+    /// Applies a `NAME=value` argument. Returns `false` if `text` is not an assignment.
     pub(super) fn assign_argument(&mut self, text: &str) -> bool {
         let Some((name, value)) = text.split_once('=') else {
             return false;
@@ -98,7 +99,7 @@ impl<'p> AwkInterpreter<'p> {
         true
     }
 
-    /// Writes what was printed: to the output, and to files.
+    /// Flushes buffered output to stdout and to files.
     pub(super) fn flush(&mut self, call: &mut Invocation<'_>) -> Result<(), InterpretError> {
         let output = std::mem::take(&mut self.output);
         call.print(&output)?;

@@ -1,4 +1,4 @@
-//! Numbers as awk counts and prints them.
+//! awk's number conversion and formatting.
 
 use super::value::{AwkValue, general};
 use crate::utilities::printf::FormatPrinter;
@@ -63,12 +63,12 @@ pub(super) fn format_values(format: &str, values: &[AwkValue]) -> String {
     text
 }
 
-/// A count as awk's number.
+/// Converts a count to an awk number.
 pub(super) fn count(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// A number without its fraction; what is too large is the largest.
+/// Truncates a number to an integer, saturating on overflow.
 pub(super) fn integer(number: f64) -> i64 {
     format!("{:.0}", number.trunc())
         .parse()

@@ -1,4 +1,4 @@
-//! Tokens of awk's programs (POSIX awk, Lexical Conventions).
+//! The awk lexer (POSIX awk, Lexical Conventions).
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum AwkToken {
@@ -6,7 +6,7 @@ pub(super) enum AwkToken {
     Text(String),
     Regex(String),
     Name(String),
-    /// A name directly before a parenthesis.
+    /// A name immediately followed by `(`.
     Call(String),
     Keyword(&'static str),
     Operator(&'static str),
@@ -20,7 +20,7 @@ const KEYWORDS: [&str; 16] = [
 ];
 const MORE_KEYWORDS: [&str; 3] = ["printf", "while", "func"];
 
-/// Longest first.
+/// Operators, longest first.
 const OPERATORS: [&str; 39] = [
     "**=", "**", "&&", "||", "++", "--", "+=", "-=", "*=", "/=", "%=", "^=", "==", "<=", ">=",
     "!=", ">>", "!~", "{", "}", "(", ")", "[", "]", ";", ",", "+", "-", "*", "/", "%", "^", "!",
@@ -124,7 +124,7 @@ pub(super) fn tokens(program: &str) -> Result<Vec<AwkToken>, String> {
     Ok(tokens)
 }
 
-/// After a value a slash divides.
+/// Whether a slash after `token` starts a regex. After a value, it means division.
 fn regex_may_stand_after(token: Option<&AwkToken>) -> bool {
     !matches!(
         token,

@@ -1,4 +1,4 @@
-//! awk(1) as POSIX and mawk(1) have it, without commands as input or output.
+//! awk(1), following POSIX and mawk(1). Piping to or from commands is not supported.
 
 mod execute;
 mod format;
@@ -10,7 +10,7 @@ mod value;
 use crate::{CommandStatus, InterpretError, Invocation, decode};
 use execute::AwkInterpreter;
 
-/// Does what a program says with the records of files.
+/// Runs an awk program over the records of its input files.
 pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter();
     let mut program: Option<String> = None;

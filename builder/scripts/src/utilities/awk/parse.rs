@@ -1,4 +1,4 @@
-//! The grammar of awk's programs (POSIX awk, Grammar).
+//! The awk parser (POSIX awk, Grammar).
 
 mod expressions;
 
@@ -7,14 +7,14 @@ use super::program::{
     AwkProgram, AwkRule, AwkStatement, Expression, Function, PrintTarget, RulePattern,
 };
 
-/// Deeper nesting is an error.
-const MOST_NESTED: u32 = 120;
+/// The maximum nesting depth.
+const MAX_DEPTH: u32 = 120;
 
 struct AwkParser {
     tokens: Vec<AwkToken>,
     at: usize,
     depth: u32,
-    /// In the list of `print`, `>` redirects.
+    /// Set within `print` arguments, where `>` is a redirection.
     in_print: bool,
 }
 
@@ -149,13 +149,13 @@ impl AwkParser {
 
     fn deeper(&mut self) -> Result<(), String> {
         self.depth += 1;
-        match self.depth > MOST_NESTED {
+        match self.depth > MAX_DEPTH {
             true => Err("nested too deeply".to_owned()),
             false => Ok(()),
         }
     }
 
-    /// A statement that may stand on the next line.
+    /// Parses a statement body, which may start on the next line.
     fn body(&mut self) -> Result<Vec<AwkStatement>, String> {
         self.skip_newlines();
         if self.eat(";") {
@@ -320,7 +320,7 @@ impl AwkParser {
         if ends(self) {
             return Ok(values);
         }
-        // `print (a, b)` is a list, `print (a) b` an expression.
+        // `print (a, b)` takes a list, whereas `print (a) b` takes an expression.
         let start = self.at;
         if self.eat("(")
             && let Ok(list) = self.list(")")

@@ -1,4 +1,4 @@
-//! What awk's programs consist of.
+//! The awk syntax tree.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ pub(super) struct AwkProgram {
     pub(super) functions: BTreeMap<String, Function>,
 }
 
-/// A pattern and what is done where it holds.
+/// A pattern and its action.
 #[derive(Debug)]
 pub(super) struct AwkRule {
     pub(super) pattern: RulePattern,
     pub(super) action: Vec<AwkStatement>,
 }
 
-/// When an action applies.
+/// The condition under which an action runs.
 #[derive(Debug)]
 pub(super) enum RulePattern {
     Begin,
@@ -25,7 +25,7 @@ pub(super) enum RulePattern {
     Range(Expression, Expression),
 }
 
-/// A function of the program.
+/// A user-defined function.
 #[derive(Debug)]
 pub(super) struct Function {
     pub(super) parameters: Vec<String>,
@@ -56,7 +56,7 @@ pub(super) enum AwkStatement {
     Block(Vec<AwkStatement>),
 }
 
-/// Where `print` writes: a file, at its end when `append`.
+/// The file that `print` is redirected to.
 #[derive(Debug)]
 pub(super) struct PrintTarget {
     pub(super) append: bool,
@@ -73,7 +73,7 @@ pub(super) enum Expression {
     Element(String, Vec<Expression>),
     In(Vec<Expression>, String),
     Assign(Box<Expression>, &'static str, Box<Expression>),
-    /// Step, and whether the value is that from before.
+    /// An increment or decrement: the operand, the step, and whether it is postfix.
     Step(Box<Expression>, f64, bool),
     Binary(&'static str, Box<Expression>, Box<Expression>),
     Unary(&'static str, Box<Expression>),

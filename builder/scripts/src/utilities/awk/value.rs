@@ -1,4 +1,4 @@
-//! awk's values: numbers, texts, and texts that look like numbers (POSIX awk, Expressions).
+//! awk values: numbers, strings and numeric strings (POSIX awk, Expressions).
 
 use std::cmp::Ordering;
 
@@ -8,7 +8,7 @@ pub(super) enum AwkValue {
     Unset,
     Number(f64),
     Text(String),
-    /// Text from the input or an argument: a number when it looks like one.
+    /// A string from the input or an argument, which is treated as a number if it looks like one.
     Input(String),
 }
 
@@ -21,7 +21,7 @@ impl AwkValue {
         }
     }
 
-    /// As text; `format` is CONVFMT or OFMT.
+    /// Converts the value to a string.
     pub(super) fn text(&self) -> String {
         match self {
             Self::Unset => String::new(),
@@ -50,7 +50,7 @@ impl AwkValue {
         }
     }
 
-    /// As numbers when both are, otherwise as texts.
+    /// Compares numerically if both values are numbers, and as strings otherwise.
     pub(super) fn compare(&self, other: &Self) -> Ordering {
         match self.is_number() && other.is_number() {
             true => self
@@ -71,7 +71,7 @@ fn is_numeric(text: &str) -> bool {
     !text.is_empty() && leading_number(text).1 == text.len()
 }
 
-/// The number a text begins with, and where it ends.
+/// Parses the number at the start of `text`. Returns its value and end offset.
 fn leading_number(text: &str) -> (f64, usize) {
     let bytes = text.as_bytes();
     let mut at = text.len() - text.trim_start().len();
@@ -113,7 +113,7 @@ fn leading_number(text: &str) -> (f64, usize) {
     )
 }
 
-/// `%d` for whole numbers, `%.6g` for others.
+/// Formats integers with `%d` and other numbers with `%.6g`.
 fn number_text(number: f64) -> String {
     const EXACT: f64 = 1e16;
     if number.fract() == 0.0 && number.abs() < EXACT {
@@ -122,7 +122,7 @@ fn number_text(number: f64) -> String {
     general(number, 6)
 }
 
-/// C's `%.Ng`.
+/// Formats a number like C's `%.Ng`.
 pub(super) fn general(number: f64, precision: usize) -> String {
     if number == 0.0 || !number.is_finite() {
         return if number == 0.0 {

@@ -1,9 +1,9 @@
-//! What an expression consists of.
+//! The syntax tree of find expressions.
 
 use crate::pattern::Pattern;
 use fancy_regex::Regex;
 
-/// An expression over files.
+/// A find test, action or operator.
 pub(super) enum FindExpression {
     And(Vec<FindExpression>),
     Or(Vec<FindExpression>),

@@ -6,7 +6,7 @@ mod walk;
 
 use crate::{CommandStatus, Follow, InterpretError, Invocation};
 
-/// Walks directories and does what the expression says.
+/// Walks directories and evaluates the expression for each entry.
 pub(super) fn find(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words: Vec<String> = call.arguments.to_vec();
     let mut follow = Follow::No;

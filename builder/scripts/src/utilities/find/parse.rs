@@ -1,4 +1,4 @@
-//! The words of an expression.
+//! The parser for find expressions.
 
 use super::expression::FindExpression;
 use super::walk::FindWalk;
@@ -8,7 +8,7 @@ use crate::utilities::mode::ModeChange;
 use crate::utilities::regexes::{self, Syntax};
 use crate::{Follow, InterpretError, Invocation};
 
-/// The walk that an expression asks for.
+/// Parses an expression into a [`FindWalk`].
 pub(super) fn walk(
     call: &mut Invocation<'_>,
     words: Vec<String>,
@@ -45,7 +45,7 @@ pub(super) fn walk(
 struct FindParser {
     words: Vec<String>,
     at: usize,
-    /// Whether regular expressions from here on have POSIX's extended syntax.
+    /// Whether subsequent regexes use POSIX extended syntax.
     extended: bool,
     acts: bool,
     walk: FindWalk,

@@ -1,4 +1,4 @@
-//! The walk through directories, and what is done with each file.
+//! Directory traversal and expression evaluation.
 
 use super::expression::FindExpression;
 use crate::utilities::{accounts, escapes};
@@ -17,10 +17,10 @@ pub(super) struct FindWalk {
     pub(super) ended: bool,
 }
 
-/// A file being looked at.
+/// The file being visited.
 struct Visit<'v> {
     path: &'v str,
-    /// The path as seen from the start, for `%P`.
+    /// The starting point of the walk, for `%P`.
     start: &'v str,
     entry: &'v Entry,
 }
@@ -34,7 +34,7 @@ fn compare(value: u64, count: u64, sign: char) -> bool {
 }
 
 impl FindWalk {
-    /// Looks at a file, and at what is below it.
+    /// Visits a file and, for a directory, its descendants.
     pub(super) fn visit(
         &mut self,
         call: &mut Invocation<'_>,

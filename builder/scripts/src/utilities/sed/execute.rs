@@ -1,4 +1,4 @@
-//! Running sed's scripts over lines.
+//! The sed interpreter.
 
 use super::program::{
     LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
@@ -6,29 +6,30 @@ use super::program::{
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use fancy_regex::Regex;
 
-/// Options of the whole run.
+/// Settings that apply to the whole run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SedSettings {
     pub(super) quiet: bool,
     pub(super) end: char,
 }
 
-/// A script at work.
+/// The state of a running sed script.
 pub(super) struct SedInterpreter<'p> {
     program: &'p SedScript,
     settings: SedSettings,
     lines: Vec<&'p str>,
     /// Whether the last line ends with a newline.
     ends_complete: bool,
-    /// How many lines have been read.
+    /// The number of lines read so far.
     number: usize,
     pattern: String,
     hold: String,
     output: String,
-    /// Text of `a` and `r`, written when the cycle ends. An empty one still ends the line.
+    /// Text queued by `a` and `r` for the end of the cycle. Even empty text terminates the current
+    /// line.
     appended: Option<String>,
     substituted: bool,
-    /// For each command with two addresses, the state of its range.
+    /// The range state of each two-address command.
     ranges: Vec<Range>,
     last_regex: Option<Regex>,
 }
@@ -36,20 +37,20 @@ pub(super) struct SedInterpreter<'p> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Range {
     Outside,
-    /// Up to a line that the second address matches.
+    /// Active until a line matches the second address.
     Inside,
-    /// Up to and with a line number.
+    /// Active up to and including the given line number.
     UpTo(usize),
 }
 
-/// How a cycle ends.
+/// The outcome of a cycle.
 enum End {
-    /// The pattern space is printed unless `-n` says otherwise.
+    /// Print the pattern space, unless `-n` was given.
     Normal,
     Deleted,
-    /// The next cycle starts with what is left.
+    /// Start the next cycle with the remaining pattern space.
     Restart,
-    /// The script ends; whether the pattern space is printed.
+    /// Quit with the given status. The flag is whether to print the pattern space first.
     Quit(u8, bool),
 }
 
@@ -82,7 +83,7 @@ impl<'p> SedInterpreter<'p> {
         std::mem::take(&mut self.output)
     }
 
-    /// Runs to the end; the status when `q` ended it.
+    /// Runs the script over all input. Returns the exit status if `q` stopped it.
     pub(super) fn run(
         &mut self,
         call: &mut Invocation<'_>,
@@ -125,7 +126,7 @@ impl<'p> SedInterpreter<'p> {
         self.number >= self.lines.len()
     }
 
-    /// Writes a line. The last line of the input keeps a missing newline missing.
+    /// Writes a line. If the input lacks a final newline, so does the output.
     fn put(&mut self, text: &str) {
         self.output.push_str(text);
         if !self.is_last() || self.ends_complete {
@@ -325,7 +326,7 @@ impl<'p> SedInterpreter<'p> {
                 if self.number >= number {
                     self.ranges[index] = Range::Outside;
                 }
-                // `2,1` after a jump over lines: the range was left behind.
+                // If lines were skipped, the end of the range may already have passed.
                 self.number <= number
             }
             Range::Inside => {
@@ -379,7 +380,7 @@ impl<'p> SedInterpreter<'p> {
             let Some(whole) = captures.get(0) else {
                 break;
             };
-            // An empty match right behind the last one is none.
+            // Ignore an empty match directly after the previous match.
             let is_new = !(whole.as_str().is_empty() && whole.start() == copied && count > 0);
             if is_new {
                 count += 1;
@@ -426,7 +427,7 @@ impl<'p> SedInterpreter<'p> {
 }
 
 fn replace<'g>(pieces: &[ReplacementPiece], group: impl Fn(usize) -> &'g str, to: &mut String) {
-    // The lasting change of case, and the one for the next character.
+    // The persistent case conversion, and the one for the next character only.
     let (mut lasting, mut once) = (None, None);
     for piece in pieces {
         let text = match piece {
@@ -459,7 +460,7 @@ fn replace<'g>(pieces: &[ReplacementPiece], group: impl Fn(usize) -> &'g str, to
     }
 }
 
-/// Appends to a file that `w` names.
+/// Appends to the target file of a `w` command.
 fn append(call: &mut Invocation<'_>, file: &str, text: &str) -> Result<(), InterpretError> {
     if file == "/dev/stdout" {
         return call.print(text);

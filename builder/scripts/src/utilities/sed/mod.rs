@@ -1,4 +1,4 @@
-//! sed(1) of GNU, without `e`, `w` to other places than files of the tree, and `--debug`.
+//! GNU sed(1). `e` and `--debug` are unsupported, and `w` can write only to files in the tree.
 
 mod execute;
 mod parse;
@@ -8,7 +8,7 @@ use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode, encode};
 use execute::{SedInterpreter, SedSettings};
 
-/// Edits lines by a script.
+/// Runs a sed script over the input lines.
 pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "e:Ef:i::l:nrsuz",
@@ -76,7 +76,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(status)
 }
 
-/// The script from `-e`, `-f` or the first operand.
+/// Returns the script from `-e`, `-f` or the first operand.
 fn script(
     call: &mut Invocation<'_>,
     options: &mut ParsedOptions,
@@ -101,7 +101,7 @@ fn script(
     Ok(Some(pieces.join("\n")))
 }
 
-/// Each file becomes what the script makes of it; a suffix keeps the original.
+/// Edits each file in place. If a suffix is given, the original is kept as a backup.
 fn in_place(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
@@ -135,7 +135,7 @@ fn in_place(
             call.world.files.unlink(&kept).ok();
             call.world.files.create(&kept, entry.clone()).ok();
         }
-        // sed writes a new file and moves it over the old name: a link becomes a file.
+        // sed renames a new file over the old one, so a symlink becomes a regular file.
         let meta = call
             .world
             .files

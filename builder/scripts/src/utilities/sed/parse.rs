@@ -1,4 +1,4 @@
-//! From a script's text to its commands.
+//! The parser for sed scripts.
 
 use super::super::regexes::{Syntax, compile};
 use super::program::{
@@ -212,7 +212,7 @@ impl SedParser {
         compile(text, syntax, ignore_case).map(Some)
     }
 
-    /// Text up to a delimiter. A delimiter after a backslash is itself.
+    /// Reads text up to `delimiter`. A backslash-escaped delimiter is literal.
     fn delimited(&mut self, delimiter: char, is_regex: bool) -> Result<String, String> {
         let mut text = String::new();
         let mut in_bracket = false;
@@ -223,7 +223,7 @@ impl SedParser {
                 Some('\\') => match self.next() {
                     None => return Err("unterminated command".to_owned()),
                     Some(char) if char == delimiter => {
-                        // In a regular expression the delimiter keeps its plain meaning.
+                        // In a regex, an escaped delimiter matches literally.
                         if !is_regex || "|+?(){}".contains(char) && !self.extended {
                             text.push(char);
                         } else {
@@ -249,7 +249,7 @@ impl SedParser {
         }
     }
 
-    /// Whether the text is inside of a bracket expression after `char`.
+    /// Returns whether the parser is inside a bracket expression after `char`.
     fn bracket_after(&mut self, char: char, inside: bool, text: &mut String) -> bool {
         match (inside, char) {
             (false, '[') => {
@@ -345,7 +345,8 @@ impl SedParser {
         })
     }
 
-    /// The text of `a`, `i`, `c`: after a backslash and a newline, or on the same line.
+    /// Parses the text of `a`, `i` or `c`, which is either on the same line or after a
+    /// backslash-newline.
     fn text(&mut self) -> Result<String, String> {
         self.skip(|char| matches!(char, ' ' | '\t'));
         // `a\text` on one line keeps its leading blanks.
@@ -354,7 +355,7 @@ impl SedParser {
             self.eat('\n');
         }
         if self.peek().is_none() {
-            // `$a\` with nothing behind it ends a last line that has no newline.
+            // A bare `$a\` adds a missing newline to the last line.
             return match continued {
                 true => Ok(String::new()),
                 false => Err("expected \\ after `a', `c' or `i'".to_owned()),
@@ -464,7 +465,7 @@ impl SedParser {
     }
 }
 
-/// The characters of one side of `y`.
+/// Unescapes one operand of the `y` command.
 fn plain(text: &str) -> Vec<char> {
     let mut result = Vec::new();
     let mut chars = text.chars();

@@ -1,9 +1,9 @@
-//! A parsed script.
+//! The syntax tree of a sed script.
 
 use fancy_regex::Regex;
 use std::collections::BTreeMap;
 
-/// A script: commands one after another; blocks jump over each other.
+/// A flat list of commands, in which blocks are implemented as jumps.
 #[derive(Debug)]
 pub(super) struct SedScript {
     pub(super) commands: Vec<SedCommand>,
@@ -23,7 +23,7 @@ pub(super) struct SedCommand {
 pub(super) enum LineAddress {
     Line(usize),
     Last,
-    /// `None`: the last expression used.
+    /// `None` reuses the most recent regex.
     Regex(Option<Regex>),
     /// `first~step`
     Step(usize, usize),
@@ -33,10 +33,9 @@ pub(super) enum LineAddress {
     Multiple(usize),
 }
 
-/// What a command does.
 #[derive(Debug)]
 pub(super) enum SedAction {
-    /// `{`: goes on behind the matching `}` when it does not apply.
+    /// `{`, with the index of the matching `}` to skip to if the address does not match.
     Block(usize),
     BlockEnd,
     Append(String),
@@ -66,19 +65,19 @@ pub(super) enum SedAction {
     Nothing,
 }
 
-/// `s`.
+/// The `s` command.
 #[derive(Debug)]
 pub(super) struct Substitution {
     pub(super) regex: Option<Regex>,
     pub(super) replacement: Vec<ReplacementPiece>,
     pub(super) global: bool,
-    /// The first match that is replaced.
+    /// The 1-based index of the first match to replace.
     pub(super) number: usize,
     pub(super) print: bool,
     pub(super) write: Option<String>,
 }
 
-/// A piece of a replacement.
+/// One part of a replacement string.
 #[derive(Debug)]
 pub(super) enum ReplacementPiece {
     Text(String),

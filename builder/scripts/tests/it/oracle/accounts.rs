@@ -1,9 +1,9 @@
-//! Users and groups by name: which number an account got depends on who asked first.
+//! Compares users and groups by name, because their IDs depend on creation order.
 
 use super::record::{Records, What};
 use std::collections::BTreeMap;
 
-/// Names by number, and the account files with names instead of numbers.
+/// Maps IDs to names, for normalizing owners and account files.
 pub(super) struct Accounts {
     users: BTreeMap<u64, String>,
     groups: BTreeMap<u64, String>,
@@ -17,7 +17,7 @@ impl Accounts {
         }
     }
 
-    /// `user:group` of a path.
+    /// Formats an owner as `user:group`.
     pub(super) fn owner(&self, uid: u64, gid: u64) -> String {
         let name = |names: &BTreeMap<u64, String>, id: u64| {
             names.get(&id).cloned().unwrap_or_else(|| id.to_string())
@@ -25,7 +25,7 @@ impl Accounts {
         format!("{}:{}", name(&self.users, uid), name(&self.groups, gid))
     }
 
-    /// A line of an account file that says the same whoever asked first.
+    /// Normalizes an account file line so that it does not depend on creation order.
     pub(super) fn line(&self, path: &str, line: &str) -> String {
         let mut fields: Vec<String> = line.split(':').map(str::to_owned).collect();
         let assigned = |id: &str| id.parse().is_ok_and(|id: u64| (100..60_000).contains(&id));
@@ -43,7 +43,7 @@ impl Accounts {
                 }
             }
             "etc/group" if assigned(&fields[2]) => fields[2] = "N".to_owned(),
-            // The day of the last change.
+            // The date of the last password change.
             "etc/shadow" => fields[2] = "day".to_owned(),
             _ => {}
         }
@@ -65,7 +65,7 @@ fn numbered(records: &Records, path: &str) -> BTreeMap<u64, String> {
         return BTreeMap::new();
     };
     let text = String::from_utf8_lossy(text).into_owned();
-    // Of several names of one number the first counts, so it is put in last.
+    // If several names share an ID, the first one wins, so insert in reverse order.
     let accounts = text.lines().rev().filter_map(|line| {
         let mut fields = line.split(':');
         let name = fields.next()?.to_owned();

@@ -1,4 +1,4 @@
-//! Differences that are as they should be: `allowed.txt`.
+//! Expected differences, as listed in `allowed.txt`.
 
 use globset::{GlobBuilder, GlobMatcher};
 use std::cell::Cell;
@@ -9,7 +9,8 @@ pub(super) struct Allowed {
 }
 
 impl Allowed {
-    /// The committed list: patterns of paths, each group below its reason (`#`).
+    /// Loads the checked-in list of path patterns. Each group must be preceded by a `#` comment
+    /// that gives the reason.
     pub(super) fn committed() -> Self {
         let mut patterns = Vec::new();
         let mut reason = false;

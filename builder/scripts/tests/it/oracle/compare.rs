@@ -1,4 +1,4 @@
-//! What differs between two installations of the same packages.
+//! Compares two installations of the same packages.
 
 use super::accounts::Accounts;
 use super::allowed::Allowed;
@@ -6,7 +6,7 @@ use super::record::{Record, Records, What};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// Files whose lines stand in the order of the installation, which is not the same on both sides.
+/// Files whose line order depends on the installation order, which differs between the two sides.
 const UNORDERED: [&str; 11] = [
     "etc/passwd",
     "etc/group",
@@ -21,10 +21,10 @@ const UNORDERED: [&str; 11] = [
     "var/lib/ucf/registry",
 ];
 
-/// Lines of a difference that are shown.
-const MOST_LINES: usize = 12;
+/// The maximum number of differing lines to show per side.
+const MAX_DIFF_LINES: usize = 12;
 
-/// Everything that differs and may not, one paragraph for each path.
+/// Returns a description of each path that differs unexpectedly.
 pub(super) fn differences(judge: &Records, own: &Records, allowed: &Allowed) -> Vec<String> {
     let judge = Side::new("mmdebstrap", judge);
     let own = Side::new("imgbuild", own);
@@ -66,7 +66,7 @@ impl<'a> Side<'a> {
         self.accounts.owner(record.uid, record.gid)
     }
 
-    /// The lines of a text as both sides should have them.
+    /// Returns a file's lines, normalized for comparison.
     fn lines(&self, path: &str, text: &[u8]) -> Vec<String> {
         let text = String::from_utf8_lossy(text);
         let lines = text.lines().map(|line| self.accounts.line(path, line));
@@ -91,7 +91,7 @@ fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -
     let mut said = String::new();
     let described = |(side, record): (&Side<'_>, &Record)| {
         let mode = match record.what {
-            // Links have no mode of their own.
+            // A symlink's mode is meaningless.
             What::Symlink(_) => String::new(),
             _ => format!("{:04o} ", record.mode),
         };
@@ -123,12 +123,12 @@ fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -
     (!said.is_empty()).then_some(said)
 }
 
-/// Lines that only one side has.
+/// Formats the lines that appear on only one side.
 fn line_difference(left: &[String], right: &[String]) -> String {
     let mut said = String::new();
     for (sign, lines, others) in [('-', left, right), ('+', right, left)] {
         let missing = lines.iter().filter(|line| !others.contains(line));
-        for line in missing.take(MOST_LINES) {
+        for line in missing.take(MAX_DIFF_LINES) {
             write!(said, "\n  {sign} {line}").unwrap();
         }
     }

@@ -1,5 +1,5 @@
-//! ARM: nobody runs its packages' scripts here. What scripts made of the same packages on amd64, where
-//! mmdebstrap is the judge, they must make there too, but for the names of the architecture.
+//! Checks ARM installations, whose scripts cannot be run natively here. The scripts must produce
+//! the same results as under mmdebstrap on amd64, apart from architecture names.
 
 use super::allowed::Allowed;
 use super::compare;
@@ -8,7 +8,7 @@ use super::record::{self, Records, What};
 use imgbuild_base::{Arch, Digest, Tree};
 use imgbuild_debian::deb::UnpackedDeb;
 
-/// Words that differ, as amd64 and another architecture have them.
+/// Returns the architecture-specific strings as (amd64, `arch`) pairs.
 const fn words(arch: Arch) -> [(&'static str, &'static str); 2] {
     match arch {
         Arch::Amd64 => [("", ""); 2],
@@ -23,7 +23,7 @@ const fn words(arch: Arch) -> [(&'static str, &'static str); 2] {
     }
 }
 
-/// What differs between what scripts did on amd64 and what they did with `debs` on `arch`.
+/// Compares the scripts' effects on amd64 with their effects on `debs` for `arch`.
 pub(super) fn differences(judged: &Judged, debs: &[UnpackedDeb], arch: Arch) -> Vec<String> {
     let installed = super::installed(debs, arch);
     let own = touched(record::of_tree(&installed.tree), debs);
@@ -58,7 +58,8 @@ fn renamed(text: &str, arch: Arch) -> String {
     })
 }
 
-/// Programs are others; dpkg's list of diversions has the dynamic linker's place.
+/// Masks expected differences: binary contents, and dpkg's diversions file, which contains the
+/// dynamic linker's path.
 fn comparable(mut records: Records) -> Records {
     records.remove("var/lib/dpkg/diversions");
     for record in records.values_mut() {
@@ -69,7 +70,7 @@ fn comparable(mut records: Records) -> Records {
     records
 }
 
-/// What is not as a package brought it: the work of scripts.
+/// Keeps only the entries that scripts created or modified.
 fn touched(mut records: Records, debs: &[UnpackedDeb]) -> Records {
     let mut packed = Tree::new();
     for deb in debs {

@@ -1,5 +1,5 @@
-//! mmdebstrap: really installs packages, and leaves them beside what they became, so that both
-//! sides have the same versions.
+//! Runs a real installation with mmdebstrap. The downloaded packages are kept with the result so
+//! that both sides use the same versions.
 
 use super::record::{self, Records};
 use fs_err as fs;
@@ -9,19 +9,19 @@ use rayon::prelude::*;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Where apt leaves the packages.
+/// apt's package cache.
 const ARCHIVES: &str = "var/cache/apt/archives/";
 
-/// The machine that is installed does not take this one's name and resolver.
-const NAMELESS: &str = r#"rm -f "$1/etc/hostname"; : >"$1/etc/resolv.conf""#;
+/// Hook that keeps the host's name and resolver configuration out of the installation.
+const CLEAR_HOST_CONFIG_HOOK: &str = r#"rm -f "$1/etc/hostname"; : >"$1/etc/resolv.conf""#;
 
-/// An installation by mmdebstrap.
+/// A reference installation made by mmdebstrap.
 pub(super) struct Judged {
     pub(super) debs: Vec<UnpackedDeb>,
     pub(super) records: Records,
 }
 
-/// Packages that every installation has (Essential: yes). mmdebstrap adds them by itself only where it installs.
+/// The `Essential: yes` packages. mmdebstrap adds them automatically only when it installs.
 const ESSENTIAL: [&str; 24] = [
     "base-files",
     "base-passwd",
@@ -49,17 +49,17 @@ const ESSENTIAL: [&str; 24] = [
     "util-linux",
 ];
 
-/// Has mmdebstrap install `packages` and all they depend on.
+/// Installs `packages` and their dependencies with mmdebstrap.
 pub(super) fn install(set: &str, packages: &[&str]) -> Judged {
     let include = format!("--include={}", packages.join(","));
-    let essential = ["--variant=essential", "--essential-hook", NAMELESS];
-    let tar = made(set, &[&essential[..], &[&include]].concat());
+    let essential = ["--variant=essential", "--essential-hook", CLEAR_HOST_CONFIG_HOOK];
+    let tar = cached_tarball(set, &[&essential[..], &[&include]].concat());
     let (debs, records) = read(&tar);
     Judged { debs, records }
 }
 
-/// The same packages and all they depend on for another architecture, whose programs do not run: they are
-/// fetched and not installed.
+/// Downloads `packages` and their dependencies for a foreign architecture. They are not installed,
+/// because their programs cannot run here.
 pub(super) fn fetch(set: &str, packages: &[&str], arch: Arch) -> Vec<UnpackedDeb> {
     let download = format!(
         "--setup-hook=export APT_CONFIG=$MMDEBSTRAP_APT_CONFIG; apt-get update --quiet && \
@@ -69,7 +69,7 @@ pub(super) fn fetch(set: &str, packages: &[&str], arch: Arch) -> Vec<UnpackedDeb
     );
     let architecture = format!("--architectures={arch}");
     let steps = ["--variant=custom", "--skip=update,check/qemu"];
-    let tar = made(
+    let tar = cached_tarball(
         &format!("{set}-{arch}"),
         &[&steps[..], &[&architecture, &download]].concat(),
     );
@@ -98,9 +98,9 @@ fn unpacked(archives: &[Vec<u8>]) -> Vec<UnpackedDeb> {
     unpacked.collect()
 }
 
-/// The tar that mmdebstrap makes, once for all runs of the tests. Several of them
-/// want the same one at the same time: whoever comes second waits for the first.
-fn made(set: &str, how: &[&str]) -> PathBuf {
+/// Builds a tarball with mmdebstrap and caches it across test runs. A lock makes concurrent tests
+/// wait for the first build.
+fn cached_tarball(set: &str, how: &[&str]) -> PathBuf {
     let digest = Digest::of(how.join(" ").as_bytes()).to_string();
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let tar = directory.join(format!("oracle-{set}-{digest:.12}.tar"));

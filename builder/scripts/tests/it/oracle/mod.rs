@@ -1,5 +1,5 @@
-//! The oracle: mmdebstrap and [`imgbuild_scripts::install`] install the same packages, and what
-//! comes out is the same but for what [`allowed`] lists, each with its reason.
+//! Oracle tests. mmdebstrap and [`imgbuild_scripts::install`] install the same packages, and the
+//! results must match except for the justified differences in [`allowed`].
 
 mod accounts;
 mod allowed;
@@ -18,19 +18,19 @@ use judge::Judged;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-/// The instant of both installations, in seconds since 1970.
+/// The time of both installations, in seconds since 1970.
 const NOW: u32 = 1_765_000_000;
 
-/// Packages with a script that cannot be interpreted, which is said.
+/// Packages that are expected to report an uninterpretable script.
 const UNINTERPRETED: [&str; 1] = ["privoxy"];
 
-/// The packages that a list names.
+/// Parses a package list.
 fn names(list: &str) -> Vec<&str> {
     let lines = list.lines().filter(|line| !line.starts_with('#'));
     lines.flat_map(str::split_whitespace).collect()
 }
 
-/// What imgbuild makes of packages.
+/// Installs packages with imgbuild.
 fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
     let request = InstallRequest {
         packages,
@@ -45,7 +45,7 @@ fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
 
 const TOOLS: &str = include_str!("packages/tools.txt");
 
-/// Three tests compare with these.
+/// Returns the reference installation of the tools set, which three tests share.
 fn judged_tools() -> &'static Judged {
     static JUDGED: OnceLock<Judged> = OnceLock::new();
     JUDGED.get_or_init(|| judge::install("tools", &names(TOOLS)))
@@ -77,17 +77,18 @@ fn compare(set: &str, list: &str, judged: &Judged) {
 }
 
 #[test]
-fn tools() {
+fn tools_match_mmdebstrap() {
     compare("tools", TOOLS, judged_tools());
 }
 
 #[test]
-fn services() {
+fn services_match_mmdebstrap() {
     let list = include_str!("packages/services.txt");
     compare("services", list, &judge::install("services", &names(list)));
 }
 
-/// What Debian ships works: the checks of a recipe's own files find nothing in it.
+/// Asserts that the validators for recipe files accept everything that Debian ships, since those
+/// files are known to work.
 fn check_shipped(debs: &[UnpackedDeb]) {
     let mut wrong = Vec::new();
     let mut count = 0;
@@ -121,7 +122,7 @@ fn check_shipped(debs: &[UnpackedDeb]) {
 }
 
 #[test]
-fn what_debian_ships_is_not_refused() {
+fn validators_accept_files_shipped_by_debian() {
     check_shipped(&judged_tools().debs);
     let list = include_str!("packages/services.txt");
     check_shipped(&judge::fetch("services", &names(list), Arch::Amd64));
@@ -139,11 +140,11 @@ fn compare_foreign(arch: Arch) {
 }
 
 #[test]
-fn tools_on_arm64() {
+fn tools_on_arm64_match_amd64() {
     compare_foreign(Arch::Arm64);
 }
 
 #[test]
-fn tools_on_armhf() {
+fn tools_on_armhf_match_amd64() {
     compare_foreign(Arch::Armhf);
 }

@@ -1,4 +1,4 @@
-//! A root file system as the comparison sees it: what each path is, and whose, by name.
+//! A snapshot of a root file system for comparison, with the type and owner of each path.
 
 use bytes::Bytes;
 use imgbuild_base::{Digest, FileCapabilities, Kind, Tree};
@@ -7,10 +7,10 @@ use std::fmt;
 use std::io::Read;
 use tar::{Archive, EntryType};
 
-/// Longer files are told apart by digest alone.
+/// Larger files are compared by digest only.
 const LONGEST_TEXT: usize = 1 << 20;
 
-/// What a path is.
+/// The type and contents of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum What {
     Directory,
@@ -28,7 +28,7 @@ pub(super) struct Record {
     pub(super) capabilities: Option<FileCapabilities>,
 }
 
-/// Paths without their leading `/`.
+/// Records keyed by path, without the leading `/`.
 pub(super) type Records = BTreeMap<String, Record>;
 
 impl What {
@@ -70,7 +70,7 @@ pub(super) fn of_tree(tree: &Tree) -> Records {
     tree.iter().map(record).collect()
 }
 
-/// What a tar holds; `take` gets the files it asks for by path, which are then no records.
+/// Reads the records from a tar archive. Entries for which `take` returns `true` are omitted.
 pub(super) fn of_tar(tar: impl Read, mut take: impl FnMut(&str, &mut dyn Read) -> bool) -> Records {
     let mut records = Records::new();
     for entry in Archive::new(tar).entries().unwrap() {

@@ -1,47 +1,45 @@
-//! The cluster as libvirt sees it: machines and their network.
+//! The libvirt view of a cluster: its VMs and their network.
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, Node};
 
-/// The storage pool that libvirt's own tools use.
+/// The default storage pool of libvirt's tools.
 pub(super) const POOL: &str = "default";
-/// Memory of a machine in MiB: twice of what suffices.
+/// VM memory in MiB, twice the required amount.
 pub(in crate::images::formats) const MEMORY: u32 = 512;
 
-/// A node as libvirt sees it.
+/// A node's libvirt VM.
 pub(super) struct LibvirtGuest<'a> {
     pub(super) node: &'a Node,
-    /// The image's file in the output directory.
+    /// File name of the image in the output directory.
     pub(super) image: &'a str,
-    /// The name of the machine and of its disk: libvirt's names are the host's, not the
-    /// cluster's.
+    /// Name of the VM and its disk. libvirt names are scoped to the host, not the cluster.
     pub(super) name: String,
     pub(super) mac: String,
 }
 
-/// The cluster as libvirt sees it.
 pub(super) struct LibvirtCluster<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) name: &'a str,
-    /// What libvirt calls the images' format.
+    /// libvirt's name for the image format.
     pub(super) driver: &'static str,
-    /// The features by which libvirt selects the firmware, each with `yes` or `no`.
+    /// Features that libvirt uses to select the firmware, each set to `yes` or `no`.
     pub(super) firmware: &'static [(&'static str, &'static str)],
-    /// Files that the images build upon.
+    /// Backing files of the images.
     pub(super) bases: Vec<&'a str>,
     pub(super) guests: Vec<LibvirtGuest<'a>>,
 }
 
-/// The address of a node's network card: the one by which the node finds it, or one that
-/// follows from the node's name, as in `imgbuild run`.
+/// Returns a node's MAC address: the configured one, or one derived from the node's name as in
+/// `imgbuild run`.
 pub(in crate::images::formats) fn mac(node: &Node) -> String {
     let own = node.network.mac.map(|mac| mac.octets());
     let octets = own.unwrap_or_else(|| node.name.mac());
     octets.map(|octet| format!("{octet:02x}")).join(":")
 }
 
-/// What libvirt calls an architecture, and the machine that is emulated.
+/// Returns libvirt's architecture name and machine type.
 pub(in crate::images::formats) const fn machine(arch: Arch) -> (&'static str, &'static str) {
     match arch {
         Arch::Amd64 => ("x86_64", "q35"),
@@ -55,7 +53,7 @@ impl LibvirtGuest<'_> {
         self.node.image.encrypt == Encryption::Tpm2
     }
 
-    /// The name of its disk in the pool.
+    /// Returns the name of the guest's volume in the storage pool.
     pub(super) fn volume(&self, cluster: &LibvirtCluster<'_>) -> String {
         format!("{}.{}", self.name, cluster.driver)
     }

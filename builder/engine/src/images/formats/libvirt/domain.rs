@@ -1,4 +1,4 @@
-//! A node's machine (libvirt's `formatdomain`).
+//! Domain XML for a node's VM (libvirt's `formatdomain`).
 
 use super::cluster::{LibvirtCluster, LibvirtGuest, MEMORY, POOL, machine};
 
@@ -18,8 +18,8 @@ fn firmware(cluster: &LibvirtCluster<'_>) -> String {
     format!("    <firmware>\n{features}    </firmware>\n")
 }
 
-/// The domain: UEFI firmware of libvirt's choice, among those that start the images; disk
-/// and network by virtio; a serial console and no screen.
+/// Renders the domain: virtio disk and network, a serial console and no display. libvirt picks a
+/// UEFI firmware that can boot the images.
 pub(super) fn xml(cluster: &LibvirtCluster<'_>, guest: &LibvirtGuest<'_>) -> String {
     let (arch, machine) = machine(cluster.recipe.image.arch);
     format!(

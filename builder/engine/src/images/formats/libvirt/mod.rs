@@ -1,9 +1,9 @@
-//! What libvirt needs to run the cluster: `libvirt/network.xml`, a domain for each node in
-//! `libvirt/NODE.domain.xml`, and `libvirt/virt-install.sh`, which makes all of it from the images.
+//! Files for running the cluster on libvirt: `libvirt/network.xml`, a `libvirt/NODE.domain.xml` per
+//! node, and `libvirt/virt-install.sh`, which creates everything from the images.
 //!
-//! No file has a path of the building machine in it: disks are named as volumes of a storage
-//! pool, to which the script copies them, so that the built images stay as they are. The
-//! images bring their addresses; nothing is configured from outside.
+//! The files contain no build host paths. Disks are referenced as volumes in a storage pool, and
+//! the script copies the images there so that the originals stay unmodified. Addresses are built
+//! into the images, so no external configuration is needed.
 
 mod cluster;
 mod domain;

@@ -1,14 +1,13 @@
-//! The cluster's network (libvirt's `formatnetwork`).
+//! Network XML for the cluster (libvirt's `formatnetwork`).
 
 use super::cluster::LibvirtCluster;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Addressing;
 use std::net::IpAddr;
 
-/// The network of the recipe's subnet. Where nodes have a gateway the host is it, and
-/// translates addresses on the way out; without one the network is isolated, and the host has
-/// an address that is free, so that it reaches the nodes. Nodes that ask a DHCP server get the
-/// very addresses of the recipe.
+/// Renders the network for the recipe's subnet. If the nodes have a gateway, the host takes that
+/// address and performs NAT. Otherwise the network is isolated, and the host takes a free address
+/// so that it can reach the nodes. DHCP nodes are leased the addresses in the recipe.
 pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
     let gateway = gateway(cluster.recipe);
     let forward = match gateway {
@@ -23,12 +22,12 @@ pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
     )
 }
 
-/// The address that the host has in the cluster's network.
+/// Returns the host's address in the cluster network.
 pub(in crate::images::formats) fn host(recipe: &Recipe) -> Option<IpAddr> {
     gateway(recipe).or_else(|| free_address(recipe))
 }
 
-/// The gateway that the nodes know, if it is in their subnet.
+/// Returns the nodes' configured gateway, if it is in their subnet.
 pub(in crate::images::formats) fn gateway(recipe: &Recipe) -> Option<IpAddr> {
     let nodes = recipe.nodes.iter();
     let gateways = nodes.filter_map(|node| match node.network.addressing {
@@ -39,7 +38,7 @@ pub(in crate::images::formats) fn gateway(recipe: &Recipe) -> Option<IpAddr> {
     inside.next()
 }
 
-/// The first address of the subnet that no node has.
+/// Returns the first address in the subnet that is not used by a node.
 fn free_address(recipe: &Recipe) -> Option<IpAddr> {
     let taken = |address: &IpAddr| {
         let mut nodes = recipe.nodes.iter();
@@ -48,7 +47,7 @@ fn free_address(recipe: &Recipe) -> Option<IpAddr> {
     recipe
         .subnet
         .hosts()
-        // An IPv6 subnet's first address means all of its routers.
+        // The first address of an IPv6 subnet is its router anycast address.
         .filter(|address| *address != recipe.subnet.network())
         .find(|address| !taken(address))
 }

@@ -1,9 +1,9 @@
-//! A shell script that makes network, disks and machines from a build's output.
+//! A shell script that creates the network, disks and VMs from a build's output.
 
 use super::cluster::{LibvirtCluster, MEMORY, machine};
 use std::fmt::Write as _;
 
-/// The script. Names are made of letters, digits, `-` and `.` only: nothing needs quoting.
+/// Renders the script. Names contain only letters, digits, `-` and `.`, so they need no quoting.
 pub(super) fn text(cluster: &LibvirtCluster<'_>) -> String {
     let name = cluster.name;
     let mut text = format!(
@@ -36,7 +36,7 @@ volume() {{
     for guest in &cluster.guests {
         let _ = writeln!(text, "volume {} {}", guest.image, guest.volume(cluster));
     }
-    // What was uploaded is recognised by looking at it again.
+    // Refresh the pool so that libvirt detects the uploaded content.
     text.push_str("virsh pool-refresh \"$pool\"\n");
     let (arch, machine) = machine(cluster.recipe.image.arch);
     let mut features = String::new();

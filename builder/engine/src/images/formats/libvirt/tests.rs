@@ -38,7 +38,7 @@ fn network(recipe: &str) -> String {
 }
 
 #[test]
-fn only_images_without_a_signed_loader_need_secure_boot_off() {
+fn secure_boot_is_disabled_only_without_a_signed_loader() {
     for secure_boot in [true, false] {
         let texts = with_cluster(RECIPE, secure_boot, |cluster| {
             [
@@ -53,28 +53,28 @@ fn only_images_without_a_signed_loader_need_secure_boot_off() {
 }
 
 #[test]
-fn without_a_gateway_the_network_is_isolated_and_the_host_has_a_free_address() {
+fn network_without_gateway_is_isolated_and_host_gets_free_address() {
     let text = network(RECIPE);
     assert!(!text.contains("forward"), "{text}");
     assert!(text.contains(r#"address="10.0.0.3" prefix="24""#), "{text}");
 }
 
 #[test]
-fn the_host_is_the_nodes_gateway() {
+fn host_acts_as_the_gateway() {
     let text = network(&RECIPE.replace("/24\"", "/24\", gateway = \"10.0.0.254\""));
     assert!(text.contains(r#"<forward mode="nat"/>"#), "{text}");
     assert!(text.contains(r#"address="10.0.0.254""#), "{text}");
 }
 
 #[test]
-fn nodes_that_ask_get_their_addresses() {
+fn dhcp_nodes_get_their_recipe_addresses() {
     let text = network(&RECIPE.replace("/24\"", "/24\", mode = \"dhcp\""));
     assert_eq!(text.matches("<host mac=\"52:54:00:").count(), 2, "{text}");
     assert!(text.contains(r#"name="b" ip="10.0.0.2""#), "{text}");
 }
 
 #[test]
-fn an_ipv6_subnet() {
+fn supports_ipv6_subnets() {
     let six = RECIPE.replace("10.0.0.0/24", "fd00::/64");
     let text = network(
         &six.replace("10.0.0.1", "fd00::1")

@@ -1,4 +1,4 @@
-//! Calls, of awk's own functions and of the program's.
+//! Calls to built-in and user-defined awk functions.
 
 use super::records::split;
 use super::{AwkInterpreter, Frame, StatementExit};
@@ -7,8 +7,8 @@ use crate::utilities::awk::format::{count, format_values};
 use crate::utilities::awk::program::Expression;
 use crate::utilities::awk::value::AwkValue;
 
-/// How deep calls may lie in each other.
-const MOST_CALLS: u32 = 100;
+/// The maximum call depth.
+const MAX_CALL_DEPTH: u32 = 100;
 
 impl AwkInterpreter<'_> {
     pub(super) fn function(
@@ -113,7 +113,7 @@ impl AwkInterpreter<'_> {
             return Ok(AwkValue::Unset);
         };
         self.depth += 1;
-        if self.depth > MOST_CALLS {
+        if self.depth > MAX_CALL_DEPTH {
             return Err(call
                 .unknown_argument("functions that call each other so deeply")
                 .into());
@@ -121,7 +121,8 @@ impl AwkInterpreter<'_> {
         let mut frame = Frame::default();
         for (position, parameter) in function.parameters.iter().enumerate() {
             let array = match arguments.get(position) {
-                // A name may stand for an array; one that is not given is a local one.
+                // A variable argument may refer to an array. An omitted argument becomes a local
+                // array.
                 Some(Expression::Variable(name)) => self.array_name(name),
                 _ => format!("{name}/{parameter}/{}", self.frames.len()),
             };
@@ -231,7 +232,7 @@ impl AwkInterpreter<'_> {
     }
 }
 
-/// `&` is what matched, `\&` an ampersand.
+/// Expands a replacement string, in which `&` is the matched text and `\&` is a literal ampersand.
 fn replace(replacement: &str, found: &str, to: &mut String) {
     let mut chars = replacement.chars().peekable();
     while let Some(char) = chars.next() {

@@ -1,4 +1,4 @@
-//! Where values are kept: variables, elements of arrays, fields.
+//! Assignable locations: variables, array elements and fields.
 
 use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;

@@ -6,7 +6,7 @@ use crate::utilities::regexes::{Syntax, compile};
 use crate::{InterpretError, Invocation, decode};
 
 impl AwkInterpreter<'_> {
-    /// The next record becomes `$0`; `false` at the end of everything.
+    /// Reads the next record into `$0`. Returns `false` when all input is exhausted.
     pub(super) fn read_record(
         &mut self,
         call: &mut Invocation<'_>,
@@ -56,7 +56,7 @@ impl AwkInterpreter<'_> {
             }
         };
         self.pending = records.into();
-        // A file of one empty line has one empty record.
+        // A file that contains only an empty line has one empty record.
         if text == separator && !separator.is_empty() {
             self.pending.push_back(String::new());
         }
@@ -94,7 +94,7 @@ impl AwkInterpreter<'_> {
     }
 }
 
-/// Fields of a record.
+/// Splits a record into fields.
 pub(super) fn split(text: &str, separator: &str) -> Vec<String> {
     if text.is_empty() {
         return Vec::new();

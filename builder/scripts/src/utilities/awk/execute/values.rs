@@ -1,4 +1,4 @@
-//! What expressions come to.
+//! Expression evaluation.
 
 use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;

@@ -1,11 +1,11 @@
-//! Expressions, the loosest operator first.
+//! Expression parsing, from lowest to highest precedence.
 
 use super::AwkParser;
 use crate::utilities::awk::lexer::AwkToken;
 use crate::utilities::awk::program::Expression;
 
 impl AwkParser {
-    /// Expressions separated by commas up to `close`.
+    /// Parses comma-separated expressions up to `close`.
     pub(super) fn list(&mut self, close: &str) -> Result<Vec<Expression>, String> {
         let outer = std::mem::replace(&mut self.in_print, false);
         let mut values = Vec::new();
@@ -62,7 +62,7 @@ impl AwkParser {
         ))
     }
 
-    /// Binary operators from the loosest to the tightest.
+    /// Parses binary operators at precedence `level` and above.
     fn binary(&mut self, level: usize) -> Result<Expression, String> {
         const LEVELS: [&[&str]; 7] = [
             &["||"],
@@ -106,7 +106,7 @@ impl AwkParser {
         }
     }
 
-    /// Whether what comes next can be joined to what stands before it.
+    /// Whether the next token starts an operand for concatenation.
     fn value_begins(&self) -> bool {
         match self.peek() {
             AwkToken::Number(_)
@@ -173,7 +173,7 @@ impl AwkParser {
         Ok(place)
     }
 
-    /// A value without operators around it: the file of a redirection.
+    /// Parses a primary expression without operators, as used for a redirection target.
     pub(super) fn concatenation_free(&mut self) -> Result<Expression, String> {
         self.primary()
     }
@@ -205,7 +205,7 @@ impl AwkParser {
             AwkToken::Operator("(") => {
                 let mut values = self.list(")")?;
                 if values.len() == 1 {
-                    // Grouping keeps a comparison from being taken for a redirection.
+                    // Keep the grouping so that a comparison is not mistaken for a redirection.
                     return Ok(match values.pop() {
                         Some(value) => Expression::Unary("(", Box::new(value)),
                         None => return self.error(),
