@@ -14,8 +14,8 @@ fn build_prints_the_flash_command() {
         build.current_dir(dir.path()).arg("build").arg(&recipe);
         build
     };
-    let said = must(&mut build());
-    let line = one(&said, " flash ");
+    let output = must(&mut build());
+    let line = one(&output, " flash ");
     assert!(line.ends_with("controller-0"), "{line}");
     // Without a device, the command lists the available ones and asks for one.
     let mut paste = Command::new("sh");

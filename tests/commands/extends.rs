@@ -38,8 +38,8 @@ fn extending_recipe_builds_the_same_images_as_a_flat_one() {
     let release = short.join("release");
     must(imgbuild().args(["release", &recipe, "--out"]).arg(&release));
     fs_err::remove_file(&base).unwrap();
-    let said = must(imgbuild().arg("verify").arg(&release).arg("--rebuild"));
-    assert_says(&said, &["bit-for-bit identical"]);
+    let output = must(imgbuild().arg("verify").arg(&release).arg("--rebuild"));
+    assert_says(&output, &["bit-for-bit identical"]);
 }
 
 /// Creates a directory with two sites that extend a base derived from `home.toml`.
@@ -70,8 +70,8 @@ fn base_is_not_a_cluster_and_its_changes_affect_every_site() {
         listed.contains("bern") && !listed.contains("base"),
         "{listed}"
     );
-    let said = must(&mut small.imgbuild(&["fleet", "build", "recipes"]));
-    assert!(!said.contains("same name"), "{said}");
+    let output = must(&mut small.imgbuild(&["fleet", "build", "recipes"]));
+    assert!(!output.contains("same name"), "{output}");
 
     let base = small.join("recipes/base.toml");
     let text = fs_err::read_to_string(&base).unwrap();

@@ -62,26 +62,32 @@ impl Case {
 
 /// Extracts the imgbuild commands from `text`, either in backticks or running to the end of a line.
 fn suggested_commands(text: &str) -> Vec<String> {
-    let quoted = text.split('`').skip(1).step_by(2);
-    let quoted = quoted
+    let quoted = text
+        .split('`')
+        .skip(1)
+        .step_by(2)
         .filter(|part| part.contains(PROGRAM))
         .map(str::to_owned);
-    let lines = text.lines().filter(|line| !line.contains('`'));
-    let lines = lines.filter_map(|line| Some(line[line.find(PROGRAM)?..].to_owned()));
+    let lines = text
+        .lines()
+        .filter(|line| !line.contains('`'))
+        .filter_map(|line| Some(line[line.find(PROGRAM)?..].to_owned()));
     quoted.chain(lines).collect()
 }
 
 #[track_caller]
 pub(crate) fn one(text: &str, word: &str) -> String {
-    let mut found = suggested_commands(text).into_iter().filter(|line| line.contains(word));
-    let line = found.next();
+    let line = suggested_commands(text)
+        .into_iter()
+        .filter(|line| line.contains(word))
+        .next();
     line.unwrap_or_else(|| panic!("no command with {word:?} in:\n{text}"))
 }
 
 #[test]
 fn build_hints_work_outside_the_recipe_directory() {
     let case = Case::new();
-    let said = must(&mut case.imgbuild(&[
+    let output = must(&mut case.imgbuild(&[
         "build",
         "../my recipes/home lab.toml",
         "--store=../the store",
@@ -93,23 +99,23 @@ fn build_hints_work_outside_the_recipe_directory() {
     assert_eq!(sums(&case.path("here/the images")), reference());
 
     // The command finds all build outputs and fails only because QEMU is missing.
-    let line = one(&said, " run ");
+    let line = one(&output, " run ");
     let error = must_fail(case.paste(&line).env("PATH", "/nowhere"), 9);
     assert_says(&error, &["qemu"]);
     assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 1);
 
     // Relocking fails offline, but the error shows that the command targets the right lock.
-    let line = one(&said, " lock ");
+    let line = one(&output, " lock ");
     assert!(line.contains("--renew"), "{line}");
     let error = must_fail(&mut case.paste(&format!("{line} --offline")), 5);
     assert_says(&error, &["trixie", "offline"]);
 
     // The last hint must work without etcdctl on the host. Use a subcommand that doesn't need a
     // running cluster.
-    let line = one(&said, " etcdctl ");
+    let line = one(&output, " etcdctl ");
     assert!(
-        line.ends_with("member list") && said.trim_end().ends_with(&line),
-        "{said}"
+        line.ends_with("member list") && output.trim_end().ends_with(&line),
+        "{output}"
     );
     let mut version = case.paste(&line.replace("member list", "version"));
     let version = must(version.env("PATH", "/nowhere"));

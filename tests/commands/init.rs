@@ -41,8 +41,8 @@ fn dns_defaults_to_the_gateway() {
 fn creates_a_recipe_without_etcd() {
     let dir = scratch();
     let flags = "--yes --name dns --subnet 10.9.0.0/24 --no-etcd";
-    let said = must(&mut init(dir.path(), flags));
-    assert_says(&said, &["wrote recipes/dns.toml: 1 node. No etcd."]);
+    let printed = must(&mut init(dir.path(), flags));
+    assert_says(&printed, &["wrote recipes/dns.toml: 1 node. No etcd."]);
     let text = fs_err::read_to_string(dir.path().join("recipes/dns.toml")).unwrap();
     assert!(text.contains("\netcd = false\n") && text.contains("\nname = \"node-0\"\n"));
     assert_usable(dir.path(), "dns");
@@ -64,9 +64,9 @@ fn creates_a_recipe_from_flags() {
     fs_err::write(dir.path().join("key.pub"), format!("{KEY}\n")).unwrap();
     let flags = "--name home --board vm --nodes 3 --subnet 10.9.0.0/24 --gateway 10.9.0.1 \
                  --dns 10.9.0.1 --source build --ssh-key key.pub";
-    let said = must(&mut init(dir.path(), flags));
+    let printed = must(&mut init(dir.path(), flags));
     assert_says(
-        &said,
+        &printed,
         &[
             "wrote recipes/home.toml",
             "2 of 3 members",
@@ -178,13 +178,13 @@ fn interview(dir: &Path, flags: &str, answers: &[&str]) -> String {
     writeln!(input, "{}", answers.join("\n")).unwrap();
     let output = script.wait_with_output().unwrap();
     drop(input);
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{printed}");
     // Raw parse errors from the standard library must not leak through.
     for raw in ["invalid digit", "invalid IP address syntax"] {
-        assert!(!said.contains(raw), "{said}");
+        assert!(!printed.contains(raw), "{printed}");
     }
-    said
+    printed
 }
 
 #[test]
@@ -205,9 +205,9 @@ fn prompts_again_after_an_invalid_answer() {
         "",
         "",
     ];
-    let said = interview(dir.path(), "--subnet 10.3.0.0/24", &answers);
+    let printed = interview(dir.path(), "--subnet 10.3.0.0/24", &answers);
     assert_says(
-        &said,
+        &printed,
         &[
             "Cluster name: ",
             "host name label",
@@ -265,9 +265,9 @@ fn validates_each_answer_immediately() {
         "~/none.pub",
         "~/key.pub",
     ];
-    let said = interview(dir.path(), "", &answers);
+    let printed = interview(dir.path(), "", &answers);
     assert_says(
-        &said,
+        &printed,
         &[
             "recipes/taken.toml already exists",
             "needs a newer kernel",
@@ -306,8 +306,8 @@ fn validates_flags_before_prompting() {
         .stdin(Stdio::null())
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert_says(&said, &["10.4.0.1"]);
-    assert!(!said.contains("Cluster name"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert_says(&printed, &["10.4.0.1"]);
+    assert!(!printed.contains("Cluster name"), "{printed}");
 }

@@ -70,19 +70,20 @@ fn suggested_command_converts_a_custom_ca_to_pem() {
             build.args(["--ca-cert", cert, "--ca-key", key]);
             build
         };
-        let said = must_fail(&mut build(cert, key), 3);
-        assert_says(&said, &["is not PEM"]);
-        let command = said
+        let printed = must_fail(&mut build(cert, key), 3);
+        assert_says(&printed, &["is not PEM"]);
+        let command = printed
             .split_once("openssl ")
             .unwrap()
             .1
             .lines()
             .next()
             .unwrap();
-        let command = match cert.ends_with("p12") {
+        let command = if cert.ends_with("p12") {
             // Otherwise openssl prompts for the passphrase.
-            true => format!("openssl {command} -passin pass:"),
-            false => format!("openssl {command}"),
+            format!("openssl {command} -passin pass:")
+        } else {
+            format!("openssl {command}")
         };
         must(
             Command::new("sh")
@@ -103,9 +104,12 @@ fn client_certificate_outliving_the_ca_reports_dates_and_days() {
         issue
     };
     // The lock is dated 2026-09-21, and the CA is valid for 3650 days.
-    let said = must_fail(&mut issue(9000), 3);
-    assert_says(&said, &["2051-05-13", "2036-09-18", "at least 5350 days"]);
-    assert!(!said.contains("since 1970"), "{said}");
+    let printed = must_fail(&mut issue(9000), 3);
+    assert_says(
+        &printed,
+        &["2051-05-13", "2036-09-18", "at least 5350 days"],
+    );
+    assert!(!printed.contains("since 1970"), "{printed}");
     must_fail(&mut issue(9000 - 5350 + 1), 3);
     must(&mut issue(9000 - 5350));
 }
@@ -113,13 +117,13 @@ fn client_certificate_outliving_the_ca_reports_dates_and_days() {
 #[test]
 fn distinguishes_a_missing_key_file_from_an_invalid_one() {
     let home = Small::new();
-    let said = must_fail(&mut home.imgbuild(&["verify", "x", "--key", "my.pub"]), 1);
-    assert_says(&said, &["\"my.pub\" is neither a file nor a public key"]);
-    let said = must_fail(
+    let printed = must_fail(&mut home.imgbuild(&["verify", "x", "--key", "my.pub"]), 1);
+    assert_says(&printed, &["\"my.pub\" is neither a file nor a public key"]);
+    let printed = must_fail(
         &mut home.imgbuild(&["verify", "x", "--key", "home.toml"]),
         1,
     );
-    assert_says(&said, &["reading the key \"home.toml\"", "minisign"]);
+    assert_says(&printed, &["reading the key \"home.toml\"", "minisign"]);
 }
 
 /// Any command that reads the recipe detects this before fetching anything.
@@ -129,8 +133,8 @@ fn rejects_a_custom_ca_whose_constraints_exclude_the_nodes() {
     constrained_ca(home.path());
     let files = ["--ca-cert", "ca.crt", "--ca-key", "ca.key"];
     for command in ["show", "build"] {
-        let said = must_fail(home.imgbuild(&[command, "home.toml"]).args(files), 3);
-        assert_says(&said, &["may not sign for 10.1.1.10", "10.0.0.0/8"]);
+        let printed = must_fail(home.imgbuild(&[command, "home.toml"]).args(files), 3);
+        assert_says(&printed, &["may not sign for 10.1.1.10", "10.0.0.0/8"]);
     }
     assert!(!home.join("images").exists());
 }
@@ -141,8 +145,8 @@ fn reports_timestamps_that_yield_invalid_certificates() {
     let home = Small::new();
     let in_1980 = |args: &[&str]| {
         let output = run(home.imgbuild(args).env("SOURCE_DATE_EPOCH", "315532800"));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_says(&said, &["1980-01-01", "unset SOURCE_DATE_EPOCH"]);
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_says(&printed, &["1980-01-01", "unset SOURCE_DATE_EPOCH"]);
         output.status.code()
     };
     assert_eq!(in_1980(&["build", "home.toml"]), Some(1));
@@ -153,9 +157,9 @@ fn reports_timestamps_that_yield_invalid_certificates() {
     let text = fs_err::read_to_string(&lock).unwrap();
     fs_err::write(&lock, text.replace("1790000000", "1600000000")).unwrap();
     let output = run(&mut home.build());
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["expired on 2021-09-13", "lock", "--renew"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(&printed, &["expired on 2021-09-13", "lock", "--renew"]);
 }
 
 #[test]
@@ -163,6 +167,9 @@ fn warns_about_two_recipes_with_the_same_cluster_name() {
     let home = Small::new();
     fs_err::copy(home.join("home.toml"), home.join("copy.toml")).unwrap();
     let output = run(&mut home.imgbuild(&["show", "home.toml"]));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_says(&said, &["copy.toml", "also describes a cluster named home"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_says(
+        &printed,
+        &["copy.toml", "also describes a cluster named home"],
+    );
 }

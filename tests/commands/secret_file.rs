@@ -10,8 +10,8 @@ use std::process::Command;
 
 /// Returns the path and digest of every file in an output directory, excluding hidden state.
 fn content(out: &Path) -> Vec<(String, Digest)> {
-    let files = files_below(out).into_iter();
-    files
+    files_below(out)
+        .into_iter()
         .map(|file| {
             let digest = Digest::of(&fs_err::read(&file).unwrap());
             (file.display().to_string(), digest)
@@ -31,23 +31,23 @@ fn lost_secret_does_not_silently_create_a_new_ca() {
     let before = content(&out);
 
     // The lost secret is identified by build.json or, failing that, by the CA certificate.
-    let said = must_fail(&mut home.build(), 7);
+    let reported = must_fail(&mut home.build(), 7);
     let lost = [
         "home.secret is missing",
         "images/home",
         "--new-secret",
         "admin bundle",
     ];
-    assert_says(&said, &lost);
-    assert_says(&said, &[&fingerprint]);
+    assert_says(&reported, &lost);
+    assert_says(&reported, &[&fingerprint]);
     fs_err::rename(out.join("build.json"), home.join("build.json")).unwrap();
-    let said = must_fail(&mut home.build(), 7);
-    assert_says(&said, &lost);
+    let reported = must_fail(&mut home.build(), 7);
+    assert_says(&reported, &lost);
     let ca = out.join("admin/ca.crt");
     let shown = ["x509", "-noout", "-fingerprint", "-sha256", "-in"];
     let shown = tool("openssl", &[&shown[..], &[ca.to_str().unwrap()]].concat());
     let (_, shown) = shown.trim().split_once('=').unwrap();
-    assert_says(&said, &[shown]);
+    assert_says(&reported, &[shown]);
     fs_err::rename(home.join("build.json"), out.join("build.json")).unwrap();
     assert_eq!(content(&out), before, "nothing was touched");
     assert!(!secret.exists());
@@ -62,13 +62,13 @@ fn lost_secret_does_not_silently_create_a_new_ca() {
         &["node-layer", "home.toml", "etcd-0"],
         &["release", "home.toml", "--with-secrets"],
     ] {
-        let said = must_fail(&mut home.imgbuild(args), 7);
+        let reported = must_fail(&mut home.imgbuild(args), 7);
         assert_says(
-            &said,
+            &reported,
             &["there is no secret", "home.secret", "backup", &fingerprint],
         );
         for leads_there in ["new-secret", "imgbuild build", "--recipe"] {
-            assert!(!said.contains(leads_there), "{args:?}: {said}");
+            assert!(!reported.contains(leads_there), "{args:?}: {reported}");
         }
     }
     assert!(!secret.exists());
@@ -81,15 +81,15 @@ fn lost_secret_does_not_silently_create_a_new_ca() {
 
     // The old secret is now rejected.
     fs_err::rename(&kept, &secret).unwrap();
-    let said = must_fail(&mut home.build(), 7);
+    let reported = must_fail(&mut home.build(), 7);
     assert_says(
-        &said,
+        &reported,
         &["another cluster's secret", &fingerprint, "--new-secret"],
     );
     fs_err::remove_file(out.join("build.json")).unwrap();
-    let said = must_fail(&mut home.build(), 7);
+    let reported = must_fail(&mut home.build(), 7);
     assert_says(
-        &said,
+        &reported,
         &["another cluster's secret", &fingerprint, "admin/ca.crt"],
     );
     must(home.build().arg("--new-secret"));
@@ -103,8 +103,11 @@ fn release_manifest_detects_a_lost_secret() {
     fs_err::create_dir_all(home.join("releases/home")).unwrap();
     let manifest = format!("{{\"secret_fingerprint\": \"{known}\"}}");
     fs_err::write(home.join("releases/home/manifest.json"), manifest).unwrap();
-    let said = must_fail(&mut home.build(), 7);
-    assert_says(&said, &["home.secret is missing", "releases/home", known]);
+    let reported = must_fail(&mut home.build(), 7);
+    assert_says(
+        &reported,
+        &["home.secret is missing", "releases/home", known],
+    );
     assert!(!home.join("home.secret").exists());
     must(home.build().arg("--new-secret"));
     must(&mut home.build());
@@ -120,17 +123,20 @@ fn pinned_secret_protects_fresh_checkouts() {
     must(home.build().arg("--check"));
     fs_err::remove_dir_all(home.join("images")).unwrap();
     fs_err::rename(home.join("home.secret"), home.join("away")).unwrap();
-    let said = must_fail(&mut home.build(), 7);
+    let reported = must_fail(&mut home.build(), 7);
     assert_says(
-        &said,
+        &reported,
         &["home.secret is missing", "home.lock", &fingerprint],
     );
-    let said = must_fail(&mut home.imgbuild(&["pki", "home.toml"]), 7);
-    assert_says(&said, &["home.lock", &fingerprint]);
+    let reported = must_fail(&mut home.imgbuild(&["pki", "home.toml"]), 7);
+    assert_says(&reported, &["home.lock", &fingerprint]);
     must(home.build().arg("--new-secret"));
     fs_err::remove_dir_all(home.join("images")).unwrap();
-    let said = must_fail(&mut home.build(), 7);
-    assert_says(&said, &["another cluster's secret", "imgbuild secret pin"]);
+    let reported = must_fail(&mut home.build(), 7);
+    assert_says(
+        &reported,
+        &["another cluster's secret", "imgbuild secret pin"],
+    );
     must(&mut home.imgbuild(&["secret", "pin", "home.toml"]));
     must(&mut home.build());
     // The locks in this repository are used for many clusters, so they must not pin a secret.
@@ -146,8 +152,8 @@ fn pinned_secret_protects_fresh_checkouts() {
 fn dangling_symlink_does_not_create_a_new_secret() {
     let home = Small::new();
     std::os::unix::fs::symlink("/media/usb/home.secret", home.join("home.secret")).unwrap();
-    let said = must_fail(&mut home.build(), 7);
-    assert_says(&said, &["home.secret"]);
+    let reported = must_fail(&mut home.build(), 7);
+    assert_says(&reported, &["home.secret"]);
     assert!(!home.join("images/home/admin").exists());
 }
 
@@ -160,12 +166,12 @@ fn warns_about_the_secret_of_a_different_cluster() {
     let fingerprint = home.fingerprint();
     fs_err::copy(other.join("home.secret"), home.join("home.secret")).unwrap();
     let output = run(&mut home.imgbuild(&["pki", "home.toml"]));
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_says(
-        &said,
+        &reported,
         &["warning", "another cluster's secret", &fingerprint],
     );
-    assert_says(&said, &[&other.fingerprint()]);
+    assert_says(&reported, &[&other.fingerprint()]);
 }
 
 #[test]
@@ -178,9 +184,11 @@ fn warns_about_loose_permissions_and_suggests_chmod() {
     let shared = std::fs::Permissions::from_mode(0o644);
     fs_err::set_permissions(&secret, shared).unwrap();
     let output = run(&mut home.build());
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let command = said.lines().find_map(|line| line.split_once("run chmod"));
-    let (_, rest) = command.unwrap_or_else(|| panic!("no command in {said}"));
+    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    let command = reported
+        .lines()
+        .find_map(|line| line.split_once("run chmod"));
+    let (_, rest) = command.unwrap_or_else(|| panic!("no command in {reported}"));
     let command = format!("chmod{rest}");
     must(
         Command::new("sh")
@@ -211,11 +219,17 @@ fn corrupt_secret_gets_a_hint_and_crlf_is_accepted() {
     ] {
         fs_err::write(&secret, damaged).unwrap();
         for command in [&mut home.build(), &mut home.imgbuild(&["pki", "home.toml"])] {
-            let said = must_fail(command, 1);
-            assert_says(&said, &["home.secret", "backup", "imgbuild secret join"]);
+            let reported = must_fail(command, 1);
+            assert_says(
+                &reported,
+                &["home.secret", "backup", "imgbuild secret join"],
+            );
             let line = good.lines().last().unwrap();
             let own = line.split(' ').next_back().unwrap();
-            assert!(!said.contains(&own[..16]), "the secret itself: {said}");
+            assert!(
+                !reported.contains(&own[..16]),
+                "the secret itself: {reported}"
+            );
         }
         assert_eq!(fs_err::read(&secret).unwrap(), damaged, "left as it is");
     }
@@ -255,18 +269,18 @@ fn split_and_join_round_trip() {
         let args = [&["secret", "join", "--out", "home.secret"], parts].concat();
         home.imgbuild(&args)
     };
-    let said = must_fail(&mut join(&parts[..1]), 1);
-    assert_says(&said, &["2 different parts are needed"]);
+    let reported = must_fail(&mut join(&parts[..1]), 1);
+    assert_says(&reported, &["2 different parts are needed"]);
     assert!(!secret.exists());
-    let said = must(&mut join(&[parts[2], parts[0]]));
-    assert_says(&said, &[&fingerprint]);
+    let reported = must(&mut join(&[parts[2], parts[0]]));
+    assert_says(&reported, &[&fingerprint]);
     assert_eq!(fs_err::read(&secret).unwrap(), text);
     assert_eq!(fs_err::metadata(&secret).unwrap().mode() & 0o777, 0o600);
-    let said = must_fail(&mut join(&parts), 7);
-    assert_says(&said, &["home.secret already exists"]);
+    let reported = must_fail(&mut join(&parts), 7);
+    assert_says(&reported, &["home.secret already exists"]);
     must(&mut home.build());
-    let said = must_fail(&mut home.imgbuild(&split), 7);
-    assert_says(&said, &["already exists"]);
+    let reported = must_fail(&mut home.imgbuild(&split), 7);
+    assert_says(&reported, &["already exists"]);
 }
 
 /// Checks which files git would commit after `init` and `build`.
@@ -287,9 +301,9 @@ fn git_ignores_secrets_images_and_admin_bundles() {
         "new.toml",
     ];
     let output = run(&mut home.imgbuild(&init));
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["new.secret", "`*.secret`", ".gitignore"]);
+    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(output.status.success(), "{reported}");
+    assert_says(&reported, &["new.secret", "`*.secret`", ".gitignore"]);
     must(&mut home.build());
     must(&mut home.imgbuild(&["pki", "home.toml", "client", "me", "--out", "clients"]));
     git(&["add", "."]);
@@ -307,11 +321,11 @@ fn rejects_a_directory_or_endless_file_as_secret() {
     for (file, says) in [("/dev/zero", "is too large"), ("/", "Is a directory")] {
         let mut build = small.build();
         let output = run(build.args(["--secret", file]));
-        let said = String::from_utf8_lossy(&output.stderr);
+        let reported = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success(), "{file}");
         assert!(
-            said.contains(says) && said.contains("--secret FILE"),
-            "{said}"
+            reported.contains(says) && reported.contains("--secret FILE"),
+            "{reported}"
         );
     }
 }

@@ -17,13 +17,12 @@ const NOBODY: u32 = 65_534;
 fn under_sudo(dir: &Path, words: &[&str]) -> Command {
     let is_root = must(Command::new("id").arg("-u")).trim() == "0";
     let program = env!("CARGO_BIN_EXE_imgbuild");
-    let mut command = match is_root {
-        true => Command::new(program),
-        false => {
-            let mut command = Command::new("unshare");
-            command.args(["--map-root-user", "--map-auto", program]);
-            command
-        }
+    let mut command = if is_root {
+        Command::new(program)
+    } else {
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--map-auto", program]);
+        command
     };
     command.args(words).current_dir(dir).env_clear();
     command.envs([
@@ -64,9 +63,9 @@ fn flash_uses_the_invoking_users_build() {
         file.set_len(512 << 20).unwrap();
         let words = ["flash", "vm-1node", "etcd-0", "card", "--yes", "--offline"];
         let output = run(&mut under_sudo(dir.path(), &words));
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}");
-        assert_says(&said, &[says]);
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{printed}");
+        assert_says(&printed, &[says]);
         written.push(fs_err::read(&card).unwrap());
         // Leave only the image for the second iteration.
         fs_err::remove_dir_all(&store).unwrap();

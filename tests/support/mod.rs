@@ -33,8 +33,9 @@ pub fn repository() -> PathBuf {
 /// Returns the store that persists across test binaries, so that packages are fetched and etcd is
 /// compiled only once.
 pub fn shared_store() -> PathBuf {
-    let below = std::env::var_os("IMGBUILD_TEST_STORE").map(PathBuf::from);
-    below.unwrap_or_else(|| Path::new(env!("CARGO_TARGET_TMPDIR")).join("store"))
+    std::env::var_os("IMGBUILD_TEST_STORE")
+        .map(PathBuf::from)
+        .unwrap_or_else(|| Path::new(env!("CARGO_TARGET_TMPDIR")).join("store"))
 }
 
 /// Returns an imgbuild command that uses the shared store instead of the caller's settings.
@@ -124,9 +125,12 @@ pub fn run(command: &mut Command) -> Output {
     });
     let output = child.wait_with_output().unwrap();
     drop(ended);
-    let said = String::from_utf8_lossy(&output.stderr);
+    let printed = String::from_utf8_lossy(&output.stderr);
     let hung = guard.join().unwrap();
-    assert!(!hung, "{command:?} did not end within {COMMAND_TIMEOUT:?}: {said}");
+    assert!(
+        !hung,
+        "{command:?} did not end within {COMMAND_TIMEOUT:?}: {printed}"
+    );
     output
 }
 

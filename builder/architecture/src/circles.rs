@@ -6,7 +6,6 @@ pub type UseGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// Returns one short cycle per strongly connected component. In a cycle, each node uses the next,
 /// and the last uses the first.
-#[must_use]
 pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     let mut found = Vec::new();

@@ -25,17 +25,18 @@ pub enum CargoManifestError {
 }
 
 /// Maps each crate in the diagram to its layer, counted from the top.
-#[must_use]
 pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
-    let lines = manifest.lines().take_while(|line| line.starts_with('#'));
-    let drawn: Vec<&str> = lines
+    let drawn: Vec<&str> = manifest
+        .lines()
+        .take_while(|line| line.starts_with('#'))
         .map(|line| line.trim_start_matches('#'))
         .skip_while(|line| !line.contains('─'))
         .take_while(|line| !line.trim().is_empty())
         .collect();
     let drawn = drawn.join(" ");
-    let layers = drawn.split("─►").enumerate();
-    layers
+    drawn
+        .split("─►")
+        .enumerate()
         .flat_map(|(at, layer)| {
             layer
                 .split(',')
@@ -57,11 +58,12 @@ pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoMani
             source: Box::new(source),
         })?;
     let tables = ["dependencies", "dev-dependencies", "build-dependencies"];
-    let named = tables
+    Ok(tables
         .iter()
         .filter_map(|table| manifest.get(*table)?.as_table())
-        .flat_map(|table| table.keys());
-    Ok(named.filter_map(|name| short(name)).collect())
+        .flat_map(|table| table.keys())
+        .filter_map(|name| short(name))
+        .collect())
 }
 
 /// Returns the name that the diagram uses for a workspace crate.

@@ -111,11 +111,13 @@ impl ModuleTree {
                         None => {
                             let flat = directory.join(format!("{name}.rs"));
                             let nested = below.join("mod.rs");
-                            let own = [flat, nested].into_iter().find(|file| file.exists());
-                            let own = own.ok_or_else(|| SourceError::NoFile {
-                                file: file.to_owned(),
-                                name,
-                            })?;
+                            let own = [flat, nested]
+                                .into_iter()
+                                .find(|file| file.exists())
+                                .ok_or_else(|| SourceError::NoFile {
+                                    file: file.to_owned(),
+                                    name,
+                                })?;
                             self.file(&own, &below, &path)?;
                         }
                     }

@@ -130,8 +130,7 @@ impl AllNames {
                     _ => self.home_within(&found.module, others, depth),
                 };
             }
-            let globs = names.globs.iter();
-            let mut through = globs.filter_map(|glob| {
+            let mut through = names.globs.iter().filter_map(|glob| {
                 let found = self.home_within(&module, glob, depth)?;
                 let declares = self.0.get(&found.module)?.declares(first);
                 declares.then_some(found.module)

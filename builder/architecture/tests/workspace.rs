@@ -35,7 +35,7 @@ fn crates_have_no_dependency_cycles_between_files() {
 }
 
 #[test]
-fn the_plan_uses_steps_and_not_the_other_way_round() {
+fn plan_depends_on_steps_but_not_vice_versa() {
     let uses = modules::uses(&workspace().join("builder/engine/src"), "lib.rs").unwrap();
     let edges = |from: &str, to: &str| -> Vec<(&String, &String)> {
         uses.iter()
@@ -60,7 +60,7 @@ fn crates_depend_only_on_lower_layers() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// All files below a directory.
+/// Lists all files under `dir`, recursively.
 fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs_err::read_dir(dir).unwrap() {

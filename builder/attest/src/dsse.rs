@@ -41,7 +41,6 @@ pub enum EnvelopeError {
 
 impl Envelope {
     /// Wraps a statement in an envelope, signing it if a key is given.
-    #[must_use]
     pub fn seal(statement: &[u8], key: Option<&SigningKey>) -> Self {
         let signature = key.map(|key| EnvelopeSignature {
             keyid: key.id().to_string(),
@@ -66,8 +65,9 @@ impl Envelope {
     /// it.
     pub fn open(text: &[u8], key: Option<&PublicKey>) -> Result<Vec<u8>, EnvelopeError> {
         let envelope: Self = serde_json::from_slice(text)?;
-        let payload = STANDARD.decode(&envelope.payload);
-        let payload = payload.map_err(|_| EnvelopeError::Base64)?;
+        let payload = STANDARD
+            .decode(&envelope.payload)
+            .map_err(|_| EnvelopeError::Base64)?;
         if envelope.payload_type != IN_TOTO {
             return Err(EnvelopeError::Type(envelope.payload_type));
         }
@@ -79,9 +79,10 @@ impl Envelope {
             let signature = STANDARD.decode(&one.sig);
             signature.is_ok_and(|signature| key.holds(&bytes, &signature))
         });
-        match signed {
-            true => Ok(payload),
-            false => Err(EnvelopeError::Unsigned(key.id())),
+        if signed {
+            Ok(payload)
+        } else {
+            Err(EnvelopeError::Unsigned(key.id()))
         }
     }
 }

@@ -22,7 +22,6 @@ pub struct ReleasePath(String);
 pub struct ReleasePathError(pub String);
 
 impl ReleasePath {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -52,9 +51,10 @@ impl FromStr for ReleasePath {
             Some((directory, name)) => is_part(directory) && is_part(name),
             None => is_part(text),
         };
-        match fine {
-            true => Ok(Self(text.to_owned())),
-            false => Err(ReleasePathError(text.to_owned())),
+        if fine {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(ReleasePathError(text.to_owned()))
         }
     }
 }

@@ -67,7 +67,6 @@ const NAMES: [(&str, &str); 49] = [
 impl Licence {
     /// Converts the synopsis in a Debian copyright file. Only names that match exactly one SPDX
     /// licence become IDs; expressions and custom names are kept as they are.
-    #[must_use]
     pub fn of_debian(synopsis: &str) -> Self {
         match NAMES.iter().find(|(short, _)| *short == synopsis) {
             Some((_, id)) => Self::Id((*id).to_owned()),
@@ -76,7 +75,6 @@ impl Licence {
     }
 
     /// Returns the SPDX ID or the free-form name.
-    #[must_use]
     pub fn name(&self) -> &str {
         match self {
             Self::Id(name) | Self::Name(name) => name,
@@ -84,7 +82,6 @@ impl Licence {
     }
 
     /// SPDX's value for information that is not available in machine-readable form.
-    #[must_use]
     pub fn not_asserted() -> Self {
         Self::Name("NOASSERTION".to_owned())
     }

@@ -52,7 +52,6 @@ pub struct Builder {
 }
 
 impl Builder {
-    #[must_use]
     pub fn this() -> Self {
         Self {
             name: "imgbuild".to_owned(),
@@ -88,7 +87,6 @@ impl Packing {
     pub const ALL: [Self; 3] = [Self::Raw, Self::Zstd, Self::Xz];
 
     /// Returns the file name suffix for this format.
-    #[must_use]
     pub const fn suffix(self) -> &'static str {
         match self {
             Self::Raw => ".img",
@@ -178,10 +176,11 @@ impl Manifest {
     }
 
     /// Returns a layer's path in the release, given its file name on the boot partition.
-    #[must_use]
     pub fn layer(&self, name: &str) -> Option<&ReleasePath> {
-        let mut paths = self.layers.iter().map(|layer| &layer.path);
-        paths.find(|path| path.as_str().rsplit('/').next() == Some(name))
+        self.layers
+            .iter()
+            .map(|layer| &layer.path)
+            .find(|path| path.as_str().rsplit('/').next() == Some(name))
     }
 }
 

@@ -29,13 +29,11 @@ pub enum MaterialKind {
 
 impl MaterialKind {
     /// Whether the material is included in the images.
-    #[must_use]
     pub const fn is_contained(self) -> bool {
         !matches!(self, Self::Toolchain)
     }
 
     /// Whether the material is downloaded separately.
-    #[must_use]
     pub const fn is_fetched(self) -> bool {
         !matches!(self, Self::StandardLibrary)
     }
@@ -43,15 +41,15 @@ impl MaterialKind {
 
 impl Material {
     /// Describes a Debian package. `arch` is as in its file name, and `digest` is that of the .deb.
-    #[must_use]
     pub fn package(name: &str, version: &str, arch: &str, suite: &str, digest: Digest) -> Self {
         let firmware = name.starts_with("firmware-") || name.ends_with("-firmware");
         let (plain, code) = (encoded(name), encoded(version));
         let suite = encoded(suite);
         Self {
-            kind: match firmware {
-                true => MaterialKind::Firmware,
-                false => MaterialKind::Package,
+            kind: if firmware {
+                MaterialKind::Firmware
+            } else {
+                MaterialKind::Package
             },
             purl: format!("pkg:deb/debian/{plain}@{code}?arch={arch}&distro={suite}"),
             name: name.to_owned(),
@@ -61,7 +59,6 @@ impl Material {
     }
 
     /// Describes a .deb package that does not come from Debian.
-    #[must_use]
     pub fn own_package(name: &str, version: &str, arch: &str, digest: Digest) -> Self {
         let (plain, code) = (encoded(name), encoded(version));
         Self {
@@ -71,7 +68,6 @@ impl Material {
     }
 
     /// Describes a Go module, given its hash from go.sum.
-    #[must_use]
     pub fn go_module(path: &str, version: &str, h1: Digest) -> Self {
         Self {
             kind: MaterialKind::GoModule,
@@ -84,7 +80,6 @@ impl Material {
 
     /// Describes a host's Go toolchain. `version` is the toolchain module's version, and `digest`
     /// is that of its bundle.
-    #[must_use]
     pub fn toolchain(version: &str, digest: Digest) -> Self {
         let module = "golang.org/toolchain";
         Self {
@@ -98,7 +93,6 @@ impl Material {
 
     /// Describes the standard library of a Go version. `digest` is that of the toolchain that
     /// contains it.
-    #[must_use]
     pub fn standard_library(go: &str, digest: Digest) -> Self {
         Self {
             kind: MaterialKind::StandardLibrary,
@@ -110,7 +104,6 @@ impl Material {
     }
 
     /// Describes an upstream etcd archive.
-    #[must_use]
     pub fn archive(tag: &str, arch: Arch, digest: Digest) -> Self {
         let code = encoded(tag);
         Self {

@@ -123,17 +123,20 @@ pub enum StatementError {
 
 impl Statement {
     /// Creates the provenance statement for a release.
-    #[must_use]
     pub fn new(origin: &ReleaseOrigin<'_>) -> Self {
         let mut outputs = origin.outputs.to_vec();
         outputs.sort();
-        let own = [origin.recipe, origin.lock].into_iter();
-        let own = own.map(|file| Resource {
-            uri: file.path.to_string(),
-            digest: digest("sha256", file.sha256),
-        });
-        let fetched = origin.materials.iter().filter(|one| one.kind.is_fetched());
-        let mut materials: Vec<&Material> = fetched.collect();
+        let own = [origin.recipe, origin.lock]
+            .into_iter()
+            .map(|file| Resource {
+                uri: file.path.to_string(),
+                digest: digest("sha256", file.sha256),
+            });
+        let mut materials: Vec<&Material> = origin
+            .materials
+            .iter()
+            .filter(|one| one.kind.is_fetched())
+            .collect();
         materials.sort();
         Self {
             kind: STATEMENT.to_owned(),
@@ -189,43 +192,40 @@ impl Statement {
     }
 
     /// Returns the subject files and their SHA-256 digests.
-    #[must_use]
     pub fn subjects(&self) -> BTreeMap<&ReleasePath, Option<Digest>> {
-        let subjects = self.subject.iter();
-        subjects
+        self.subject
+            .iter()
             .map(|one| (&one.name, one.digest.get("sha256").copied()))
             .collect()
     }
 
     /// Returns the digests of the resolved dependencies, by URI.
-    #[must_use]
     pub fn dependencies(&self) -> BTreeMap<&str, Option<Digest>> {
-        let all = self.predicate.build_definition.resolved_dependencies.iter();
-        all.map(|one| (one.uri.as_str(), one.digest.values().next().copied()))
+        self.predicate
+            .build_definition
+            .resolved_dependencies
+            .iter()
+            .map(|one| (one.uri.as_str(), one.digest.values().next().copied()))
             .collect()
     }
 
     /// Returns the release name.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.predicate.build_definition.external_parameters.name
     }
 
     /// Returns whether the release includes per-node images, and how its images are compressed.
-    #[must_use]
     pub fn wishes(&self) -> (bool, Packing) {
         let wishes = &self.predicate.build_definition.external_parameters;
         (wishes.secrets, wishes.packing)
     }
 
     /// Returns the build timestamp.
-    #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.predicate.build_definition.internal_parameters.epoch
     }
 
     /// Whether `builder` produced the release.
-    #[must_use]
     pub fn is_by(&self, builder: &Builder) -> bool {
         let found = &self.predicate.run_details.builder;
         found.id == BUILDER && found.version.get(&builder.name) == Some(&builder.version)

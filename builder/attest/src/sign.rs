@@ -35,8 +35,10 @@ pub struct KeyId([u8; 8]);
 
 impl KeyId {
     fn new(bytes: &[u8]) -> Result<Self, SigningKeyError> {
-        let number = bytes.try_into().map(Self);
-        number.map_err(|_| SigningKeyError::Public("the key ID is not 8 bytes long".to_owned()))
+        bytes
+            .try_into()
+            .map(Self)
+            .map_err(|_| SigningKeyError::Public("the key ID is not 8 bytes long".to_owned()))
     }
 }
 
@@ -89,8 +91,10 @@ impl SigningKey {
     /// Reads a minisign secret key file. `passphrase` is ignored for unencrypted keys.
     pub fn read(text: &str, passphrase: Option<&str>) -> Result<Self, SigningKeyError> {
         let line = text.lines().nth(1).unwrap_or_default().trim();
-        let record = STANDARD.decode(line).map(Zeroizing::new);
-        let record = record.map_err(|_| secret("its second line is not base64"))?;
+        let record = STANDARD
+            .decode(line)
+            .map(Zeroizing::new)
+            .map_err(|_| secret("its second line is not base64"))?;
         let record = match (record.get(KDF), passphrase) {
             (Some([0, 0]), _) => record,
             (Some(b"Sc"), None) => return Err(SigningKeyError::Passphrase),
@@ -113,13 +117,11 @@ impl SigningKey {
         Ok(Self { id, key })
     }
 
-    #[must_use]
     pub const fn id(&self) -> KeyId {
         self.id
     }
 
     /// Returns the matching public key.
-    #[must_use]
     pub fn public(&self) -> PublicKey {
         PublicKey {
             id: self.id,
@@ -129,7 +131,6 @@ impl SigningKey {
 
     /// Signs `content` and returns the text of the signature file. `comment` is a single line that
     /// is also signed.
-    #[must_use]
     pub fn sign(&self, content: &[u8], comment: &str) -> String {
         let signature = self.key.sign(&Blake2b512::digest(content)).to_bytes();
         let mut record = Vec::from(b"ED");
@@ -147,7 +148,6 @@ impl SigningKey {
     }
 
     /// Returns the raw Ed25519 signature of `content`.
-    #[must_use]
     pub fn sign_bare(&self, content: &[u8]) -> [u8; 64] {
         self.key.sign(content).to_bytes()
     }
@@ -190,13 +190,11 @@ impl PublicKey {
         })
     }
 
-    #[must_use]
     pub const fn id(&self) -> KeyId {
         self.id
     }
 
     /// Encodes the key as one line that [`PublicKey::read`] accepts.
-    #[must_use]
     pub fn to_line(&self) -> String {
         let mut record = Vec::from(b"Ed");
         record.extend(self.id.0);
@@ -233,14 +231,12 @@ impl PublicKey {
 
     /// Returns the first line of a signature file if it differs from the one that
     /// [`SigningKey::sign`] writes. That line is not signed, so it may have been tampered with.
-    #[must_use]
     pub fn foreign_first_line<'a>(&self, signature: &'a str) -> Option<&'a str> {
         let line = signature.split('\n').next()?;
         (line != unsigned_line(self.id)).then_some(line)
     }
 
     /// Verifies a raw Ed25519 signature of `content`.
-    #[must_use]
     pub fn holds(&self, content: &[u8], signature: &[u8]) -> bool {
         let signature = Signature::from_slice(signature);
         signature.is_ok_and(|signature| self.key.verify_strict(content, &signature).is_ok())

@@ -33,7 +33,6 @@ pub enum SumsError {
 }
 
 impl Sums {
-    #[must_use]
     pub fn get(&self, path: &ReleasePath) -> Option<Digest> {
         self.0.get(path).copied()
     }
@@ -64,8 +63,9 @@ impl FromStr for Sums {
         let mut files = BTreeMap::new();
         for (at, text) in text.lines().enumerate() {
             let line = at + 1;
-            let words = text.split_once("  ");
-            let words = words.and_then(|(digest, path)| Some((digest.parse().ok()?, path)));
+            let words = text
+                .split_once("  ")
+                .and_then(|(digest, path)| Some((digest.parse().ok()?, path)));
             let Some((digest, path)) = words else {
                 let text = text.to_owned();
                 return Err(SumsError::Line { line, text });

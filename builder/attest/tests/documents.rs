@@ -145,9 +145,9 @@ fn sbom_is_valid_and_complete() {
     }
 }
 
-/// Up to 2e30602, bills named packages as the provenance does.
+/// Up to commit 2e30602, SBOMs used the same package URLs as the provenance.
 #[test]
-fn bill_of_an_older_release_has_the_same_contents() {
+fn sbom_from_older_release_has_the_same_contents() {
     let mut old = serde_json::to_value(bom()).unwrap();
     let components = old["components"].as_array_mut().unwrap();
     components.pop();

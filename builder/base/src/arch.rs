@@ -24,7 +24,6 @@ impl Arch {
     pub const ALL: [Self; 3] = [Self::Amd64, Self::Arm64, Self::Armhf];
 
     /// Debian's name (Debian Policy 5.6.8).
-    #[must_use]
     pub const fn debian(self) -> &'static str {
         match self {
             Self::Amd64 => "amd64",
@@ -34,7 +33,6 @@ impl Arch {
     }
 
     /// The value of `GOARCH`.
-    #[must_use]
     pub const fn goarch(self) -> &'static str {
         match self {
             Self::Amd64 => "amd64",
@@ -44,7 +42,6 @@ impl Arch {
     }
 
     /// Returns the value of `GOARM`, which only applies to armhf.
-    #[must_use]
     pub const fn goarm(self) -> Option<&'static str> {
         match self {
             Self::Armhf => Some("7"),
@@ -53,7 +50,6 @@ impl Arch {
     }
 
     /// The GNU triplet that names library directories, as in `usr/lib/<triplet>`.
-    #[must_use]
     pub const fn triplet(self) -> &'static str {
         match self {
             Self::Amd64 => "x86_64-linux-gnu",

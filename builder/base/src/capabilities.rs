@@ -19,7 +19,6 @@ impl FileCapabilities {
     /// The extended attribute that stores file capabilities.
     pub const ATTRIBUTE: &str = "security.capability";
 
-    #[must_use]
     pub fn encode(self) -> [u8; 20] {
         let [permitted, inheritable] = [self.permitted, self.inheritable].map(u64::to_le_bytes);
         let first = REVISION_2 | if self.effective { EFFECTIVE } else { 0 };
@@ -34,7 +33,6 @@ impl FileCapabilities {
     }
 
     /// Decodes the attribute's value. Returns `None` for other revisions and lengths.
-    #[must_use]
     pub fn decode(value: &[u8]) -> Option<Self> {
         let value: [u8; 20] = value.try_into().ok()?;
         let word = |at: usize| {

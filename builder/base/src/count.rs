@@ -8,9 +8,6 @@ use std::fmt::Display;
 /// assert_eq!(counted(0_u64, "stray file"), "0 stray files");
 /// ```
 pub fn counted<N: Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
-    let ending = match count == N::from(1) {
-        true => "",
-        false => "s",
-    };
+    let ending = if count == N::from(1) { "" } else { "s" };
     format!("{count} {noun}{ending}")
 }

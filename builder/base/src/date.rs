@@ -5,7 +5,6 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 /// Formats a timestamp as an ISO 8601 date.
-#[must_use]
 pub fn date(epoch: Epoch) -> String {
     i64::try_from(epoch.seconds())
         .ok()

@@ -17,25 +17,21 @@ impl Epoch {
     pub const ZERO: Self = Self(0);
 
     /// Creates a timestamp from seconds since the Unix epoch.
-    #[must_use]
     pub const fn from_u32(seconds: u32) -> Self {
         Self(seconds)
     }
 
     /// Returns the seconds since the Unix epoch.
-    #[must_use]
     pub const fn seconds(self) -> u64 {
         self.0 as u64
     }
 
     /// Returns the seconds since the Unix epoch, for 32-bit formats.
-    #[must_use]
     pub const fn seconds_u32(self) -> u32 {
         self.0
     }
 
     /// The later of `self` and `other`.
-    #[must_use]
     pub fn max(self, other: Self) -> Self {
         Self(self.0.max(other.0))
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// A released version of etcd, such as `3.6.16`. Whether it is supported is checked when a recipe is loaded.
+/// A released version of etcd, such as `3.6.16`. Recipe loading checks whether it is supported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct EtcdVersion {
@@ -44,7 +44,7 @@ impl FromStr for EtcdVersion {
     type Err = EtcdVersionError;
 
     fn from_str(text: &str) -> Result<Self, EtcdVersionError> {
-        // `u16` also parses `+6` and `06`.
+        // Parsing as `u16` alone would also accept `+6` and `06`.
         let number = |part: &str| part.parse().ok().filter(|n: &u16| n.to_string() == part);
         match text.split('.').map(number).collect::<Vec<_>>()[..] {
             [Some(major), Some(minor), Some(patch)] => Ok(Self::new(major, minor, patch)),
@@ -67,8 +67,8 @@ impl From<EtcdVersion> for String {
     }
 }
 
-/// The version in the JSON note that records where a layer's etcd came from. The `etcd` crate writes
-/// the note, with more fields.
+/// The version fields of the JSON note that records the origin of a layer's etcd. The `etcd` crate
+/// writes the full note.
 #[derive(Debug, Deserialize)]
 pub struct EtcdNote {
     origin: NotedOrigin,
@@ -77,7 +77,7 @@ pub struct EtcdNote {
 #[derive(Debug, Deserialize)]
 struct NotedOrigin {
     version: Option<EtcdVersion>,
-    /// The keys are `name=version`.
+    /// Keyed by `name=version`.
     #[serde(default)]
     packages: BTreeMap<String, IgnoredAny>,
 }
@@ -86,15 +86,17 @@ impl EtcdNote {
     /// The note's path in a layer.
     pub const PATH: &str = "usr/share/doc/imgbuild/etcd-origin.json";
 
-    /// The version of a release or a build. `None` for Debian's packages.
+    /// Returns the version of an upstream release or source build, or `None` for Debian packages.
     pub fn upstream_version(&self) -> Option<EtcdVersion> {
         self.origin.version
     }
 
-    /// The version of Debian's `etcd-server` package, if etcd comes from there.
+    /// Returns the version of the `etcd-server` package, if etcd comes from Debian.
     pub fn debian_version(&self) -> Option<&str> {
-        let mut packages = self.origin.packages.keys();
-        packages.find_map(|package| package.strip_prefix("etcd-server="))
+        self.origin
+            .packages
+            .keys()
+            .find_map(|package| package.strip_prefix("etcd-server="))
     }
 }
 
@@ -103,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_ordered_by_number() {
+    fn versions_are_ordered_numerically() {
         let version = |text: &str| text.parse::<EtcdVersion>().unwrap();
         assert_eq!(version("3.6.16"), EtcdVersion::new(3, 6, 16));
         assert_eq!(version("3.6.0").tag(), "v3.6.0");

@@ -86,7 +86,6 @@ impl Events {
         }
     }
 
-    #[must_use]
     pub fn none() -> Self {
         Self::new(|_| {})
     }
@@ -110,7 +109,6 @@ impl Events {
 
     /// Starts a task. Use the returned [`Task`] to report progress, and call [`Task::done`] on
     /// success.
-    #[must_use]
     pub fn start(&self, what: impl Into<String>, total: Option<u64>, unit: Unit) -> Task {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.send(Event::Started {
@@ -156,9 +154,10 @@ impl Task {
 impl Drop for Task {
     fn drop(&mut self) {
         let id = self.id;
-        self.events.send(match self.done {
-            true => Event::Finished { id },
-            false => Event::Stopped { id },
+        self.events.send(if self.done {
+            Event::Finished { id }
+        } else {
+            Event::Stopped { id }
         });
     }
 }

@@ -33,7 +33,6 @@ pub enum Failure {
 impl Failure {
     /// Pairs this failure kind with a hint: an instruction to the user that complements the error
     /// message.
-    #[must_use]
     pub fn hint(self, text: impl Into<String>) -> ErrorClass {
         ErrorClass {
             failure: self,
@@ -43,7 +42,6 @@ impl Failure {
 
     /// Creates an ad hoc error of this kind from a message or an unclassified error. Use this when
     /// callers do not need to match on it.
-    #[must_use]
     pub fn error(self, error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
         AnyError::from(TextError {
             error: error.into(),
@@ -134,7 +132,6 @@ pub struct AnyError {
 }
 
 impl AnyError {
-    #[must_use]
     pub fn class(&self) -> ErrorClass {
         let class = self.error.class();
         ErrorClass {
@@ -144,7 +141,6 @@ impl AnyError {
     }
 
     /// Sets the hint shown to the user.
-    #[must_use]
     pub fn hint(self, text: impl Into<String>) -> Self {
         Self {
             hint: Some(text.into()),
@@ -153,7 +149,6 @@ impl AnyError {
     }
 
     /// Overrides the failure kind, for cases where the context determines it.
-    #[must_use]
     pub fn as_failure(self, failure: Failure) -> Self {
         Self {
             failure: Some(failure),
@@ -162,7 +157,6 @@ impl AnyError {
     }
 
     /// Adds context as a gerund phrase, such as "opening the store".
-    #[must_use]
     pub fn while_doing(self, doing: impl Into<String>) -> Self {
         Self::from(ErrorContext {
             doing: doing.into(),
@@ -197,9 +191,10 @@ impl Deref for AnyError {
 
 impl fmt::Display for AnyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match f.alternate() {
-            true => f.write_str(&with_causes(&*self.error)),
-            false => self.error.fmt(f),
+        if f.alternate() {
+            f.write_str(&with_causes(&*self.error))
+        } else {
+            self.error.fmt(f)
         }
     }
 }
@@ -244,7 +239,6 @@ impl Classified for ErrorContext {
 ///
 /// An [`io::Error`] is found only if its wrapper exposes it as a source. With thiserror, use
 /// `"{0}"` rather than `transparent`, which skips it.
-#[must_use]
 pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {
@@ -258,7 +252,6 @@ pub fn is_full(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Formats an error and its causes on one line, outermost first: `reading x: permission denied`.
-#[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     let mut chain: Vec<String> = vec![error.to_string()];
     let mut cause = error.source();

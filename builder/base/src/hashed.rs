@@ -18,14 +18,12 @@ impl<T> Hashed<T> {
     }
 
     /// Returns the SHA-256 and the number of bytes transferred.
-    #[must_use]
     pub fn finish(self) -> (Digest, u64) {
         let (digest, length, _) = self.into_parts();
         (digest, length)
     }
 
     /// Like [`Self::finish`], but also returns the inner reader or writer.
-    #[must_use]
     pub fn into_parts(self) -> (Digest, u64, T) {
         (self.hasher.finish(), self.length, self.inner)
     }

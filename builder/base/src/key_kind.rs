@@ -19,7 +19,7 @@ pub enum KeyKind {
 impl KeyKind {
     pub const ALL: [Self; 4] = [Self::P256, Self::Rsa2048, Self::Rsa4096, Self::Ed25519];
 
-    /// The name in recipes.
+    /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::P256 => "p256",
@@ -29,8 +29,8 @@ impl KeyKind {
         }
     }
 
-    /// Whether the key can encipher another key. TLS 1.2 without forward secrecy does so, and
-    /// kubeadm's certificates allow it (RFC 5280 4.2.1.3).
+    /// Whether the key supports key encipherment (RFC 5280 4.2.1.3). TLS 1.2 without forward
+    /// secrecy uses it, and kubeadm's certificates allow it.
     pub const fn enciphers(self) -> bool {
         matches!(self, Self::Rsa2048 | Self::Rsa4096)
     }

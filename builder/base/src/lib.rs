@@ -1,9 +1,9 @@
 //! Types shared by all crates.
 //!
-//! - [`Digest`]: a SHA-256; [`Hasher`] and [`Hashed`] compute one while bytes stream by, and
-//!   [`SparseHasher`] computes that of a disk.
+//! - [`Digest`]: a SHA-256 digest; [`Hasher`] and [`Hashed`] compute one from a stream, and
+//!   [`SparseHasher`] from a disk.
 //! - [`Arch`]: the CPU architectures that images can be built for.
-//! - [`HostName`], [`NodeName`], [`ClusterName`], [`PackageName`]: checked names.
+//! - [`HostName`], [`NodeName`], [`ClusterName`], [`PackageName`]: validated names.
 //! - [`EtcdVersion`], [`KeyKind`]: values that recipes pass on to other crates.
 //! - [`TreePath`]: a normalised path inside an image; [`Tree`]: files with owners, modes and
 //!   [`FileCapabilities`].

@@ -21,7 +21,6 @@ pub enum NameError {
 pub struct HostName(String);
 
 impl HostName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -55,12 +54,10 @@ macro_rules! host_like {
         pub struct $name(HostName);
 
         impl $name {
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 self.0.as_str()
             }
 
-            #[must_use]
             pub fn host(&self) -> &HostName {
                 &self.0
             }
@@ -110,7 +107,6 @@ impl NodeName {
     /// Returns the MAC address of the node's emulated NIC: QEMU's prefix followed by three bytes of
     /// the name's digest. QEMU's USB NIC overrides the first byte, so only the others can
     /// distinguish nodes.
-    #[must_use]
     pub fn mac(&self) -> [u8; 6] {
         let digest = Digest::of(self.as_str().as_bytes());
         let [a, b, c, ..] = *digest.as_bytes();

@@ -41,7 +41,7 @@ impl FromStr for PackageName {
     }
 }
 
-/// Where a locked package comes from. Locks record this in the package's `suite`.
+/// The origin of a locked package, recorded in the lock as the package's `suite`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PackageOrigin<'a> {
     /// A Debian release, such as `trixie`.
@@ -52,10 +52,10 @@ pub enum PackageOrigin<'a> {
     Local,
 }
 
-/// A part of a Debian release.
+/// A section of a Debian release's archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pocket {
-    /// The release itself, and `-updates`.
+    /// The base suite and `-updates`.
     Main,
     Security,
     Backports,
@@ -65,7 +65,7 @@ impl<'a> PackageOrigin<'a> {
     /// The suite that locks record for [`Self::Local`].
     pub const LOCAL_SUITE: &'static str = "local";
 
-    /// Names that start with one of these are reserved for Debian.
+    /// Suite names with one of these prefixes are reserved for Debian.
     const RELEASES: [&'static str; 2] = ["trixie", "bookworm"];
 
     pub fn of_suite(suite: &'a str) -> Self {
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_suite_determines_the_origin() {
+    fn origin_is_derived_from_suite() {
         let trixie = |pocket| PackageOrigin::Debian {
             release: "trixie",
             pocket,
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn follows_debian_policy() {
+    fn package_names_follow_debian_policy() {
         for good in ["htop", "libstdc++6", "0ad", "g++"] {
             assert_eq!(good.parse::<PackageName>().unwrap().as_str(), good);
         }
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn display_pads() {
+    fn display_supports_padding() {
         let name: PackageName = "vim".parse().unwrap();
         assert_eq!(format!("{name:5}|"), "vim  |");
     }

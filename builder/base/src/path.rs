@@ -50,25 +50,21 @@ impl TreePath {
     }
 
     /// The path without a leading slash.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// The path with a leading slash, as the running system sees it.
-    #[must_use]
     pub fn absolute(&self) -> String {
         format!("/{}", self.0)
     }
 
     /// The last component.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.0.rsplit('/').next().unwrap_or(&self.0)
     }
 
     /// Returns the parent directory, or `None` for a top-level entry.
-    #[must_use]
     pub fn parent(&self) -> Option<Self> {
         self.0.rsplit_once('/').map(|(dir, _)| Self(dir.to_owned()))
     }
@@ -96,7 +92,6 @@ impl TreePath {
     }
 
     /// Whether this path is `dir` or one of its descendants.
-    #[must_use]
     pub fn is_within(&self, dir: &str) -> bool {
         self.0
             .strip_prefix(dir)

@@ -13,19 +13,16 @@ pub struct ByteSize(u64);
 pub struct SizeError(pub String);
 
 impl ByteSize {
-    #[must_use]
     pub const fn bytes(bytes: u64) -> Self {
         Self(bytes)
     }
 
     /// Creates a size from MiB (1,048,576 bytes each).
-    #[must_use]
     pub const fn mib(mib: u32) -> Self {
         Self((mib as u64) << 20)
     }
 
     /// Returns the size in bytes.
-    #[must_use]
     pub const fn get(self) -> u64 {
         self.0
     }

@@ -24,7 +24,6 @@ pub struct Meta {
 }
 
 impl Meta {
-    #[must_use]
     pub const fn root(mode: u16, mtime: Epoch) -> Self {
         Self {
             mode,
@@ -36,7 +35,6 @@ impl Meta {
     }
 
     /// Returns a copy with a different owner and group.
-    #[must_use]
     pub const fn owned_by(self, uid: u32, gid: u32) -> Self {
         Self { uid, gid, ..self }
     }
@@ -51,7 +49,6 @@ pub struct Body {
 
 impl Body {
     /// Creates a body, hashing `bytes`.
-    #[must_use]
     pub fn new(bytes: impl Into<Bytes>) -> Self {
         let bytes = bytes.into();
         let digest = Digest::of(&bytes);
@@ -59,17 +56,14 @@ impl Body {
     }
 
     /// Creates a body from bytes whose digest is already known.
-    #[must_use]
     pub const fn known(bytes: Bytes, digest: Digest) -> Self {
         Self { bytes, digest }
     }
 
-    #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
     }
@@ -113,7 +107,6 @@ pub struct Collision {
 
 impl Kind {
     /// Returns a description for messages, such as "a directory".
-    #[must_use]
     pub const fn describe(&self) -> &'static str {
         match self {
             Self::Directory => "a directory",
@@ -132,12 +125,10 @@ pub struct Tree {
 
 impl Tree {
     /// Creates an empty tree.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    #[must_use]
     pub fn get(&self, path: &TreePath) -> Option<&Entry> {
         self.entries.get(path)
     }
@@ -147,13 +138,11 @@ impl Tree {
     }
 
     /// Looks up a path given as a string. An invalid path yields `None`.
-    #[must_use]
     pub fn at(&self, path: &str) -> Option<&Entry> {
         TreePath::new(path).ok().and_then(|path| self.get(&path))
     }
 
     /// The content of the regular file at `path`.
-    #[must_use]
     pub fn file(&self, path: &str) -> Option<&Bytes> {
         match &self.at(path)?.kind {
             Kind::File(body) => Some(body.bytes()),
@@ -275,12 +264,10 @@ impl Tree {
     }
 
     /// Returns the number of entries.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -289,7 +276,6 @@ impl Tree {
     /// of [`Hasher::field`]: path, mode, uid, gid, mtime (decimal), a letter for its kind (`d`,
     /// `f`, `l`, `c`) and its payload (body digest, link target, `major:minor` or empty). A file
     /// with capabilities adds the field `capabilities` and the encoded attribute.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
         for (path, entry) in &self.entries {

@@ -23,7 +23,6 @@ impl<T: fmt::Display> fmt::Display for Untrusted<T> {
 
 impl<T: fmt::Display> Untrusted<T> {
     /// Escapes a multi-line message, preserving its newlines.
-    #[must_use]
     pub fn lines(&self) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
@@ -35,7 +34,6 @@ impl<T: fmt::Display> Untrusted<T> {
 /// Escapes characters in JSON text that a terminal could interpret as commands (RFC 8259, section
 /// 7). JSON itself only requires this below U+0020. The other such characters can only occur inside
 /// strings.
-#[must_use]
 pub fn visible_json(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -58,7 +56,6 @@ pub fn visible_json(text: &str) -> String {
 /// let line = "name = \"x\u{1b}[2J\u{9b}1m\"\r\n";
 /// assert_eq!(imgbuild_base::visible_in_place(line), "name = \"x?[2J??1m\"\r\n");
 /// ```
-#[must_use]
 pub fn visible_in_place(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut letters = text.chars().peekable();

@@ -34,9 +34,10 @@ impl FromStr for CacheAddress {
         let wrong = || AddressError {
             text: text.to_owned(),
         };
-        let url = match text.starts_with('/') {
-            true => Url::from_directory_path(text).map_err(|()| wrong())?,
-            false => text.parse::<Url>().map_err(|_| wrong())?,
+        let url = if text.starts_with('/') {
+            Url::from_directory_path(text).map_err(|()| wrong())?
+        } else {
+            text.parse::<Url>().map_err(|_| wrong())?
         };
         let (scheme, prefix) = ObjectStoreScheme::parse(&url).map_err(|_| wrong())?;
         match scheme {

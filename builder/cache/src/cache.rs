@@ -116,8 +116,9 @@ impl Cache {
             return Ok(offers);
         }
         for place in self.open_places() {
-            let wanted = steps.iter().filter(|step| !offers.contains_key(**step));
-            let wanted: Vec<(&StepKey, &PublicKey)> = wanted
+            let wanted: Vec<(&StepKey, &PublicKey)> = steps
+                .iter()
+                .filter(|step| !offers.contains_key(**step))
                 .flat_map(|step| self.trusted.iter().map(move |key| (*step, key)))
                 .collect();
             let started = Instant::now();
@@ -180,8 +181,9 @@ impl Cache {
         step: &StepKey,
         SignedResult(result): &SignedResult,
     ) -> Result<bool, CacheError> {
-        let outputs = result.outputs.values();
-        let expected: Vec<ExpectedObject<'_>> = outputs
+        let expected: Vec<ExpectedObject<'_>> = result
+            .outputs
+            .values()
             .map(|output| ExpectedObject {
                 digest: output.digest,
                 len: Some(output.len),
@@ -272,12 +274,13 @@ impl Cache {
     }
 
     fn fault(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
-        match self.strict {
-            false => Ok(()),
-            true => Err(CacheError::Faulty {
+        if self.strict {
+            Err(CacheError::Faulty {
                 address: Box::new(place.address.clone()),
                 problem: problem.to_owned(),
-            }),
+            })
+        } else {
+            Ok(())
         }
     }
 }

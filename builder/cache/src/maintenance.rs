@@ -106,10 +106,10 @@ impl Cache {
             }
             // List objects after reading the records, since an object is uploaded before the record
             // that references it.
-            let (unnamed, objects): (Vec<_>, Vec<_>) = list(place, "cas")
-                .await?
-                .into_iter()
-                .partition(|file| !named.contains(&file.name) && is_older(file, age.max(UPLOAD_GRACE_PERIOD)));
+            let (unnamed, objects): (Vec<_>, Vec<_>) =
+                list(place, "cas").await?.into_iter().partition(|file| {
+                    !named.contains(&file.name) && is_older(file, age.max(UPLOAD_GRACE_PERIOD))
+                });
             if !dry_run {
                 for file in &unnamed {
                     place.remove(&format!("cas/{}", file.name)).await?;
@@ -180,13 +180,16 @@ fn usage(records: &[CacheFile], objects: &[CacheFile]) -> CacheContents {
 }
 
 async fn list(place: &Storage, directory: &str) -> Result<Vec<CacheFile>, StorageFault> {
-    let files = place.list(directory).await?.into_iter();
-    let files = files.map(|(name, file)| CacheFile {
-        name,
-        size: file.size,
-        changed: file.last_modified.into(),
-    });
-    Ok(files.collect())
+    Ok(place
+        .list(directory)
+        .await?
+        .into_iter()
+        .map(|(name, file)| CacheFile {
+            name,
+            size: file.size,
+            changed: file.last_modified.into(),
+        })
+        .collect())
 }
 
 async fn digest(place: &Storage, file: &CacheFile) -> Result<Digest, StorageFault> {

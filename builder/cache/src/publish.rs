@@ -30,8 +30,10 @@ impl Cache {
         let (Some(key), Some(place)) = (&self.signer, self.open_places().next()) else {
             return Ok(());
         };
-        let own = results.iter().filter(|(_, result)| result.signer.is_none());
-        let own: Vec<_> = own.collect();
+        let own: Vec<_> = results
+            .iter()
+            .filter(|(_, result)| result.signer.is_none())
+            .collect();
         let total = Some((own.len() + inputs.len()) as u64);
         let what = format!("publishing in {}", place.address);
         let task = self.events().start(what, total, Unit::Items);
@@ -49,7 +51,10 @@ impl Cache {
                 task.advance(1);
                 Ok::<_, PublishFault>(())
             });
-            inputs.buffer_unordered(MAX_CONCURRENT_REQUESTS).try_collect::<()>().await
+            inputs
+                .buffer_unordered(MAX_CONCURRENT_REQUESTS)
+                .try_collect::<()>()
+                .await
         };
         match self.runtime.block_on(all) {
             Ok(()) => task.done(),
@@ -115,8 +120,9 @@ async fn publish(
 
 async fn add(place: &Storage, object: &VerifiedObject) -> Result<(), StorageFault> {
     let name = format!("cas/{}", object.digest());
-    match place.has(&name).await? {
-        true => Ok(()),
-        false => place.put(&name, object.bytes().clone()).await,
+    if place.has(&name).await? {
+        Ok(())
+    } else {
+        place.put(&name, object.bytes().clone()).await
     }
 }

@@ -86,8 +86,10 @@ pub(crate) fn names(text: &[u8]) -> Vec<String> {
     let outputs = record
         .map(|record| record.result.outputs)
         .unwrap_or_default();
-    let digests = outputs.values().map(|output| output.digest.to_string());
-    digests.collect()
+    outputs
+        .values()
+        .map(|output| output.digest.to_string())
+        .collect()
 }
 
 #[cfg(test)]
@@ -126,9 +128,9 @@ mod tests {
         let read = |text: &str, step: &StepKey, key: &SigningKey| {
             super::read(text.as_bytes(), step, &key.public()).map_err(|error| error.to_string())
         };
-        let said = read(&text, &step("a"), &key).unwrap();
-        assert_eq!(said.outputs, result().outputs);
-        assert_eq!(said.signer, Some(key.id().to_string()));
+        let message = read(&text, &step("a"), &key).unwrap();
+        assert_eq!(message.outputs, result().outputs);
+        assert_eq!(message.signer, Some(key.id().to_string()));
         let error = read(&text, &step("b"), &key).unwrap_err();
         assert!(error.starts_with("it belongs to base-layer:"), "{error}");
         assert!(read(&text, &step("a"), &other).is_err());

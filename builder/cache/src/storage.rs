@@ -159,11 +159,13 @@ impl Storage {
     ) -> Result<Vec<(String, ObjectMeta)>, StorageFault> {
         let files = self.reader.list(Some(&self.path(directory)));
         let files: Vec<ObjectMeta> = files.try_collect().await?;
-        let named = files.into_iter().filter_map(|file| {
-            let name = file.location.filename()?.to_owned();
-            Some((name, file))
-        });
-        Ok(named.collect())
+        Ok(files
+            .into_iter()
+            .filter_map(|file| {
+                let name = file.location.filename()?.to_owned();
+                Some((name, file))
+            })
+            .collect())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Logging in: over ssh with keys, on the console with or without a password.
+//! Login access: ssh with keys, and the console with or without a password.
 
 use crate::layer::{LayerTree, Owner};
 use crate::layout::IssueContext;
@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const SSHD: &str = include_str!("../../../overlays/node/sshd.conf");
 const SSHD_PROGRAM: &str = "usr/sbin/sshd";
-/// The ssh host key in a node's layer. Its public half has the same name with `.pub`.
+/// Path of the ssh host key in a node layer. The public key is at the same path with `.pub`
+/// appended.
 pub const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
 const SHADOW: &str = "etc/shadow";
 
-/// Adds the files to a node's layer.
+/// Adds the ssh, password and console files to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     image: &ImageSpec,
@@ -26,7 +27,8 @@ pub(crate) fn add(
 ) -> Result<(), ComposeNodeError> {
     match &node.access.ssh {
         Some(ssh) => add_ssh(layer, node, issuing, ssh)?,
-        // A recipe that names openssh-server itself sets it up itself; only its keys are made here.
+        // If the recipe installs openssh-server directly, it also configures it. Only add the host
+        // key.
         None if below.kind(&TreePath::new(SSHD_PROGRAM)?).is_some() => {
             add_host_key(layer, node, issuing)?;
         }
@@ -37,45 +39,49 @@ pub(crate) fn add(
         ConsoleAccess::Log => Ok(()),
         ConsoleAccess::Shell => consoles(image, node).into_iter().try_for_each(|port| {
             let unit = "/etc/systemd/system/imgbuild-shell@.service";
-            on(layer, port, "imgbuild-shell", unit)
+            start_on_port(layer, port, "imgbuild-shell", unit)
         }),
         ConsoleAccess::Login { .. } => {
             consoles(image, node).into_iter().try_for_each(|port| {
-                // A screen gets its characters from the kernel's own terminal.
+                // The screen uses the kernel's virtual terminal, not a serial line.
                 let getty = if port == SCREEN {
                     "getty"
                 } else {
                     "serial-getty"
                 };
                 let unit = format!("/usr/lib/systemd/system/{getty}@.service");
-                on(layer, port, getty, &unit)
+                start_on_port(layer, port, getty, &unit)
             })
         }
     }
 }
 
-/// The screen's first terminal.
+/// The first virtual terminal.
 const SCREEN: &str = "tty1";
 
-/// Every port of a machine that is a console: the screen, serial ports, and those that the recipe names.
+/// Returns all console ports of a machine: the screen, the serial ports, and any set in the recipe.
 fn consoles<'a>(image: &ImageSpec, node: &'a Node) -> BTreeSet<&'a str> {
     let named = node.system.kernel.args.iter().filter_map(|word| {
         let port = word.as_str().strip_prefix("console=")?.split(',').next()?;
         let is_plain = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_alphanumeric());
-        // The kernel's names for the screen that is looked at, and for the terminals on it.
+        // `tty0` is the active virtual terminal and `ttyN` are the others, all on the screen.
         let is_screen = port
             .strip_prefix("tty")
             .is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
         (is_plain && !is_screen).then_some(port)
     });
-    let ports = serial_ports(image).iter().copied();
-    ports.chain([SCREEN]).chain(named).collect()
+    serial_ports(image)
+        .iter()
+        .copied()
+        .chain([SCREEN])
+        .chain(named)
+        .collect()
 }
 
-/// The serial ports a console may be on. A VM has one, or that of virtio (Cloud Hypervisor). On a Pi it is
-/// whichever of its UARTs the pins lead to (the mini UART, ttyS1, where the other serves Bluetooth), and on a
-/// Pi 5 a plug of its own (ttyAMA10). A port that a board lacks does no harm.
-#[must_use]
+/// Returns the serial ports that may carry a console. A VM has a UART or a virtio console (Cloud
+/// Hypervisor). A Pi uses the UART that is routed to its pins, which is the mini UART (ttyS1) if
+/// the other one serves Bluetooth. A Pi 5 also has a dedicated connector (ttyAMA10). Listing a port
+/// that a board lacks is harmless.
 pub fn serial_ports(image: &ImageSpec) -> &'static [&'static str] {
     match (image.board, image.arch) {
         (Board::Vm, Arch::Amd64) => &["ttyS0", "hvc0"],
@@ -85,9 +91,9 @@ pub fn serial_ports(image: &ImageSpec) -> &'static [&'static str] {
     }
 }
 
-/// Starts an instance of a template when its port appears: a board that lacks the port waits
-/// for nothing.
-fn on(
+/// Starts an instance of a template unit when its port appears, so a board without the port never
+/// waits for it.
+fn start_on_port(
     layer: &mut LayerTree,
     port: &str,
     template: &str,
@@ -97,10 +103,10 @@ fn on(
     layer.link(&format!("{dir}/{template}@{port}.service"), unit)
 }
 
-/// Nothing is its hash. The ssh server refuses accounts that are locked by `!`.
+/// A hash that matches no password. `!` would lock the account, which the ssh server rejects.
 const NO_PASSWORD: &str = "*";
 
-/// The passwords that a node's users have, by name.
+/// Returns the password hashes of a node's users, by name.
 fn passwords(node: &Node) -> BTreeMap<&str, &str> {
     let accounts = node.system.accounts.iter().map(|account| {
         let hash = account.password.as_ref().map(PasswordHash::expose);
@@ -113,7 +119,7 @@ fn passwords(node: &Node) -> BTreeMap<&str, &str> {
     accounts.chain(root).collect()
 }
 
-/// The shadow(5) of the layers below with these passwords in it.
+/// Copies shadow(5) from the lower layers and sets the node's passwords in it.
 fn add_passwords(
     layer: &mut LayerTree,
     node: &Node,
@@ -125,8 +131,9 @@ fn add_passwords(
     };
     let unknown = |name: &str| ComposeNodeError::User(name.to_owned(), String::new());
     let text = below.text(SHADOW).ok_or_else(|| unknown(&first))?;
-    let meta = below.meta(&TreePath::new(SHADOW)?);
-    let meta = meta.ok_or_else(|| unknown(&first))?;
+    let meta = below
+        .meta(&TreePath::new(SHADOW)?)
+        .ok_or_else(|| unknown(&first))?;
     let mut lines = Vec::new();
     for line in text.lines() {
         let mut fields = line.splitn(3, ':');
@@ -146,7 +153,7 @@ fn add_passwords(
     layer.file(SHADOW, meta.mode, owner, lines.concat())
 }
 
-/// The lines of a `known_hosts` file that accept the node's host keys under these names.
+/// Returns the `known_hosts` lines that accept the node's host keys for `names`.
 pub fn known_hosts(
     secret: &ClusterSecret,
     node: &Node,
@@ -165,7 +172,7 @@ fn host_key(
     generation: u32,
 ) -> Result<HostKey, ComposeNodeError> {
     let mut label = KeyLabel::new(["ssh-host", node.name.as_str()]);
-    // Released versions derived the first key without a number.
+    // Released versions derived the first key without a generation number.
     if generation > 0 {
         label = label.with(generation.to_string());
     }
@@ -173,13 +180,13 @@ fn host_key(
         .map_err(|error| ComposeNodeError::HostKey(node.name.to_string(), error))
 }
 
-/// What the deploy key may run.
+/// The only command that the deploy key may run.
 const AGENT: &str = "/usr/lib/imgbuild/agent";
 
-/// The key with which `imgbuild deploy` and its like reach the nodes.
+/// Derives the key that `imgbuild deploy` and related commands use to connect to nodes.
 ///
 /// # Errors
-/// [`ComposeNodeError::DeployKey`] when it cannot be encoded.
+/// Returns [`ComposeNodeError::DeployKey`] if the key cannot be encoded.
 pub fn deploy_key(secret: &ClusterSecret) -> Result<HostKey, ComposeNodeError> {
     let label = KeyLabel::new(["deploy"]);
     HostKey::derive(secret, &label, "imgbuild deploy").map_err(ComposeNodeError::DeployKey)

@@ -1,7 +1,7 @@
-//! The users of the recipe's `[[user]]` sections: their accounts, home directories, keys and passwords.
+//! Users from the recipe's `[[user]]` sections: accounts, home directories, keys and passwords.
 //!
-//! The accounts themselves are made from lines of sysusers.d(5), before the node's layer is: its files may
-//! belong to them.
+//! Accounts are created from sysusers.d(5) lines before the node's layer is built, because they may
+//! own files in it.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -10,12 +10,14 @@ use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::{Account, Node};
 use std::fmt::Write as _;
 
-/// Where the ssh server finds users' keys, beside those that they add in their home directories.
+/// Directory of the recipe's authorized keys. The ssh server also reads those in users' home
+/// directories.
 const KEYS: &str = "etc/ssh/authorized_keys.d";
 const SSHD: &str = "# Keys from the recipe's [[user]] sections, and those that users add themselves.\n\
                     AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/authorized_keys.d/%u\n";
 
-/// Lines of sysusers.d(5) that make the accounts. `others` are those of the recipe's own files.
+/// Returns the sysusers.d(5) lines that create the accounts. `others` are the lines from the
+/// recipe's files.
 pub(crate) fn lines(
     node: &Node,
     below: &LowerLayers,
@@ -58,13 +60,12 @@ pub(crate) fn lines(
     Ok(lines)
 }
 
-/// What runs when a user logs in. It must be there.
+/// Returns the user's login shell, which must exist.
 fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, ComposeNodeError> {
     let exists = |path: &TreePath| -> Result<bool, ComposeNodeError> {
-        // /bin and /sbin are links to the same in /usr.
+        // /bin and /sbin are symlinks into /usr.
         let merged = TreePath::new(&format!("usr/{path}"))?;
-        let mut files = node.system.files.iter();
-        let is_brought = files.any(|file| file.path == *path);
+        let is_brought = node.system.files.iter().any(|file| file.path == *path);
         Ok(is_brought || below.kind(path).is_some() || below.kind(&merged).is_some())
     };
     match &account.shell {
@@ -74,14 +75,18 @@ fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, 
             shell: shell.clone(),
         }),
         None if !account.can_log_in() => Ok("/usr/sbin/nologin".to_owned()),
-        None => match exists(&TreePath::new("bin/bash")?)? {
-            true => Ok("/bin/bash".to_owned()),
-            false => Ok("/bin/sh".to_owned()),
-        },
+        None => {
+            if exists(&TreePath::new("bin/bash")?)? {
+                Ok("/bin/bash".to_owned())
+            } else {
+                Ok("/bin/sh".to_owned())
+            }
+        }
     }
 }
 
-/// Adds what the users have to a node's layer, but for their passwords.
+/// Adds the users' home directories and ssh keys to a node's layer. Passwords are handled
+/// separately.
 pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), ComposeNodeError> {
     if accounts.is_empty() {
         return Ok(());
@@ -91,15 +96,19 @@ pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), Com
         let _ = writeln!(homes, "d {} 0700 {name} {name}", home.absolute());
     }
     layer.text("etc/tmpfiles.d/users.conf", homes)?;
-    let with_keys = accounts.iter().filter(|one| !one.ssh_keys.is_empty());
-    let with_keys: Vec<&Account> = with_keys.collect();
+    let with_keys: Vec<&Account> = accounts
+        .iter()
+        .filter(|one| !one.ssh_keys.is_empty())
+        .collect();
     if with_keys.is_empty() {
         return Ok(());
     }
     layer.text("etc/ssh/sshd_config.d/users.conf", SSHD.to_owned())?;
     for account in with_keys {
-        let keys = account.ssh_keys.iter();
-        let keys = keys.map(|key| format!("{}\n", key.line()));
+        let keys = account
+            .ssh_keys
+            .iter()
+            .map(|key| format!("{}\n", key.line()));
         let path = format!("{KEYS}/{}", account.name);
         layer.file(&path, 0o644, Owner::ROOT, keys.collect::<String>())?;
     }

@@ -3,13 +3,13 @@ use imgbuild_base::{Epoch, Kind, Tree, TreePath};
 use imgbuild_pki::{Certificate, CertificateError, day};
 use imgbuild_recipe::resolved::Node;
 
-/// systemd's clock never starts before the time of this file (systemd(1), "clock-epoch").
+/// systemd never starts the clock earlier than this file's mtime (systemd(1), "clock-epoch").
 pub const CLOCK_FLOOR: &str = "usr/lib/clock-epoch";
 
-/// Why a node could start with certificates that do not hold.
+/// A reason why a node could boot with certificates that are not valid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClockError {
-    /// There is no floor, so a machine without a clock starts years ago.
+    /// The clock floor is missing, so a machine without a clock boots years in the past.
     #[error(
         "/{CLOCK_FLOOR} is missing: a machine without a clock would start before its certificates are valid"
     )]
@@ -21,9 +21,9 @@ pub enum ClockError {
     )]
     NotYetValid {
         path: TreePath,
-        /// When it starts to hold.
+        /// Start of the certificate's validity.
         not_before: Epoch,
-        /// When the machine starts.
+        /// The machine's time at boot.
         floor: Epoch,
     },
     #[error(
@@ -33,17 +33,17 @@ pub enum ClockError {
     Expired {
         path: TreePath,
         not_after: Epoch,
-        /// When the machine starts.
+        /// The machine's time at boot.
         floor: Epoch,
     },
     #[error("/{0}: {1}")]
     Certificate(TreePath, CertificateError),
 }
 
-/// Where tzdata has the time zones.
+/// tzdata's time zone directory.
 const ZONES: &str = "usr/share/zoneinfo";
 
-/// A node whose clock shows a time zone must have it.
+/// Checks that the node's configured time zone exists.
 pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), ComposeNodeError> {
     let Some(zone) = &node.system.base.timezone else {
         return Ok(());
@@ -62,10 +62,10 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
     })
 }
 
-/// Proves that every certificate in a node's layer holds when its clock starts at its floor.
+/// Checks that every certificate in a node's layer is valid at the clock floor.
 ///
 /// # Errors
-/// [`ClockError`] naming the first file, in path order, for which that is not so.
+/// Returns a [`ClockError`] for the first offending file, in path order.
 pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
     let floor = tree.at(CLOCK_FLOOR).ok_or(ClockError::NoFloor)?.meta.mtime;
     for (path, certificate) in certificates(tree) {
@@ -91,7 +91,7 @@ pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
     Ok(())
 }
 
-/// The certificates in `tree` of servers and clients, without those of the `authorities`; in path order.
+/// Returns the server and client certificates in `tree` in path order, excluding `authorities`.
 pub fn leaves<'a>(
     tree: &'a Tree,
     authorities: &'a [Certificate],
@@ -99,13 +99,13 @@ pub fn leaves<'a>(
     let above = |certificate: &Certificate| authorities.contains(certificate);
     let mut last = None;
     certificates(tree).filter(move |(path, certificate)| {
-        // A file shows its certificate first, then those that vouch for it.
+        // A file has the leaf certificate first, followed by its chain.
         let first = last.replace(*path) != Some(*path);
         first && !certificate.as_ref().is_ok_and(&above)
     })
 }
 
-/// Every certificate in a PEM file of `tree`, in path order.
+/// Returns every certificate in the PEM files of `tree`, in path order.
 pub fn certificates(
     tree: &Tree,
 ) -> impl Iterator<Item = (&TreePath, Result<Certificate, CertificateError>)> {

@@ -14,18 +14,19 @@ use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, PeerFilter, RunMode};
 
-/// Makes the node layers and the admin bundle of one cluster.
+/// Builds the node layers and the admin bundle of a cluster.
 ///
-/// The same recipe, secret, epoch, sources and layers below give the same bytes. Nodes are independent of each
-/// other: [`Composer::node`] may be called from several threads, and for some nodes only.
+/// The same recipe, secret, epoch, sources and lower layers produce identical output. Nodes are
+/// independent, so [`Composer::node`] may be called from multiple threads and for any subset of
+/// nodes.
 pub struct Composer<'a> {
     recipe: &'a Recipe,
     secret: &'a ClusterSecret,
     authority: Authority,
-    /// The CA for external clients, if it is a different one.
+    /// The CA for external clients, if it differs from the members' CA.
     for_clients: Option<Authority>,
     trusted: Vec<Certificate>,
-    /// The same and those above them, for clients.
+    /// The trusted CAs and their parents, for clients.
     bundle: Vec<Certificate>,
     issuance: Issuance,
     lock_time: Epoch,
@@ -34,51 +35,53 @@ pub struct Composer<'a> {
     origin: JoinMode,
 }
 
-/// The file of a node's layer that says when the first of its certificates ends, in seconds since 1970:
-/// the node shows a reminder on its console.
+/// File in a node's layer with the earliest certificate expiry, as a Unix timestamp. The node uses
+/// it to show a reminder on its console.
 pub const CERTIFICATES_UNTIL: &str = "usr/lib/imgbuild/certificates-until";
 
-/// Counts the security fixes in node layers. The agent reports it, so that `status` can warn of older layers.
+/// Incremented for each security fix to node layers. The agent reports it so that `status` can warn
+/// about outdated layers.
 ///
-/// 1: the peer port refuses clients, and non-members have no certificate of an API server.
+/// Revision 1: the peer port rejects clients, and non-members no longer get an API server
+/// certificate.
 const LAYER_REVISION: u32 = 1;
 const REVISION_FILE: &str = "usr/lib/imgbuild/layer-revision";
 
-/// The commands that tell whether the node works, one on each line: the agent runs them.
+/// File with the node's health check commands, one per line, which the agent runs.
 const CHECKS: &str = "usr/local/lib/imgbuild/checks";
 
-/// The recipe's lines of a Raspberry Pi's config.txt with which the node's card was written: no deploy changes
-/// these.
+/// Copy of the recipe's Raspberry Pi config.txt lines that the node's card was written with.
+/// Deploys never change them.
 pub const CONFIG_TXT: &str = "usr/lib/imgbuild/config.txt";
 
-/// What a summary says about a cluster.
+/// Summary information about a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterSummary {
     pub quorum: Quorum,
-    /// When the first certificate ends.
+    /// Earliest certificate expiry.
     pub certificates_until: Epoch,
-    /// When the authority's certificate ends.
+    /// Expiry of the CA certificate.
     pub authority_until: Epoch,
-    /// What the user should know though it is not a mistake, in sentences.
+    /// Non-fatal warnings for the user, as full sentences.
     pub warnings: Vec<String>,
 }
 
-/// A client certificate that a user requests.
+/// A user's request for a client certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientRequest<'a> {
     pub common_name: &'a str,
     pub organisation: Option<&'a str>,
-    /// Days it is valid, unless as many as the recipe's certificates.
+    /// Validity in days. Defaults to that of the recipe's certificates.
     pub days: Option<u32>,
 }
 
 impl<'a> Composer<'a> {
-    /// A composer with the authority that the cluster's secret gives. `issuance` has the "now" of
-    /// certificates, of the files in nodes' layers and of the clock's floor; `sources` are the
-    /// files next to the recipe that it names.
+    /// Creates a composer with the CA derived from the cluster's secret. `issuance` sets the time
+    /// used for certificates, node layer files and the clock floor. `sources` are the files that
+    /// the recipe references.
     ///
     /// # Errors
-    /// [`ComposeNodeError`] when the recipe's validities lead beyond 2106.
+    /// Returns [`ComposeNodeError`] if a validity period in the recipe extends beyond 2106.
     pub fn new(
         recipe: &'a Recipe,
         secret: &'a ClusterSecret,
@@ -87,11 +90,14 @@ impl<'a> Composer<'a> {
     ) -> Result<Self, ComposeNodeError> {
         let issuance = issuance.into();
         let authority = |generation| layout::authority(recipe, secret, issuance.from, generation);
-        let trusted = issuance.keys.trusted().map(|generation| {
-            let trusted = authority(generation)?;
-            Ok(trusted.certificate().clone())
-        });
-        let trusted = trusted.collect::<Result<Vec<_>, ComposeNodeError>>()?;
+        let trusted = issuance
+            .keys
+            .trusted()
+            .map(|generation| {
+                let trusted = authority(generation)?;
+                Ok(trusted.certificate().clone())
+            })
+            .collect::<Result<Vec<_>, ComposeNodeError>>()?;
         let signing = authority(issuance.keys.authority)?;
         let (members, clients) = (issuance.keys.authority, issuance.keys.for_clients());
         let for_clients = (clients != members).then(|| authority(clients));
@@ -103,8 +109,7 @@ impl<'a> Composer<'a> {
         })
     }
 
-    /// A composer with an authority brought by the user.
-    #[must_use]
+    /// Creates a composer with a user-supplied CA.
     pub fn with_authority(
         recipe: &'a Recipe,
         secret: &'a ClusterSecret,
@@ -128,14 +133,13 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// Sets the time of the lock, which is earlier than that of renewed certificates.
+    /// Sets the lock's timestamp, which predates any renewed certificates.
     pub fn with_lock_time(self, lock_time: Epoch) -> Self {
         Self { lock_time, ..self }
     }
 
-    /// The same with the passphrases of the recipe's wireless networks. Without them no layer
-    /// can be made for a node that is on one.
-    #[must_use]
+    /// Sets the passphrases of the recipe's wireless networks. They are required to build the layer
+    /// of a wireless node.
     pub fn with_passphrases(self, passphrases: Passphrases) -> Self {
         Self {
             passphrases,
@@ -143,14 +147,12 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// The same, for members that come to their cluster in another way.
-    #[must_use]
+    /// Sets how members join their cluster.
     pub fn with_origin(self, origin: JoinMode) -> Self {
         Self { origin, ..self }
     }
 
-    /// The authority that signs for members.
-    #[must_use]
+    /// Returns the CA that signs member certificates.
     pub const fn authority(&self) -> &Authority {
         &self.authority
     }
@@ -164,7 +166,7 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// With what clients elsewhere get their certificates.
+    /// Returns the context for issuing certificates to external clients.
     fn issuing_for_clients(&self) -> IssueContext<'_> {
         IssueContext {
             authority: self.for_clients.as_ref().unwrap_or(&self.authority),
@@ -173,12 +175,12 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// The layer of `node`, one of the recipe's, above the layers `below`. It holds private keys: it belongs into no
-    /// store, and its plain digest into no log ([`Composer::seal`] makes one that tells
-    /// nothing).
+    /// Builds the layer of `node`, which must be in the recipe, on top of the layers `below`. The
+    /// layer contains private keys, so never put it in a store or log its plain digest
+    /// ([`Composer::seal`] computes a safe one).
     ///
     /// # Errors
-    /// [`ComposeNodeError`] when a path or name of the recipe cannot be used.
+    /// Returns [`ComposeNodeError`] if a path or name in the recipe cannot be used.
     pub fn node(&self, node: &Node, below: &LowerLayers) -> Result<Tree, ComposeNodeError> {
         files::check_named(self.recipe, node, below)?;
         clock::check_zone(node, below)?;
@@ -191,8 +193,8 @@ impl<'a> Composer<'a> {
             Some(member) => {
                 let run = member.etcd.run;
                 self.member(&mut layer, member, KeyOwners::Users(below), run)?;
-                // podman makes no directories for another user, and StateDirectory= reaches only below
-                // /var/lib.
+                // podman does not create directories for other users, and StateDirectory= only
+                // works under /var/lib.
                 let made: String = crate::data_dir::directories(member.etcd)
                     .filter(|dir| run == RunMode::StaticPod || !dir.is_within("var/lib"))
                     .map(|dir| format!("d {} 0700 etcd etcd\n", dir.absolute()))
@@ -208,8 +210,8 @@ impl<'a> Composer<'a> {
             }
         }
         layer.stamp(CLOCK_FLOOR, self.clock_floor())?;
-        // systemd sees the /usr of this layer, which is newer than the base's once certificates
-        // were renewed: /etc is as new (ConditionNeedsUpdate= of systemd.unit(5)).
+        // systemd sees this layer's /usr, which is newer than the base's after certificates are
+        // renewed. Mark /etc as equally new (ConditionNeedsUpdate= in systemd.unit(5)).
         layer.stamp("etc/.updated", self.clock_floor())?;
         trust::add(&mut layer, &self.trusted)?;
         layer.text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
@@ -220,8 +222,11 @@ impl<'a> Composer<'a> {
             layer.text(CHECKS, checks.collect::<String>())?;
         }
         if !node.system.config_txt.is_empty() {
-            let lines = node.system.config_txt.iter();
-            let lines = lines.map(|line| format!("{line}\n"));
+            let lines = node
+                .system
+                .config_txt
+                .iter()
+                .map(|line| format!("{line}\n"));
             layer.text(CONFIG_TXT, lines.collect())?;
         }
         if let Some(wished) = &self.recipe.updates {
@@ -235,12 +240,12 @@ impl<'a> Composer<'a> {
         Ok(layer.into_tree())
     }
 
-    /// The accounts that the recipe makes on a node, by `[[user]]` and by its files: lines of
-    /// sysusers.d(5).
+    /// Returns the sysusers.d(5) lines for the accounts that the recipe creates on a node, through
+    /// `[[user]]` or its files.
     ///
     /// # Errors
-    /// [`ComposeNodeError`] when a file next to the recipe was not read, or a user does not go together with
-    /// the layers `below`.
+    /// Returns [`ComposeNodeError`] if a referenced file was not read, or a user conflicts with the
+    /// layers `below`.
     pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeNodeError> {
         let mut lines = String::new();
         for file in &node.system.files {
@@ -254,8 +259,8 @@ impl<'a> Composer<'a> {
         Ok(lines + &own)
     }
 
-    /// What makes a machine this member of the cluster, whatever else it is: certificates,
-    /// configuration, unit or pod, and tools.
+    /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
+    /// or pod, and tools.
     fn member(
         &self,
         layer: &mut LayerTree,
@@ -299,7 +304,7 @@ impl<'a> Composer<'a> {
         self.add_etcdctl(layer, &node, &files)
     }
 
-    /// Adds root's etcdctl, where there is one.
+    /// Adds root's etcdctl wrapper, if the node has etcd's binaries.
     fn add_etcdctl(
         &self,
         layer: &mut LayerTree,
@@ -313,14 +318,14 @@ impl<'a> Composer<'a> {
         layer.file(etcdctl::WRAPPER, 0o755, crate::Owner::ROOT, wrapper)
     }
 
-    /// The part of `node` for a machine that has an operating system already; see
-    /// [`overlay`](crate::overlay). As secret as the layer is.
+    /// Builds the files of `node` for a machine that already has an operating system; see
+    /// [`overlay`](crate::overlay). The result is as sensitive as the layer.
     ///
     /// # Errors
-    /// [`ComposeNodeError`] as [`Composer::node`].
+    /// Fails like [`Composer::node`].
     pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
-        // A pod would need podman there, and the number of etcd's user.
+        // A pod would require podman on that machine, and the UID of the etcd user.
         self.member(
             &mut layer,
             node,
@@ -330,8 +335,8 @@ impl<'a> Composer<'a> {
         overlay::finish(layer, node.etcd, self.issuance.from)
     }
 
-    /// A node's certificates and keys, at the paths where its layer has them; who owns them is
-    /// not settled.
+    /// Returns a node's certificates and keys at their paths in its layer. File ownership is
+    /// unspecified.
     pub fn certificates(&self, node: &Node) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         let ids = SystemIds {
@@ -342,43 +347,42 @@ impl<'a> Composer<'a> {
         Ok(layer.into_tree())
     }
 
-    /// The admin bundle; its files are at the root of the tree.
+    /// Builds the admin bundle, with its files at the root of the tree.
     ///
     /// # Errors
-    /// [`ComposeNodeError`] as [`Composer::node`].
+    /// Fails like [`Composer::node`].
     pub fn admin(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
         Ok(layer.into_tree())
     }
 
-    /// The administrator's certificate and key, for asking members from here. The CA of their own
-    /// certificates signs it: while another replaces that one, a member that rolled back to its last
-    /// generation knows no other.
+    /// Issues the admin certificate and key that imgbuild uses to query members. It is signed by
+    /// the members' own CA, because during a CA rotation a member that rolled back to its previous
+    /// generation trusts no other.
     ///
     /// # Errors
-    /// [`ComposeNodeError`] as [`Composer::node`].
+    /// Fails like [`Composer::node`].
     pub fn administrator(&self) -> Result<Issued, ComposeNodeError> {
         admin::administrator(self.recipe, &self.issuing())
     }
 
-    /// A digest of a node's layer that may be remembered: only who holds the secret can
-    /// compute it, so that it confirms no guess about the keys inside.
-    #[must_use]
+    /// Returns a digest of a node's layer that is safe to store. It is keyed with the secret, so it
+    /// cannot be used to confirm guesses about the keys inside.
     pub fn seal(&self, layer: &Tree) -> Digest {
         let label = KeyLabel::new(["node-layer"]);
         self.secret.keyed_digest(&label, layer.digest().as_bytes())
     }
 
-    /// The earliest time at which a node's clock may start: when certificates were renewed, or
-    /// later when an authority brought by the user starts later.
+    /// Returns the earliest time that a node's clock may start at: the time of the last certificate
+    /// renewal, or the start of a user-supplied CA's validity if that is later.
     fn clock_floor(&self) -> Epoch {
         self.issuance
             .from
             .max(self.authority.certificate().validity().not_before())
     }
 
-    /// When the first of a node's certificates ends.
+    /// Returns the earliest expiry among a node's certificates.
     fn until(&self, node: &Node) -> Result<Epoch, ComposeNodeError> {
         let mut until = self.authority.certificate().validity().not_after();
         let clients = self.recipe.pki.clients.iter().filter(|client| {
@@ -396,17 +400,14 @@ impl<'a> Composer<'a> {
         Ok(until)
     }
 
-    /// What clients need to recognise members: the authorities that members trust, and those above them.
-    #[must_use]
+    /// Returns the certificates that clients need to verify members: the CAs that members trust,
+    /// and their parents.
     pub fn bundle(&self) -> &[Certificate] {
         &self.bundle
     }
 
-    /// Issues a client certificate that the recipe does not name: its key depends on the
-    /// common name alone, so that it can be issued again.
-    ///
-    /// # Errors
-    /// [`ComposeNodeError`] when it cannot be made.
+    /// Issues a client certificate that is not in the recipe. Its key depends only on the common
+    /// name, so it can be reissued.
     pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeNodeError> {
         for member in self.recipe.members() {
             if let PeerFilter::CommonNames(names) = self.recipe.peer_filter(member)
@@ -427,10 +428,10 @@ impl<'a> Composer<'a> {
         self.issuing_for_clients().issue(subject, leaf)
     }
 
-    /// What a summary says.
+    /// Returns the cluster summary.
     ///
     /// # Errors
-    /// [`ComposeNodeError::Validity`] when a validity leads beyond 2106.
+    /// Returns [`ComposeNodeError::Validity`] if a validity period extends beyond 2106.
     pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
         let recipe = self.recipe;
         let issuing = self.issuing();

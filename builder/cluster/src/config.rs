@@ -1,10 +1,10 @@
-//! etcd's settings for one node, in each of the three ways etcd takes them.
+//! etcd's settings for one node, in each of the three formats that etcd accepts.
 //!
-//! The settings are collected once, as a list in the order a person would read them, and then
-//! written as `--flags`, as an environment file or as a YAML file: the three always say the
-//! same. The recipe's own options come last, or in the place of a setting of that name. Nothing
-//! in etcd is secure by default, so authentication by certificate is asked for on both sides.
-//! What is set without being asked for is known to 3.5, 3.6 and 3.7.
+//! The settings are collected once, in a human-friendly order, and then rendered as `--flags`, an
+//! environment file or a YAML file, so all three are always equivalent. The recipe's options are
+//! appended, or replace the setting of the same name. etcd is insecure by default, so certificate
+//! authentication is required for both clients and peers. All implicit settings are supported by
+//! 3.5, 3.6 and 3.7.
 
 use crate::ComposeNodeError;
 use crate::data_dir;
@@ -21,9 +21,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// The port clients use (IANA: etcd-client).
+/// The client port (IANA: etcd-client).
 pub const CLIENT_PORT: u16 = 2379;
-/// The port members use among themselves (IANA: etcd-server).
+/// The peer port (IANA: etcd-server).
 pub const PEER_PORT: u16 = 2380;
 
 /// etcd's unit in a node's layer.
@@ -36,9 +36,9 @@ pub enum SettingValue {
     Number(u64),
     Flag(bool),
     Duration {
-        /// As Go writes it: `300ms`.
+        /// The duration in Go syntax, such as `300ms`.
         text: String,
-        /// The same, in nanoseconds.
+        /// The duration in nanoseconds.
         nanoseconds: u64,
     },
     List(Vec<String>),
@@ -60,8 +60,7 @@ impl From<&OptionValue> for SettingValue {
 }
 
 impl SettingValue {
-    /// As a flag or a variable has it.
-    #[must_use]
+    /// Formats the value for a flag or environment variable.
     pub fn plain(&self) -> String {
         match self {
             Self::Text(text) | Self::Duration { text, .. } => text.clone(),
@@ -72,28 +71,31 @@ impl SettingValue {
     }
 }
 
-/// One setting under the name of its flag, without dashes.
+/// A setting, named after its flag without the leading dashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdSetting {
-    /// As in `--name=…`.
+    /// The flag name, as in `--name=…`.
     pub name: &'static str,
     pub value: SettingValue,
 }
 
-/// The files of a node's layer that etcd alone reads, and only when it starts: its unit, and its
-/// configuration where that is a file.
+/// Returns the files in a node's layer that only affect etcd's startup: its unit and, if there is
+/// one, its configuration file.
 pub fn files(etcd: &Etcd) -> impl Iterator<Item = String> {
-    let own = etcd.config_path.as_ref().map(ToString::to_string);
-    own.into_iter().chain([UNIT.to_owned()])
+    etcd.config_path
+        .as_ref()
+        .map(ToString::to_string)
+        .into_iter()
+        .chain([UNIT.to_owned()])
 }
 
-/// How a member that has no data yet comes to its cluster.
+/// The way a member without data enters its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum JoinMode {
-    /// With the others, it makes a new one.
+    /// Bootstraps a new cluster with the other members.
     #[default]
     Founds,
-    /// The cluster is there, has these members already, and waits for it.
+    /// Joins an existing cluster that has these members and expects the new one.
     Joins(BTreeSet<NodeName>),
 }
 
@@ -107,10 +109,10 @@ impl JoinMode {
     }
 }
 
-/// The settings of `node`, whose certificates are in `files`.
+/// Returns the settings for `node`, with its certificates at `files`.
 ///
 /// # Errors
-/// [`ComposeNodeError::Path`] when the data directory would need quoting.
+/// Returns [`ComposeNodeError::Path`] if the data directory would need quoting.
 pub fn settings(
     recipe: &Recipe,
     node: MemberNode<'_>,
@@ -212,15 +214,14 @@ fn join(urls: impl Iterator<Item = String>) -> String {
     urls.collect::<Vec<_>>().join(",")
 }
 
-/// The URLs that clients of `node` are told to use; at least one.
+/// Returns the advertised client URLs of `node`. Never empty.
 pub fn client_urls(node: MemberNode<'_>) -> impl Iterator<Item = String> {
     urls(&node.advertised.client, node.node, CLIENT_PORT)
 }
 
-/// Where machines elsewhere ask `node` for `/health`, `/version` and `/metrics`: where clients are served,
-/// or at the listeners that `listen-client-http-urls` has for them alone. Nothing where those are on
-/// loopback.
-#[must_use]
+/// Returns the URL at which other machines can reach `/health`, `/version` and `/metrics` on
+/// `node`: the client URL, or a dedicated listener from `listen-client-http-urls`. Returns `None`
+/// if those listeners are all on loopback.
 pub fn http_url(node: MemberNode<'_>) -> Option<String> {
     let clients = client_urls(node).next()?;
     let Some(OptionValue::List(apart)) = node.tuning.options.get("listen-client-http-urls") else {
@@ -235,7 +236,7 @@ pub fn http_url(node: MemberNode<'_>) -> Option<String> {
         let (host, _) = clients.rsplit_once(':')?;
         match at.ip() {
             ip if ip.is_loopback() => None,
-            // By the name that clients use, if they have one.
+            // Use the same host name as clients, if there is one.
             ip if ip.is_unspecified() || ip == node.address => {
                 Some(format!("{host}:{}", at.port()))
             }
@@ -244,7 +245,7 @@ pub fn http_url(node: MemberNode<'_>) -> Option<String> {
     })
 }
 
-/// The URLs that members are told to use for `node`; at least one.
+/// Returns the advertised peer URLs of `node`. Never empty.
 pub fn peer_urls(node: MemberNode<'_>) -> impl Iterator<Item = String> {
     urls(&node.advertised.peer, node.node, PEER_PORT)
 }
@@ -276,13 +277,14 @@ fn client_listeners(node: MemberNode<'_>) -> String {
     listeners(&usual, &node.tuning.listeners.client)
 }
 
-/// The usual listeners, without those that a further one covers, then the further ones.
+/// Joins the default listeners and the additional ones, dropping defaults that an additional
+/// listener covers.
 fn listeners(usual: &[(&str, SocketAddr)], further: &[ListenAddress]) -> String {
-    let usual = usual
+    let mut urls: Vec<String> = usual
         .iter()
         .filter(|(_, at)| !further.iter().any(|further| further.covers(*at)))
-        .map(|(scheme, at)| format!("{scheme}://{at}"));
-    let mut urls: Vec<String> = usual.collect();
+        .map(|(scheme, at)| format!("{scheme}://{at}"))
+        .collect();
     for url in further.iter().map(|at| format!("https://{at}")) {
         if !urls.contains(&url) {
             urls.push(url);
@@ -291,21 +293,21 @@ fn listeners(usual: &[(&str, SocketAddr)], further: &[ListenAddress]) -> String 
     urls.join(",")
 }
 
-/// Settings as they are written in one style.
+/// Settings rendered in one format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rendered {
-    /// The file that holds them: path below the root and text.
+    /// The configuration file, as a root-relative path and its contents.
     pub file: Option<(String, String)>,
-    /// What follows the program's name, each argument as etcd gets it.
+    /// etcd's command-line arguments, unquoted and without the program name.
     pub arguments: Vec<String>,
-    /// The file the unit takes its environment from.
+    /// The unit's environment file.
     pub environment_file: Option<String>,
 }
 
-/// Writes `settings` as `etcd` says.
+/// Renders `settings` in the format configured in `etcd`.
 ///
 /// # Errors
-/// [`ComposeNodeError::Path`] when the file's path would need quoting.
+/// Returns [`ComposeNodeError::Path`] if the file's path would need quoting.
 pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, ComposeNodeError> {
     let path = etcd.config_path.as_ref().filter(|_| !etcd.needs_flags());
     let (text, path) = match (etcd.config, path) {
@@ -338,7 +340,7 @@ fn flag(setting: &EtcdSetting) -> String {
     }
 }
 
-/// `ETCD_*` variables, one a line.
+/// Renders `ETCD_*` variables, one per line.
 fn environment(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     for setting in settings {
@@ -350,8 +352,9 @@ fn environment(settings: &[EtcdSetting]) -> String {
     out
 }
 
-/// Where the YAML file has a setting: in a section under another name, or as its flag.
-fn place(name: &'static str) -> (Option<&'static str>, &'static str) {
+/// Returns a setting's section and key in the YAML file. The default is its flag name at the top
+/// level.
+fn yaml_key(name: &'static str) -> (Option<&'static str>, &'static str) {
     match etcd_options::find(name).map(|option| option.place) {
         Some(ConfigFileKey::In(section, inner)) => (Some(section), inner),
         Some(ConfigFileKey::Named(other)) => (None, other),
@@ -359,13 +362,13 @@ fn place(name: &'static str) -> (Option<&'static str>, &'static str) {
     }
 }
 
-/// YAML with every text quoted, so that a member may be called `1e3` or `null`. A section
-/// stands where its first setting does, and holds all of them.
+/// Renders YAML with all strings quoted, so that a member can be named `1e3` or `null`. Each
+/// section is emitted in full at the position of its first setting.
 fn yaml(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     let mut done: Vec<&str> = Vec::new();
     for setting in settings {
-        let (within, name) = place(setting.name);
+        let (within, name) = yaml_key(setting.name);
         let Some(section) = within else {
             line(&mut out, "", name, setting);
             continue;
@@ -376,7 +379,7 @@ fn yaml(settings: &[EtcdSetting]) -> String {
         done.push(section);
         let _ = writeln!(out, "{section}:");
         for setting in settings {
-            let (within, name) = place(setting.name);
+            let (within, name) = yaml_key(setting.name);
             if within == Some(section) {
                 line(&mut out, "  ", name, setting);
             }
@@ -385,8 +388,8 @@ fn yaml(settings: &[EtcdSetting]) -> String {
     out
 }
 
-/// One setting of the YAML file: lengths of time in nanoseconds, and lists as sequences where
-/// etcd does not split them itself.
+/// Writes one YAML setting. Durations are in nanoseconds, and lists become sequences unless etcd
+/// splits them itself.
 fn line(out: &mut String, indent: &str, name: &str, setting: &EtcdSetting) {
     let sequence =
         etcd_options::find(setting.name).is_some_and(|known| known.kind == OptionKind::List);

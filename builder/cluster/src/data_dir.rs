@@ -1,36 +1,36 @@
-//! The directories of etcd's data, all on the state partition.
+//! etcd's data directories, all on the state partition.
 
 use crate::ComposeNodeError;
 use crate::layer::plain;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::Etcd;
 
-/// The directories that etcd writes to, none in another.
+/// Returns the directories that etcd writes to, omitting nested ones.
 pub fn directories(etcd: &Etcd) -> impl Iterator<Item = &TreePath> {
     let data = &etcd.data_dir;
     let wal = etcd.wal_dir.as_ref();
     std::iter::once(data).chain(wal.filter(|dir| !dir.is_within(data.as_str())))
 }
 
-/// Where etcd's write-ahead log is on the running system, unless that is its usual place.
+/// Returns the runtime path of etcd's write-ahead log, or `None` for the default location.
 ///
-/// etcd makes the log next to its final place under another name, and then gives it the right one: it
-/// must be allowed to write what is above. Of a directory elsewhere, which alone is etcd's, the log
-/// therefore takes one below.
-#[must_use]
+/// etcd creates the log under a temporary name and then renames it, so it needs write access to the
+/// parent directory. Outside the data directory etcd owns only the configured directory itself, so
+/// the log goes in a subdirectory.
 pub fn log_dir(etcd: &Etcd) -> Option<String> {
     let dir = etcd.wal_dir.as_ref()?;
-    Some(match dir.is_within(etcd.data_dir.as_str()) {
-        true => dir.absolute(),
-        false => format!("{}/wal", dir.absolute()),
+    Some(if dir.is_within(etcd.data_dir.as_str()) {
+        dir.absolute()
+    } else {
+        format!("{}/wal", dir.absolute())
     })
 }
 
-/// A directory of etcd's data as the running system sees it, which is on the state partition.
+/// Returns the runtime path of an etcd data directory, which must be on the state partition.
 ///
 /// # Errors
-/// [`ComposeNodeError::DataDirectory`] when it is not, [`ComposeNodeError::Path`] when it would need
-/// quoting.
+/// Returns [`ComposeNodeError::DataDirectory`] if it is elsewhere, or [`ComposeNodeError::Path`] if
+/// it would need quoting.
 pub(crate) fn kept(dir: &TreePath) -> Result<String, ComposeNodeError> {
     if !dir.is_within("var") || dir.as_str() == "var" {
         return Err(ComposeNodeError::DataDirectory(dir.clone()));

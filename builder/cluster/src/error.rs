@@ -7,7 +7,7 @@ use imgbuild_systemd::EnableError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ComposeNodeError {
-    /// A directory of the recipe has characters that would need quoting in a unit, an
+    /// A directory in the recipe contains characters that would need quoting in a unit, an
     /// environment file or a shell script.
     #[error(
         "/{0} cannot be {1}: expected a path of letters, digits, '.', '_', '-', '+', '@' and '/'"
@@ -26,8 +26,8 @@ pub enum ComposeNodeError {
     OwnAuthority,
     #[error(transparent)]
     TreePath(#[from] PathError),
-    /// Two parts of the layer claim one path, as when the recipe points two directories at
-    /// one place.
+    /// Two parts of the layer use the same path, for example when the recipe sets two directories
+    /// to the same location.
     #[error("two files in the node's layer have the same path: {0}")]
     Collision(#[from] Collision),
     #[error(transparent)]
@@ -45,7 +45,7 @@ pub enum ComposeNodeError {
     DeployKey(#[source] PrivateKeyError),
     #[error("{0} is on a wireless network, but its passphrase was not given")]
     NoPassphrase(NodeName),
-    /// A user that the base layer does not have; and those that it has.
+    /// A user missing from the base layer, and the list of existing users.
     #[error("no such user {0}: the base system and its packages have {1}")]
     User(String, String),
     #[error("no such group {0}: the base system and its packages have {1}")]
@@ -61,7 +61,7 @@ pub enum ComposeNodeError {
     UidTaken {
         user: AccountName,
         uid: u32,
-        /// A user or group of the base system or a package.
+        /// The user or group in the base system or a package that already has this ID.
         other: String,
     },
     #[error(
@@ -69,22 +69,22 @@ pub enum ComposeNodeError {
          `image.packages`"
     )]
     NoShell { user: AccountName, shell: TreePath },
-    /// A time zone that the package of them does not have.
+    /// A time zone that is not in tzdata.
     #[error(
         "`image.timezone`: Debian's tzdata has no time zone {zone}{}",
         meant(zone, near)
     )]
     NoTimeZone {
         zone: TimeZone,
-        /// The place that was probably meant.
+        /// The closest matching location.
         near: Option<String>,
     },
     #[error("the file {0} next to the recipe was not read")]
     Source(SourcePath),
-    /// A file has no credentials for object storage; its text is not repeated.
+    /// A file does not contain valid object storage credentials. Its contents are never shown.
     #[error("the file {0} next to the recipe must contain KEY:SECRET on one line")]
     Credentials(SourcePath),
-    /// A file next to the recipe that the program which reads it on the node would reject.
+    /// A referenced file that the program reading it on the node would reject.
     #[error("{file}, which is /{path} on the node: {problem}")]
     FileContent {
         path: TreePath,
@@ -96,7 +96,7 @@ pub enum ComposeNodeError {
          [[file]]"
     )]
     Exists(TreePath),
-    /// Something that the builder writes where the recipe says, and a package has something.
+    /// A path that the recipe chose for a generated file already exists in a package.
     #[error("/{0} already exists in a Debian package and cannot be {1}: choose another path")]
     Taken(TreePath, &'static str),
     #[error("/{0} is written by imgbuild: a [[file]] or [[unit]] cannot replace it")]
@@ -121,13 +121,13 @@ pub enum ComposeNodeError {
          wanted_by = [\"multi-user.target\"]"
     )]
     NoInstall(String),
-    /// Another reason why a unit cannot be enabled.
+    /// Any other failure to enable a unit.
     #[error(transparent)]
     Enable(EnableError),
     #[error("the unit {unit}{}: {problem}", from(file))]
     UnitText {
         unit: UnitName,
-        /// The file next to the recipe that its text is from.
+        /// The referenced file that the unit's text came from.
         file: Option<String>,
         problem: String,
     },
@@ -136,7 +136,7 @@ pub enum ComposeNodeError {
 }
 
 impl Classified for ComposeNodeError {
-    /// Whatever the recipe says can be said otherwise; the rest is a fault of ours.
+    /// Errors that can be fixed in the recipe are recipe errors; the rest are internal.
     fn class(&self) -> ErrorClass {
         match self {
             Self::Issue(error) => error.class(),

@@ -1,10 +1,9 @@
-//! root's etcdctl on a node works without flags: a wrapper that comes first in root's PATH
-//! and knows the member's address, or those of all members, and a client certificate, from
-//! `overlays/etcd/etcdctl`.
+//! A wrapper that lets root run etcdctl on a node without flags, rendered from
+//! `overlays/etcd/etcdctl`. It comes first in root's PATH and supplies a client certificate and the
+//! address of the local member, or of all members.
 //!
-//! A wrapper, not variables in a profile: those reach login shells only (neither
-//! `ssh root@node etcdctl …` nor a timer), and etcdctl exits when a flag is given while its
-//! variable is set.
+//! Profile variables would not work: they only reach login shells (not `ssh root@node etcdctl …` or
+//! timers), and etcdctl exits if both a flag and its variable are set.
 
 use crate::ComposeNodeError;
 use crate::config::{CLIENT_PORT, client_urls};
@@ -18,13 +17,14 @@ use minijinja::context;
 
 const TEMPLATE: Template = overlay!("etcd/etcdctl");
 
-/// Where the wrapper is, below the root: first in root's PATH, absent from other users'.
+/// Root-relative path of the wrapper. Its directory is first in root's PATH and absent from other
+/// users'.
 pub const WRAPPER: &str = "usr/local/sbin/etcdctl";
 
-/// The wrapper for `node`, whose programs of etcd are in `bin_dir`.
+/// Renders the wrapper for `node`, which has the etcd binaries in `bin_dir`.
 ///
 /// # Errors
-/// [`ComposeNodeError::BinDirectory`] when the wrapper would replace etcdctl itself.
+/// Returns [`ComposeNodeError::BinDirectory`] if the wrapper would replace etcdctl itself.
 pub fn wrapper(
     recipe: &Recipe,
     node: &Node,

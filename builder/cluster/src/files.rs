@@ -1,5 +1,5 @@
-//! The files of the recipe's `[[file]]` sections, and the content that sections take from files
-//! next to the recipe.
+//! Files from the recipe's `[[file]]` sections, and the contents of files that the recipe
+//! references.
 
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
@@ -12,48 +12,47 @@ use imgbuild_recipe::resolved::{ContentSource, Node, UserFile};
 use imgbuild_recipe::values::SourcePath;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The content of the files next to the recipe that it names.
+/// Contents of the files that the recipe references.
 #[derive(Clone, Debug, Default)]
 pub struct RecipeFiles(BTreeMap<SourcePath, Bytes>);
 
 impl RecipeFiles {
-    /// Those that were read.
-    #[must_use]
     pub const fn new(read: BTreeMap<SourcePath, Bytes>) -> Self {
         Self(read)
     }
 
-    /// The content of the file at `path`, when it was read.
-    #[must_use]
+    /// Returns the contents of the file at `path`, if it was read.
     pub fn get(&self, path: &SourcePath) -> Option<&Bytes> {
         self.0.get(path)
     }
 
-    /// The paths of private keys of a recipe that every user of their nodes could read.
-    #[must_use]
+    /// Returns the paths of the recipe's private keys that would be world-readable on their nodes.
     pub fn open_keys(&self, recipe: &Recipe) -> BTreeSet<TreePath> {
-        let nodes = recipe.nodes.iter();
-        let files = nodes.flat_map(|node| &node.system.files);
-        let open = files.filter(|file| {
-            let content = self.content(&file.content).unwrap_or_default();
-            is_open_key(&file.path, file.mode, &content)
-        });
-        open.map(|file| file.path.clone()).collect()
+        recipe
+            .nodes
+            .iter()
+            .flat_map(|node| &node.system.files)
+            .filter(|file| {
+                let content = self.content(&file.content).unwrap_or_default();
+                is_open_key(&file.path, file.mode, &content)
+            })
+            .map(|file| file.path.clone())
+            .collect()
     }
 
-    /// What a section has for content.
+    /// Resolves a section's content.
     pub(crate) fn content(&self, content: &ContentSource) -> Result<Bytes, ComposeNodeError> {
         match content {
             ContentSource::Text(text) => Ok(Bytes::from(text.clone())),
-            ContentSource::Source(path) => {
-                let read = self.get(path).cloned();
-                read.ok_or_else(|| ComposeNodeError::Source(path.clone()))
-            }
+            ContentSource::Source(path) => self
+                .get(path)
+                .cloned()
+                .ok_or_else(|| ComposeNodeError::Source(path.clone())),
         }
     }
 }
 
-/// Adds files to a node's layer, after all that the builder has for it.
+/// Adds the recipe's files to a node's layer. Must run after all generated files have been added.
 pub(crate) fn add(
     layer: &mut LayerTree,
     node: &Node,
@@ -62,7 +61,7 @@ pub(crate) fn add(
 ) -> Result<(), ComposeNodeError> {
     for file in &node.system.files {
         check_place(layer, node, file, below)?;
-        // A directory of a layer hides owner and mode of the one below it: they are repeated.
+        // A directory in this layer hides the owner and mode of the lower one, so copy them.
         for dir in file.path.ancestors() {
             if let Some(meta) = below.meta(&dir) {
                 layer.directory_as(dir, meta);
@@ -70,7 +69,7 @@ pub(crate) fn add(
         }
         let owner = below.owner(file.user.as_str(), file.group.as_str())?;
         let content = sources.content(&file.content)?;
-        // The recipe's own text was checked when the recipe was read.
+        // Inline text was already validated when the recipe was loaded.
         if let Some(source) = file.content.source() {
             check(&file.path, file.mode, &content).map_err(|problem| {
                 ComposeNodeError::FileContent {
@@ -85,17 +84,19 @@ pub(crate) fn add(
     Ok(())
 }
 
-/// Refuses places that the recipe gives to what the builder writes, where the system has something:
-/// a layer's file would hide it, and all that is below.
+/// Rejects recipe-chosen paths for generated files that already exist in the system. A file in the
+/// layer would hide the existing entry and everything under it.
 pub(crate) fn check_named(
     recipe: &Recipe,
     node: &Node,
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
     let dir = node.pki.layout.dir();
-    let pairs = node.certificates().into_iter();
-    let certificates = pairs.flat_map(|pair| [&pair.cert, &pair.key]);
-    let certificates = certificates.chain([&node.pki.files.ca]);
+    let certificates = node
+        .certificates()
+        .into_iter()
+        .flat_map(|pair| [&pair.cert, &pair.key])
+        .chain([&node.pki.files.ca]);
     let mut paths = Vec::new();
     for name in certificates {
         paths.push(dir.join(&name.to_string())?);
@@ -112,15 +113,15 @@ pub(crate) fn check_named(
         paths.push(server.place.dir.join(&format!("{}.key", server.name))?);
     }
     for path in paths {
-        check_way(&path, below)?;
+        check_ancestors(&path, below)?;
         if below.kind(&path).is_some() {
             return Err(ComposeNodeError::Taken(path, "a certificate's file"));
         }
     }
     let member = node.member();
     if let Some(path) = member.and_then(|member| member.etcd.config_path.as_ref()) {
-        check_way(path, below)?;
-        // Debian's package of etcd has this one to be written again.
+        check_ancestors(path, below)?;
+        // Debian's etcd package ships this file specifically to be overwritten.
         if path.as_str() != "etc/default/etcd" && below.kind(path).is_some() {
             return Err(ComposeNodeError::Taken(
                 path.clone(),
@@ -131,8 +132,8 @@ pub(crate) fn check_named(
     Ok(())
 }
 
-/// What is above a file must be directories.
-fn check_way(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeNodeError> {
+/// Checks that all existing ancestors of `path` are directories.
+fn check_ancestors(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeNodeError> {
     let through = path.ancestors().find_map(|dir| match below.kind(&dir)? {
         Kind::Directory => None,
         other => Some((dir, other.describe())),
@@ -156,7 +157,7 @@ fn check_place(
     if program || layer.has(path) {
         return Err(ComposeNodeError::BuildersFile(path.clone()));
     }
-    check_way(path, below)?;
+    check_ancestors(path, below)?;
     match below.kind(path) {
         None => Ok(()),
         Some(Kind::Directory) => Err(ComposeNodeError::IsDirectory(path.clone())),

@@ -1,10 +1,10 @@
-//! A first start of etcd that power did not let finish: what goes before every start and sees to
-//! it, from `overlays/etcd/unborn`.
+//! Recovery from a power cut during etcd's first start. The guard, `overlays/etcd/unborn`, runs
+//! before every start.
 //!
-//! etcd makes its write-ahead log first and writes the first entry, which holds the members of the
-//! cluster, some time later. Between the two a power cut leaves a member that knows of no cluster;
-//! etcd then waits forever (seen with 3.4.23). The log's form is that of etcd's package
-//! `server/storage/wal`.
+//! etcd creates its write-ahead log some time before it writes the first entry, which lists the
+//! cluster's members. A power cut in between leaves a member without a cluster, and etcd then waits
+//! forever (observed with 3.4.23). The log format is defined in etcd's `server/storage/wal`
+//! package.
 
 use crate::layer::{LayerTree, Owner};
 use crate::{ComposeNodeError, data_dir};
@@ -12,7 +12,7 @@ use imgbuild_recipe::resolved::Etcd;
 
 const UNBORN: &str = include_str!("../../../overlays/etcd/unborn");
 
-/// Where the guard is, below the root.
+/// Root-relative path of the guard.
 pub const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
 
 /// Adds the guard to a node's layer.
@@ -20,7 +20,7 @@ pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
     layer.file(GUARD, 0o755, Owner::ROOT, UNBORN)
 }
 
-/// What runs before etcd, as `ExecStartPre=` has it.
+/// Returns the guard's command line for `ExecStartPre=`.
 pub(crate) fn command(etcd: &Etcd) -> Result<String, ComposeNodeError> {
     let mut words = vec![format!("/{GUARD}"), data_dir::kept(&etcd.data_dir)?];
     if let (Some(dir), Some(log)) = (&etcd.wal_dir, data_dir::log_dir(etcd)) {

@@ -1,4 +1,5 @@
-//! A node's identity: host name, machine-id, the names of its peers. Templates in `overlays/node`.
+//! A node's identity: host name, machine-id and the names of its peers. Templates are in
+//! `overlays/node`.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -12,21 +13,21 @@ use minijinja::context;
 
 const HOSTS: Template = overlay!("node/hosts");
 
-/// Where a node's layer says whose it is, for who looks at an image or a card: JSON with the
-/// cluster's name and the node's.
+/// JSON file with the cluster and node names, which identifies the owner of an image or card.
 pub const NODE_IDENTITY: &str = "etc/imgbuild-node.json";
 
-/// The key of the node's encrypted state, with which `overlays/initramfs/encrypted` creates and recovers it.
+/// The key for the node's encrypted state. `overlays/initramfs/encrypted` uses it to create and
+/// recover the partition.
 const STATE_KEY: &str = "usr/lib/imgbuild/state-key";
 
-/// The content of [`NODE_IDENTITY`]. The UUID of an encrypted state partition is the start of its digest.
-#[must_use]
+/// Returns the contents of [`NODE_IDENTITY`]. An encrypted state partition uses the start of its
+/// digest as the UUID.
 pub fn json(cluster: &str, node: &str) -> String {
-    // Names hold nothing that JSON would have to escape.
+    // Names contain nothing that needs escaping in JSON.
     format!("{{\"cluster\":\"{cluster}\",\"node\":\"{node}\"}}\n")
 }
 
-/// Adds the identity's files to a node's layer.
+/// Adds the identity files to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,
@@ -51,15 +52,19 @@ pub(crate) fn add(
     )
 }
 
-/// `/etc/hosts` with every node of the cluster, by its full name first where it has one.
+/// Renders `/etc/hosts` with every node of the cluster, listing the fully qualified name first if
+/// there is one.
 fn hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError> {
     let nodes: Vec<_> = recipe
         .nodes
         .iter()
         .map(|node| {
-            let full = node.network.domain.as_ref();
-            let full = full.map(|domain| format!("{}.{domain}", node.hostname));
-            // The first is the canonical one: the host's.
+            let full = node
+                .network
+                .domain
+                .as_ref()
+                .map(|domain| format!("{}.{domain}", node.hostname));
+            // The first name is the canonical one, so the host name goes before the node name.
             let name = Some(&node.name).filter(|name| *name.host() != node.hostname);
             let names: Vec<String> = full
                 .into_iter()
@@ -82,9 +87,8 @@ fn hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError> {
     HOSTS.render(context! { nodes, entries })
 }
 
-/// The node's machine-id (machine-id(5)): 32 hexadecimal digits that form a version 4 UUID
-/// (RFC 9562 5.4), derived from the cluster's secret.
-#[must_use]
+/// Derives the node's machine-id (machine-id(5)) from the cluster's secret: 32 hex digits that form
+/// a version 4 UUID (RFC 9562 5.4).
 pub fn machine_id(secret: &ClusterSecret, node: &NodeName) -> String {
     let mut bytes: [u8; 16] = secret.derive_bytes(&KeyLabel::new(["machine-id", node.as_str()]));
     bytes[6] = bytes[6] & 0x0f | 0x40;

@@ -1,38 +1,38 @@
-//! From when on certificates hold, and which of the keys that follow from a cluster's secret are in use.
+//! The start of certificate validity, and the active generations of the keys derived from a
+//! cluster's secret.
 
 use imgbuild_base::Epoch;
 use serde::{Deserialize, Serialize};
 
-/// Which keys are in use. All of them follow from the secret, so that rotating them takes no more than
-/// other numbers here.
+/// The active key generations. All keys are derived from the secret, so rotating them only changes
+/// these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyGenerations {
-    /// How often the keys of members and clients have been rotated. It is added to `pki.generation` of
-    /// the recipe.
+    /// Number of rotations of the member and client keys. Added to the recipe's `pki.generation`.
     pub exchanged: u32,
-    /// The authority that signs, counted from 1.
+    /// Generation of the signing CA, starting at 1.
     pub authority: u32,
-    /// The other one, while an authority follows another.
+    /// Generation of the second CA during a rotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other: Option<u32>,
-    /// The authority that signs for clients, where the members' certificates are still of the old one.
+    /// Generation of the CA that signs for clients while members still use the old one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<u32>,
-    /// The signing key of Secure Boot, unless it is the first one.
+    /// Generation of the Secure Boot signing key, or `None` for the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<BootKeyGeneration>,
-    /// The nodes' ssh host keys, unless they are the first ones.
+    /// The generations of the nodes' ssh host keys. Omitted until the first rotation.
     #[serde(default, skip_serializing_if = "HostKeyGenerations::is_first")]
     pub ssh: HostKeyGenerations,
 }
 
-/// The generations of ssh host keys, counted from 0. Like certificates, replaced keys are accepted until the CA has
-/// been replaced too: a node that was offline, or has rolled back, still has one.
+/// The generations of ssh host keys, counted from 0. Like certificates, old keys are accepted until
+/// the CA has been replaced too, because a node that was offline or has rolled back still uses one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HostKeyGenerations {
-    /// The generation in new node layers.
+    /// The generation used for new node layers.
     pub current: u32,
     /// The oldest generation that is accepted.
     pub oldest: u32,
@@ -58,24 +58,24 @@ impl HostKeyGenerations {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootKeyGeneration {
-    /// How often the key was replaced.
+    /// Number of times the key was replaced.
     pub replaced: u32,
-    /// Whether some node's firmware may still trust the previous one.
+    /// Whether a node's firmware may still trust the previous key.
     pub unfinished: bool,
 }
 
-/// How far members and clients have come from one authority to another. A holder of the client files
-/// of a step works with members of the step before and of all that follow.
+/// The stage of a CA rotation. Client files from one stage work with members in the previous stage
+/// and all later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exchange {
     Settled,
-    /// Members learn to trust the new one as well.
+    /// Members start to trust the new CA as well.
     Introduced,
-    /// All of them do. Clients get certificates of the new one, and trust both.
+    /// All members trust the new CA. Clients get certificates from it and trust both.
     Offered,
-    /// Members show certificates of the new one.
+    /// Members present certificates from the new CA.
     Switched,
-    /// Members learn to trust the new one alone.
+    /// Members stop trusting the old CA.
     Withdrawn,
 }
 
@@ -93,8 +93,7 @@ impl Default for KeyGenerations {
 }
 
 impl KeyGenerations {
-    /// The same with new TLS keys for members and clients, and new ssh host keys.
-    #[must_use]
+    /// Returns a copy with new TLS keys for members and clients, and new ssh host keys.
     pub fn with_new_leaves(self) -> Self {
         Self {
             exchanged: self.exchanged + 1,
@@ -106,8 +105,7 @@ impl KeyGenerations {
         }
     }
 
-    /// The stage of the CA's rotation.
-    #[must_use]
+    /// Returns the stage of the CA rotation.
     pub fn exchange(self) -> Exchange {
         match self.other {
             None => Exchange::Settled,
@@ -120,9 +118,8 @@ impl KeyGenerations {
         }
     }
 
-    /// The next step from one authority to another. All members must have taken one before the first
-    /// takes the next. After the last, there is one authority again.
-    #[must_use]
+    /// Advances the CA rotation by one stage. All members must complete a stage before any starts
+    /// the next. After the last stage there is a single CA again.
     pub fn next_authority(self) -> Self {
         let new = self.other.unwrap_or(self.authority + 1);
         let (authority, other, clients) = match self.exchange() {
@@ -140,31 +137,35 @@ impl KeyGenerations {
         }
     }
 
-    /// The authority that signs for clients elsewhere.
+    /// Returns the generation of the CA that signs for external clients.
     pub(crate) fn for_clients(self) -> u32 {
         self.clients.unwrap_or(self.authority)
     }
 
-    /// The authorities that are trusted.
+    /// Returns the generations of the trusted CAs.
     pub(crate) fn trusted(self) -> impl Iterator<Item = u32> {
-        let other = self.other.filter(|other| *other != self.authority);
-        let mut trusted: Vec<u32> = other.into_iter().chain([self.authority]).collect();
-        // In a fixed order, so that equal content gives equal files.
+        let mut trusted: Vec<u32> = self
+            .other
+            .filter(|other| *other != self.authority)
+            .into_iter()
+            .chain([self.authority])
+            .collect();
+        // Sort so that the same set always produces identical files.
         trusted.sort_unstable();
         trusted.into_iter()
     }
 }
 
-/// With what certificates are made.
+/// Parameters for issuing certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Issuance {
-    /// From when on they hold.
+    /// Start of the validity period.
     pub from: Epoch,
     pub keys: KeyGenerations,
 }
 
 impl From<Epoch> for Issuance {
-    /// With a cluster's first keys.
+    /// Uses a cluster's initial keys.
     fn from(from: Epoch) -> Self {
         Self {
             from,
@@ -177,10 +178,10 @@ impl From<Epoch> for Issuance {
 mod tests {
     use super::*;
 
-    /// In every step members know the authority of each other's certificates, and of those that clients
-    /// got in this step or the one before.
+    /// In every stage, members trust the CA of each other's certificates, and of client
+    /// certificates from this stage or the previous one.
     #[test]
-    fn an_authority_follows_another_in_steps_that_share_one() {
+    fn consecutive_ca_rotation_stages_share_a_trusted_ca() {
         let mut keys = KeyGenerations::default();
         let mut steps = Vec::new();
         for _ in 0..5 {
@@ -206,9 +207,9 @@ mod tests {
         );
     }
 
-    /// Releases before had neither `clients` nor a step between the first two.
+    /// Older releases had neither `clients` nor the `Offered` stage.
     #[test]
-    fn what_an_older_release_began_goes_on() {
+    fn continues_a_rotation_started_by_an_older_release() {
         let keys = |authority, other| KeyGenerations {
             authority,
             other: Some(other),

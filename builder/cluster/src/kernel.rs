@@ -1,18 +1,18 @@
-//! Settings of the running kernel: modules to load, modules never to load, sysctls. Its
-//! command line is not here: it is on the boot partition.
+//! Runtime kernel settings: modules to load, blocked modules and sysctls. The command line is on
+//! the boot partition instead.
 
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
 use imgbuild_recipe::resolved::KernelSettings;
 
-/// The settings, behind all of Debian's and the builder's (sysctl.d(5)).
+/// The sysctl file, ordered after all of Debian's and the builder's (sysctl.d(5)).
 const SETTINGS: &str = "etc/sysctl.d/90-recipe.conf";
 /// The modules to load (modules-load.d(5)).
 const LOAD: &str = "etc/modules-load.d/recipe.conf";
-/// The modules never to load (modprobe.d(5)).
-const NEVER: &str = "etc/modprobe.d/recipe.conf";
+/// The blocked modules (modprobe.d(5)).
+const BLACKLIST: &str = "etc/modprobe.d/recipe.conf";
 
-/// Adds the files to a node's layer.
+/// Adds the kernel configuration files to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree, kernel: &KernelSettings) -> Result<(), ComposeNodeError> {
     let settings = kernel.sysctl.iter();
     put(
@@ -25,11 +25,12 @@ pub(crate) fn add(layer: &mut LayerTree, kernel: &KernelSettings) -> Result<(), 
         LOAD,
         kernel.modules.iter().map(|name| format!("{name}\n")),
     )?;
-    // `blacklist` stops automatic loading for hardware, `install` all other loading.
+    // `blacklist` prevents automatic loading for hardware, and `install` prevents all other
+    // loading.
     let never = kernel.blacklist.iter();
     put(
         layer,
-        NEVER,
+        BLACKLIST,
         never.map(|name| format!("blacklist {name}\ninstall {name} /usr/bin/false\n")),
     )
 }

@@ -10,17 +10,17 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// User and group root.
+    /// The root user and group.
     pub const ROOT: Self = Self { uid: 0, gid: 0 };
 }
 
-/// The numeric ids that the base layer's passwd gives to the users a node's layer names.
+/// Numeric IDs, from the base layer's passwd, of the users that a node's layer refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SystemIds {
     pub etcd: Owner,
 }
 
-/// A tree under construction: every entry gets the time from which certificates hold.
+/// A tree under construction. Every entry's mtime is the start of certificate validity.
 pub(crate) struct LayerTree {
     tree: Tree,
     epoch: Epoch,
@@ -42,11 +42,11 @@ impl LayerTree {
         Meta::root(mode, self.epoch).owned_by(owner.uid, owner.gid)
     }
 
-    /// Adds what must not be there yet: [`Tree::put`] alone would replace.
+    /// Adds entries that must not exist yet. [`Tree::put`] alone would replace them.
     fn add(&mut self, put: impl FnOnce(&mut Tree)) -> Result<(), ComposeNodeError> {
         let mut one = Tree::new();
         put(&mut one);
-        // Directories made on the way must not undo the mode of those that are there.
+        // Implicit parent directories must not reset the mode of existing ones.
         one.retain(|path, _| {
             !self
                 .tree
@@ -68,12 +68,12 @@ impl LayerTree {
         self.add(|tree| tree.put_file(path, meta, text))
     }
 
-    /// A file of root's that everyone may read.
+    /// Adds a world-readable file owned by root.
     pub(crate) fn text(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
         self.file(path, 0o644, Owner::ROOT, text)
     }
 
-    /// Certificates, which everyone may read.
+    /// Adds a world-readable file of certificates.
     pub(crate) fn certificates(
         &mut self,
         path: &str,
@@ -82,7 +82,7 @@ impl LayerTree {
         self.text(path, certificates.iter().map(Certificate::pem).collect())
     }
 
-    /// A private key, which only its owner may read.
+    /// Adds a private key that only its owner can read.
     pub(crate) fn key(
         &mut self,
         path: &str,
@@ -92,7 +92,7 @@ impl LayerTree {
         self.file(path, 0o600, owner, key.expose().to_owned())
     }
 
-    /// A directory; made before what it holds.
+    /// Adds a directory. Call this before adding its contents.
     pub(crate) fn directory(
         &mut self,
         path: &str,
@@ -104,7 +104,7 @@ impl LayerTree {
         Ok(())
     }
 
-    /// A directory as it is in a layer below, unless this layer says otherwise.
+    /// Adds a directory with the metadata from a lower layer, unless this layer already has it.
     pub(crate) fn directory_as(&mut self, path: TreePath, meta: Meta) {
         if self.tree.get(&path).is_none() {
             let epoch = self.epoch;
@@ -118,17 +118,17 @@ impl LayerTree {
         }
     }
 
-    /// What is at `path`.
+    /// Returns the kind of the entry at `path`.
     pub(crate) fn kind(&self, path: &TreePath) -> Option<&Kind> {
         self.tree.get(path).map(|entry| &entry.kind)
     }
 
-    /// The names in a directory.
+    /// Lists the names in a directory.
     pub(crate) fn names(&self, dir: &TreePath) -> Vec<String> {
         names(&self.tree, dir)
     }
 
-    /// Whether there is something at `path`.
+    /// Whether an entry exists at `path`.
     pub(crate) fn has(&self, path: &TreePath) -> bool {
         self.kind(path).is_some()
     }
@@ -138,20 +138,20 @@ impl LayerTree {
         self.add(|tree| tree.put_link(path, target, epoch))
     }
 
-    /// An empty file whose time is `instant`.
+    /// Adds an empty file with mtime `instant`.
     pub(crate) fn stamp(&mut self, path: &str, instant: Epoch) -> Result<(), ComposeNodeError> {
         let path = TreePath::new(path)?;
         self.add(|tree| tree.put_file(path, Meta::root(0o644, instant), ""))
     }
 
-    /// A unit of `/etc` or of Debian's that starts with the system.
+    /// Enables a unit from `/etc` or from Debian to start at boot.
     pub(crate) fn enable(&mut self, unit: &str, dir: &str) -> Result<(), ComposeNodeError> {
         let link = format!("etc/systemd/system/multi-user.target.wants/{unit}");
         self.link(&link, &format!("{dir}/{unit}"))
     }
 }
 
-/// The names in a directory of a tree.
+/// Lists the names in a directory of a tree.
 pub(crate) fn names(tree: &Tree, dir: &TreePath) -> Vec<String> {
     let inside = tree.below(dir);
     inside
@@ -160,7 +160,7 @@ pub(crate) fn names(tree: &Tree, dir: &TreePath) -> Vec<String> {
         .collect()
 }
 
-/// `path` as the running system sees it, if it needs no quoting anywhere it is written.
+/// Returns the absolute runtime path, or an error if it could need quoting.
 pub(crate) fn plain(path: &TreePath, what: &'static str) -> Result<String, ComposeNodeError> {
     let allowed = |byte: u8| {
         byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-' | b'+' | b'@' | b'/')
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_replaced_unseen() {
+    fn adding_an_existing_path_is_a_collision() {
         let mut layer = LayerTree::new(Epoch::ZERO);
         layer.directory("root", 0o700, Owner::ROOT).unwrap();
         layer.text("root/a", "x".into()).unwrap();
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_need_no_quoting() {
+    fn rejects_paths_that_need_quoting() {
         let plain = |text: &str| plain(&TreePath::new(text).unwrap(), "x");
         assert_eq!(plain("usr/local/bin").unwrap(), "/usr/local/bin");
         for bad in ["a b", "a%b", "a$b", "a\"b", "ä"] {

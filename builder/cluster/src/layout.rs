@@ -1,18 +1,17 @@
-//! Which certificates a node holds, and where: the two layouts that are in use.
+//! A node's certificates and their paths, in the two common layouts.
 //!
 //! | layout | authority | certificates |
 //! |---|---|---|
 //! | kubeadm | `etcd-ca` | `etcd/server`, `etcd/peer` (both server and client, the node's names), `etcd/healthcheck-client`, `apiserver-etcd-client` (clients) |
 //! | shared | `Kubernetes` | `kubernetes.pem` (server and client, the names of all nodes that share it), the same on all of them |
 //!
-//! A node that only uses the cluster has one client certificate: `etcd/healthcheck-client`, or in the shared layout
-//! its own pair at the same paths. Without etcd there is only the authority's certificate.
+//! A client-only node has one client certificate: `etcd/healthcheck-client` or, in the shared
+//! layout, its own key pair at the same paths. A node without etcd has only the CA certificate.
 //!
-//! The cluster has one authority, called as its layout has it, and nodes may differ in layout.
-//! The files may have other names, and the recipe may add client certificates. In both the keys
-//! etcd uses belong to etcd, the others to root; all are 0600. Names, common
-//! names, organisations and usages are those kubeadm writes, and those of the walkthroughs
-//! that use one pair for everything.
+//! The cluster has one CA, named after its layout, and nodes may use different layouts. The recipe
+//! can rename the files and add client certificates. In both layouts, the keys that etcd uses are
+//! owned by etcd and the rest by root, all with mode 0600. File names, common names, organisations
+//! and usages match kubeadm's, or those of the walkthroughs that use one pair for everything.
 
 use crate::layer::{LayerTree, Owner, SystemIds, plain};
 use crate::lower_layers::KeyOwners;
@@ -31,25 +30,25 @@ use imgbuild_recipe::resolved::{
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
 use std::net::{IpAddr, Ipv4Addr};
 
-/// Where a node finds its certificates, as absolute paths.
+/// Absolute paths of a node's certificates and keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificatePaths {
-    /// The authority's certificate, trusted for clients and peers.
+    /// The CA certificate, trusted for clients and peers.
     pub ca: String,
     /// etcd's server certificate, for clients.
     pub server_cert: String,
     pub server_key: String,
-    /// What etcd shows to other members.
+    /// The certificate that etcd presents to other members.
     pub peer_cert: String,
     pub peer_key: String,
     pub client_cert: String,
     pub client_key: String,
 }
 
-/// Where a node's certificates are.
+/// Returns the paths of a node's certificates.
 ///
 /// # Errors
-/// [`ComposeNodeError::Path`] when the directory would need quoting.
+/// Returns [`ComposeNodeError::Path`] if the directory would need quoting.
 pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
     let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
     let at = |name: &PkiFileName| format!("{dir}/{name}");
@@ -65,8 +64,8 @@ pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
     })
 }
 
-/// The paths, in the node's layer, of the API server's certificate and key if the layout has them and the node does
-/// not get them. Released versions put them on every node.
+/// Returns the layer paths of the API server's certificate and key, if the layout defines them but
+/// this node does not get them. Released versions put them on every node.
 pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
     let pki = &node.pki;
     let files = pki.files.apiserver.as_ref()?;
@@ -75,8 +74,8 @@ pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
         .then(|| [&files.cert, &files.key].map(|name| format!("{}/{name}", pki.layout.dir())))
 }
 
-/// Where a node has the administrator's certificate and key, once etcd has users: no other client of a
-/// layout is one of them.
+/// Returns the paths of the admin certificate and key on a node. They are needed once etcd has
+/// users, because the layout's other clients are not among those users.
 pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNodeError> {
     let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
     Ok((
@@ -85,11 +84,10 @@ pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNo
     ))
 }
 
-/// What the administrator's files on nodes are called.
+/// Base name of the admin certificate and key files on nodes.
 const ADMINISTRATOR: &str = "root-client";
 
-/// An authority that the cluster's secret gives for the recipe, at `epoch`; `generation` counts them from
-/// 1.
+/// Derives the recipe's CA from the cluster's secret, valid from `epoch`. `generation` starts at 1.
 pub(crate) fn authority(
     recipe: &Recipe,
     secret: &ClusterSecret,
@@ -114,16 +112,16 @@ pub(crate) fn authority(
     Ok(Authority::derive(secret, &spec)?)
 }
 
-/// What every certificate of a cluster is issued with.
+/// Shared context for issuing a cluster's certificates.
 pub(crate) struct IssueContext<'a> {
     pub(crate) authority: &'a Authority,
-    /// What is trusted besides or instead of it.
+    /// The trusted CAs, which may or may not include `authority`.
     pub(crate) trusted: &'a [Certificate],
     pub(crate) secret: &'a ClusterSecret,
     pub(crate) issuance: Issuance,
 }
 
-/// Whom a certificate is for.
+/// The subject of a certificate.
 pub(crate) struct CertificateHolder<'a> {
     pub(crate) label: KeyLabel,
     pub(crate) common_name: &'a str,
@@ -133,7 +131,7 @@ pub(crate) struct CertificateHolder<'a> {
 }
 
 impl<'a> CertificateHolder<'a> {
-    /// A client without names.
+    /// Creates a client subject without SANs.
     pub(crate) const fn client(label: KeyLabel, common_name: &'a str) -> Self {
         Self {
             label,
@@ -164,13 +162,13 @@ impl IssueContext<'_> {
         Ok(self.authority.issue(self.secret, &spec)?)
     }
 
-    /// When a certificate holds.
+    /// Returns a certificate's validity period.
     pub(crate) fn validity(&self, leaf: LeafPki) -> Result<Validity, ComposeNodeError> {
         let wanted = Validity::starting(self.issuance.from, leaf.days)?;
         Ok(wanted.not_before_that_of(self.authority.certificate().validity()))
     }
 
-    /// Issues a client certificate of the recipe's. It is the same wherever it is.
+    /// Issues a client certificate defined in the recipe. It is identical wherever it is installed.
     pub(crate) fn client(&self, client: &PkiClient) -> Result<Issued, ComposeNodeError> {
         let label = KeyLabel::new(["client", client.name.as_str()]);
         let subject = CertificateHolder {
@@ -180,7 +178,8 @@ impl IssueContext<'_> {
         self.issue(subject, client.leaf)
     }
 
-    /// Issues the certificate of a service on a node. It is not valid for clients: etcd trusts the same CA.
+    /// Issues the certificate of a service on a node. It is not valid for client authentication,
+    /// because etcd trusts the same CA.
     pub(crate) fn server(
         &self,
         server: &PkiServer,
@@ -284,7 +283,7 @@ fn pair(
     layer.key(&format!("{dir}/{}", names.key), owner, &issued.key)
 }
 
-/// Whether a node holds the certificate that nodes share.
+/// Whether a node uses the shared certificate.
 fn shares(node: &Node) -> bool {
     matches!(node.pki.layout, PkiLayout::Shared { .. })
 }
@@ -300,7 +299,7 @@ fn add_kubeadm(
     let both = CertificateUsage::ServerAndClient;
     let files = &node.pki.files;
     let client = CertificateUsage::Client;
-    // The label is kubeadm's name of the file, whatever the recipe calls it.
+    // The label is kubeadm's file name, even if the recipe renames the file.
     let mut pairs = Vec::new();
     if let Some(member) = node.member() {
         let mut served = names();
@@ -343,9 +342,9 @@ fn alt_name(san: &San) -> AltName {
     }
 }
 
-/// What a server certificate for `nodes` holds for: their names, localhost, their addresses,
-/// the loopback addresses, and what the recipe adds. Names come before addresses, nothing
-/// twice.
+/// Returns the SANs of a server certificate for `nodes`: their names, localhost, their addresses,
+/// the loopback addresses and any extras from the recipe. Names come before addresses, and
+/// duplicates are removed.
 fn alt_names<'a>(nodes: impl IntoIterator<Item = &'a Node> + Clone) -> Vec<AltName> {
     let dns = |name: &str| AltName::Dns(name.to_owned());
     let mut wanted: Vec<AltName> = nodes

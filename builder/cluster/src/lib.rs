@@ -1,25 +1,25 @@
-//! What an etcd node is: units, configuration, certificates, quorum; from a resolved recipe to node layers.
+//! Turns a resolved recipe into etcd node layers: units, configuration, certificates and quorum.
 //!
-//! Pure: a [`Recipe`](imgbuild_recipe::Recipe), the cluster's secret and the lock's epoch go
-//! in, trees of files come out. A tour:
+//! This crate is pure: it takes a [`Recipe`](imgbuild_recipe::Recipe), the cluster's secret and the
+//! lock's epoch, and returns file trees. Overview:
 //!
-//! - [`Composer`] is made once per recipe. [`Composer::node`] gives a node's layer,
-//!   [`Composer::admin`] the bundle of files with which people reach the cluster,
-//!   [`Composer::facts`] what a summary says.
-//! - [`quorum`]: how many members may fail.
-//! - [`layout`]: which certificates there are, and where a node keeps them; [`Issuance`]: with which
-//!   keys they are made.
-//! - [`config`]: etcd's settings, as flags, environment file or configuration file.
-//! - [`unit`](mod@unit) or [`pod`]: what runs etcd; [`first_start`]: what goes before it.
-//! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. What the
-//!   recipe itself brings comes last: users, files ([`RecipeFiles`]), units, what the kernel is told; it is
-//!   held against what is in the layers [`LowerLayers`].
-//! - [`overlay`]: what of a node goes onto a machine that has an operating system already.
-//! - [`check_clock`]: proves that a node's clock cannot start before its certificates hold.
+//! - [`Composer`] is created once per recipe. [`Composer::node`] builds a node's layer,
+//!   [`Composer::admin`] the bundle of files for accessing the cluster, and [`Composer::facts`] the
+//!   cluster summary.
+//! - [`quorum`]: the number of members that may fail.
+//! - [`layout`]: the certificates and their paths on a node. [`Issuance`] selects the keys they are
+//!   issued with.
+//! - [`config`]: etcd's settings, as flags, an environment file or a configuration file.
+//! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it.
+//! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
+//!   own additions come last: users, files ([`RecipeFiles`]), units and kernel settings. They are
+//!   validated against the [`LowerLayers`].
+//! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
+//! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
 //!
-//! The layer holds only what differs between nodes or must stay private; it is a few
-//! kilobytes. Its files come from `overlays/etcd` and `overlays/node`, which are compiled in.
-//! The key of the certificate authority is in none of them.
+//! A node layer is only a few kilobytes and contains just the files that differ between nodes or
+//! must stay private. They come from `overlays/etcd` and `overlays/node`, which are compiled in. No
+//! layer contains the CA's private key.
 
 pub mod access;
 mod accounts;

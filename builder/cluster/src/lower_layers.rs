@@ -3,24 +3,24 @@ use crate::layer::{Owner, SystemIds, names};
 use imgbuild_base::{Kind, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
-/// The layers below a node's own, as far as its own depends on them: every path, and the
-/// content of the files that say which users and units there are.
+/// The parts of the lower layers that a node's layer depends on: every path, plus the contents of
+/// the files that define users and units.
 #[derive(Clone, Debug)]
 pub struct LowerLayers {
     tree: Tree,
     users: BTreeMap<String, u32>,
     groups: BTreeMap<String, u32>,
-    /// Users with their own groups.
+    /// Users with their primary groups.
     logins: BTreeMap<String, Owner>,
     ids: SystemIds,
 }
 
 impl LowerLayers {
-    /// `tree` has at least `etc/passwd`, `etc/group` and `etc/shadow` with their content, and
-    /// the units. What else it lacks counts as not there.
+    /// Wraps `tree`, which must contain the units and the contents of `etc/passwd`, `etc/group` and
+    /// `etc/shadow`. Any path missing from it is treated as nonexistent.
     ///
     /// # Errors
-    /// [`ComposeNodeError::User`] when there is no user `etcd`.
+    /// Returns [`ComposeNodeError::User`] if there is no `etcd` user.
     pub fn new(tree: Tree) -> Result<Self, ComposeNodeError> {
         let (users, groups) = (ids(&tree, "etc/passwd"), ids(&tree, "etc/group"));
         let id = |of: &BTreeMap<String, u32>| {
@@ -40,45 +40,43 @@ impl LowerLayers {
         })
     }
 
-    /// The owners that the builder's own files have.
-    #[must_use]
+    /// Returns the owners of generated files.
     pub const fn ids(&self) -> SystemIds {
         self.ids
     }
 
-    /// The users that there are, by name.
-    #[must_use]
+    /// Returns the existing users, by name.
     pub const fn users(&self) -> &BTreeMap<String, u32> {
         &self.users
     }
 
-    /// The groups that there are, by name.
+    /// Returns the existing groups, by name.
     pub(crate) const fn groups(&self) -> &BTreeMap<String, u32> {
         &self.groups
     }
 
-    /// What is at `path`.
+    /// Returns the kind of the entry at `path`.
     pub(crate) fn kind(&self, path: &TreePath) -> Option<&Kind> {
         self.tree.get(path).map(|entry| &entry.kind)
     }
 
-    /// The names in a directory.
+    /// Lists the names in a directory.
     pub(crate) fn names(&self, dir: &TreePath) -> Vec<String> {
         names(&self.tree, dir)
     }
 
-    /// Owner and mode of what is at `path`.
+    /// Returns the owner and mode of the entry at `path`.
     pub(crate) fn meta(&self, path: &TreePath) -> Option<Meta> {
         self.tree.get(path).map(|entry| entry.meta)
     }
 
-    /// The text of the file at `path`, when it was kept.
+    /// Returns the text of the file at `path`, if its contents were kept.
     pub(crate) fn text(&self, path: &str) -> Option<String> {
         let bytes = self.tree.file(path)?;
         Some(String::from_utf8_lossy(bytes).into_owned())
     }
 
-    /// User and group by name.
+    /// Looks up a user and a group by name.
     pub(crate) fn owner(&self, user: &str, group: &str) -> Result<Owner, ComposeNodeError> {
         let uid = self.users.get(user).copied();
         let gid = self.groups.get(group).copied();
@@ -89,19 +87,19 @@ impl LowerLayers {
         })
     }
 
-    /// A user with its own group.
+    /// Looks up a user and its primary group.
     pub(crate) fn login(&self, user: &str) -> Result<Owner, ComposeNodeError> {
         let unknown = || ComposeNodeError::User(user.to_owned(), known(&self.users));
         self.logins.get(user).copied().ok_or_else(unknown)
     }
 }
 
-/// The owners of the keys in a node layer, by user name.
+/// Resolves user names to the owners of keys in a node layer.
 #[derive(Clone, Copy)]
 pub(crate) enum KeyOwners<'a> {
-    /// Users of the layers below.
+    /// Uses the users of the lower layers.
     Users(&'a LowerLayers),
-    /// Only etcd's user is known: what would belong to others is root's.
+    /// Only the etcd user is known, and all others map to root.
     Etcd(SystemIds),
 }
 
@@ -127,13 +125,12 @@ fn known(of: &BTreeMap<String, u32>) -> String {
     of.keys().cloned().collect::<Vec<_>>().join(", ")
 }
 
-/// The users of a tree, as far as it says who there are.
-#[must_use]
+/// Returns the users listed in a tree's passwd file, if it has one.
 pub fn users(tree: &Tree) -> BTreeMap<String, u32> {
     ids(tree, "etc/passwd")
 }
 
-/// Names, users and groups of passwd(5).
+/// Parses the names, UIDs and primary GIDs from passwd(5).
 fn logins(tree: &Tree) -> BTreeMap<String, Owner> {
     let text = tree.file("etc/passwd").cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
@@ -148,7 +145,7 @@ fn logins(tree: &Tree) -> BTreeMap<String, Owner> {
     text.lines().filter_map(login).collect()
 }
 
-/// Names and ids of passwd(5) or group(5).
+/// Parses the names and IDs from passwd(5) or group(5).
 fn ids(tree: &Tree, file: &str) -> BTreeMap<String, u32> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();

@@ -1,10 +1,9 @@
-//! A node's part for a machine that has an operating system already (Debian, Ubuntu, Raspberry
-//! Pi OS): what makes it a member of the cluster, and nothing of who it is or how it reaches
-//! its network.
+//! A node's files for a machine that already has an operating system (Debian, Ubuntu, Raspberry Pi
+//! OS). They make it a cluster member, without touching its identity or network configuration.
 //!
-//! Such a machine has its own users, with unknown IDs. So everything belongs to
-//! root, which keeps keys private wherever they are unpacked, and a unit that goes before etcd
-//! makes etcd's user and hands over to it what is its own. Templates in `overlays/etcd`.
+//! The machine's user IDs are unknown, so all files are owned by root, which keeps keys private
+//! wherever they are unpacked. A unit that runs before etcd creates the etcd user and transfers
+//! ownership of its files. Templates are in `overlays/etcd`.
 
 use crate::layer::{LayerTree, Owner, SystemIds, plain};
 use crate::template::{Template, overlay};
@@ -17,17 +16,18 @@ const PREPARE: Template = overlay!("etcd/prepare.service");
 const USER: Template = overlay!("etcd/sysusers.conf");
 const BEFORE: &str = include_str!("../../../overlays/etcd/before.conf");
 
-/// Where the owners are written down, in tmpfiles.d(5)'s form. Not in /etc/tmpfiles.d: the
-/// system reads that before etcd's user exists.
+/// File that records the owners, in tmpfiles.d(5) format. It cannot be in /etc/tmpfiles.d, which
+/// the system reads before the etcd user exists.
 const OWNERS: &str = "usr/local/lib/imgbuild/etcd-owners.conf";
 
-/// Stands for etcd's user until its files are given to root; any number but root's will do.
+/// Placeholder IDs that mark etcd's files until they are reassigned to root. Any nonzero value
+/// works.
 pub(crate) const IDS: SystemIds = SystemIds {
     etcd: Owner { uid: 1, gid: 1 },
 };
 
-/// Directories that every such machine has, or that tar makes well enough. An archive that
-/// named them would set their owner and mode.
+/// Directories that exist on every such machine, or that tar creates with suitable defaults.
+/// Including them in an archive would overwrite their owner and mode.
 const COMMON: [&str; 24] = [
     "etc",
     "etc/default",
@@ -55,12 +55,12 @@ const COMMON: [&str; 24] = [
     "var/opt",
 ];
 
-/// Takes the directories out of a tree that machines have without it.
+/// Removes the directories that target machines already have from a tree.
 pub fn leave_out_common(tree: &mut Tree) {
     tree.retain(|path, entry| entry.kind != Kind::Directory || !COMMON.contains(&path.as_str()));
 }
 
-/// Makes the overlay of a layer in which [`IDS`] own what etcd's user is to own.
+/// Converts a layer into an overlay. Entries meant for the etcd user must be owned by [`IDS`].
 pub(crate) fn finish(
     mut layer: LayerTree,
     etcd: &Etcd,
@@ -106,7 +106,7 @@ pub(crate) fn finish(
     Ok(tree)
 }
 
-/// A line of tmpfiles.d(5): a directory is made where it is missing, a file only handed over.
+/// Formats a tmpfiles.d(5) line. Missing directories are created, while files only change owner.
 fn line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeNodeError> {
     let letter = match kind {
         Kind::Directory => 'd',
@@ -122,7 +122,7 @@ mod tests {
     use imgbuild_base::Meta;
 
     #[test]
-    fn only_directories_of_its_own_stay() {
+    fn removes_only_common_directories() {
         let mut tree = Tree::new();
         let file = TreePath::new("etc/kubernetes/pki/ca.crt").unwrap();
         tree.put_file(file, Meta::root(0o644, Epoch::ZERO), "x");

@@ -1,11 +1,13 @@
-//! Closes the peer port to everything but members' peer certificates.
+//! Restricts the peer port to members' peer certificates.
 //!
-//! etcd can require one SAN of its peers. That SAN is `::1`, because the peer certificates of all released
-//! versions have it: members with and without the filter accept each other, so a cluster can be changed one node at
-//! a time, in any order, and rolled back. With a new name, the first changed member would refuse all others.
+//! etcd can require its peers to present a specific SAN. We use `::1` because the peer certificates
+//! of all released versions include it. Members with and without the filter therefore accept each
+//! other, so a cluster can be updated one node at a time, in any order, and rolled back. With a new
+//! name, the first updated member would reject all the others.
 //!
-//! Client certificates have no SANs, and those of services are not valid for clients. A member's server
-//! certificate has `::1` only if clients can connect there.
+//! Client certificates have no SANs, and service certificates are not valid for client
+//! authentication. A member's server certificate includes `::1` only if clients can connect to that
+//! address.
 
 use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::resolved::MemberNode;

@@ -1,11 +1,11 @@
-//! etcd in a container: a pod's manifest where kubelet looks for static pods, and what makes
-//! podman play it at boot, from the templates `overlays/etcd/etcd.{yaml,kube}`.
+//! Runs etcd in a container: a pod manifest in kubelet's static pod directory, and a unit that
+//! makes podman start it at boot. Rendered from `overlays/etcd/etcd.{yaml,kube}`.
 //!
-//! The image is in the etcd layer, in an additional store of podman's: no registry is asked,
-//! nothing is copied at the first boot, and a changed etcd layer changes the image too. What
-//! podman writes is below /var. kubelet is not needed, and neither is what only it can do: the
-//! probes of kubeadm's manifest are left out, since podman would ask them by a program that
-//! the image has not got; systemd starts the pod again when it ends.
+//! The image is in an additional podman store in the etcd layer, so no registry is contacted,
+//! nothing is copied on first boot, and updating the etcd layer updates the image. podman only
+//! writes under /var. kubelet is not needed. The probes from kubeadm's manifest are omitted,
+//! because podman would run them with a program that the image lacks; systemd restarts the pod when
+//! it exits.
 
 use crate::config::Rendered;
 use crate::layer::{LayerTree, SystemIds};
@@ -22,12 +22,12 @@ const KUBE: Template = overlay!("etcd/etcd.kube");
 const STORAGE: &str = include_str!("../../../overlays/etcd/storage.conf");
 const CONTAINERS: &str = include_str!("../../../overlays/etcd/containers.conf");
 
-/// Where the manifest is, below the root: kubelet's directory of static pods.
+/// Root-relative path of the manifest, in kubelet's static pod directory.
 pub const MANIFEST_PATH: &str = "etc/kubernetes/manifests/etcd.yaml";
-/// Where the unit that podman's generator reads is, below the root.
+/// Root-relative path of the unit that podman's generator reads.
 pub const KUBE_PATH: &str = "etc/containers/systemd/etcd.kube";
 
-/// What a pod runs.
+/// Inputs for rendering etcd's pod.
 pub(crate) struct Pod<'a> {
     pub(crate) recipe: &'a Recipe,
     pub(crate) node: MemberNode<'a>,
@@ -53,8 +53,12 @@ impl Pod<'_> {
     }
 
     fn manifest(&self) -> Result<String, ComposeNodeError> {
-        let arguments = self.config.arguments.iter();
-        let arguments: Vec<String> = arguments.map(|text| quote::yaml(text)).collect();
+        let arguments: Vec<String> = self
+            .config
+            .arguments
+            .iter()
+            .map(|text| quote::yaml(text))
+            .collect();
         let mut volumes = Vec::new();
         for (nth, dir) in crate::data_dir::directories(self.node.etcd).enumerate() {
             let name = if nth == 0 { "etcd-data" } else { "etcd-wal" };
@@ -81,7 +85,8 @@ impl Pod<'_> {
     }
 }
 
-/// The directory of what etcd itself uses, which is the CA certificate's in every layout.
+/// Returns the directory of etcd's own certificates, which is that of the CA certificate in every
+/// layout.
 fn certificates(files: &CertificatePaths) -> Result<String, ComposeNodeError> {
     let ca = TreePath::new(files.ca.trim_start_matches('/'))?;
     let dir = ca.parent().unwrap_or_else(|| ca.clone());
@@ -92,7 +97,7 @@ fn variable(name: &str, value: &str) -> Value {
     context! { name => name, value => quote::yaml(value) }
 }
 
-/// A directory that the container sees where the node has it.
+/// Describes a volume that has the same path in the container and on the node.
 fn volume(name: &str, path: &str, read_only: bool) -> Value {
     context! { name => name, path => path, read_only => read_only }
 }

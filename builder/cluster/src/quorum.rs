@@ -1,44 +1,40 @@
-//! How many members of a cluster may fail.
+//! Quorum size and failure tolerance of a cluster.
 //!
-//! etcd commits a write when a majority has it (Raft). Of two members both are the majority:
-//! a two-node cluster survives no failure, and less than a single node would.
+//! etcd commits a write once a majority has it (Raft). With two members the majority is both, so a
+//! two-node cluster tolerates no failure and is less available than a single node.
 
 use std::fmt;
 
-/// A cluster's size and what follows from it.
+/// A cluster's size and the resulting quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
     members: usize,
 }
 
 impl Quorum {
-    /// The quorum of so many members.
-    #[must_use]
+    /// Creates the quorum for a cluster of `members` members.
     pub const fn of(members: usize) -> Self {
         Self { members }
     }
 
-    /// How many members there are.
-    #[must_use]
+    /// Returns the number of members.
     pub const fn members(self) -> usize {
         self.members
     }
 
-    /// How many of them must be up.
-    #[must_use]
+    /// Returns the number of members that must be up.
     pub const fn majority(self) -> usize {
         imgbuild_recipe::resolved::majority(self.members)
     }
 
-    /// How many of them may be down.
-    #[must_use]
+    /// Returns the number of members that may be down.
     pub const fn tolerance(self) -> usize {
         self.members.saturating_sub(self.majority())
     }
 }
 
 impl fmt::Display for Quorum {
-    /// A sentence, as in "2 of 3 members must be up; 1 may fail."
+    /// Describes in one sentence how many members must be up and how many may fail.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.members == 0 {
             return f.write_str("No etcd.");
@@ -60,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn majorities() {
+    fn computes_majority_and_tolerance() {
         let seen: Vec<(usize, usize)> = (1..=7)
             .map(|members| {
                 (
@@ -74,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn sentences() {
+    fn displays_as_a_sentence() {
         let say = |members| Quorum::of(members).to_string();
         assert_eq!(say(0), "No etcd.");
         assert_eq!(say(1), "One member: if it is down, the cluster is down.");

@@ -1,6 +1,7 @@
-//! Printable ASCII text, quoted for the files in which it stands. What needs no quotes gets none.
+//! Quoting of printable ASCII text for various file formats. Except in YAML, quotes are only
+//! added where needed.
 
-/// Whether `text` means itself in units, environment files and shells.
+/// Whether `text` is safe without quotes in units, environment files and shells.
 fn is_plain(text: &str) -> bool {
     !text.is_empty()
         && text
@@ -8,7 +9,7 @@ fn is_plain(text: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_./:,=+@[]".contains(&byte))
 }
 
-/// `text` in double quotes, with a backslash before each of `special`.
+/// Wraps `text` in double quotes, escaping the `special` characters with a backslash.
 fn double(text: &str, special: &[char]) -> String {
     let mut out = String::from("\"");
     for c in text.chars() {
@@ -21,7 +22,8 @@ fn double(text: &str, special: &[char]) -> String {
     out
 }
 
-/// A value in a file that systemd's `EnvironmentFile=` reads (systemd.exec(5)), and a shell too.
+/// Quotes a value for a systemd `EnvironmentFile=` (systemd.exec(5)). The result is also valid in a
+/// shell.
 pub(crate) fn environment_file(text: &str) -> String {
     if is_plain(text) || text.is_empty() {
         text.to_owned()
@@ -32,8 +34,8 @@ pub(crate) fn environment_file(text: &str) -> String {
     }
 }
 
-/// A word of a unit's `ExecStart=` (systemd.service(5), "Command lines"): specifiers and
-/// variables are not expanded.
+/// Quotes a word for a unit's `ExecStart=` (systemd.service(5), "Command lines"), so that
+/// specifiers and variables are not expanded.
 pub(crate) fn unit_word(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
@@ -41,7 +43,7 @@ pub(crate) fn unit_word(text: &str) -> String {
     double(&text.replace('%', "%%").replace('$', "$$"), &['"', '\\'])
 }
 
-/// An assignment of a unit's `Environment=` (systemd.exec(5)), where `$` means nothing.
+/// Quotes an assignment for a unit's `Environment=` (systemd.exec(5)), where `$` is not special.
 pub(crate) fn unit_assignment(name: &str, value: &str) -> String {
     let text = format!("{name}={value}");
     if is_plain(&text) {
@@ -50,7 +52,7 @@ pub(crate) fn unit_assignment(name: &str, value: &str) -> String {
     double(&text.replace('%', "%%"), &['"', '\\'])
 }
 
-/// A double-quoted scalar (YAML 1.2.2, 7.3.1).
+/// Formats a double-quoted YAML scalar (YAML 1.2.2, 7.3.1).
 pub(crate) fn yaml(text: &str) -> String {
     double(text, &['"', '\\'])
 }
@@ -63,7 +65,7 @@ mod tests {
     const NASTY: &str = r#"{"a": "100% of $HOME\n", 'b': `c`; #d}"#;
 
     #[test]
-    fn plain_text_stays() {
+    fn plain_text_needs_no_escaping() {
         assert_eq!(
             environment_file("https://[fd00::1]:2379"),
             "https://[fd00::1]:2379"
@@ -80,9 +82,9 @@ mod tests {
         assert_eq!(yaml(r#"a"\"#), r#""a\"\\""#);
     }
 
-    /// The shell reads what is written for `EnvironmentFile=` alike.
+    /// Values quoted for `EnvironmentFile=` mean the same to a shell.
     #[test]
-    fn a_shell_reads_it_back() {
+    fn environment_file_values_round_trip_through_sh() {
         for text in [NASTY, "a b", "it's", "", "x\\", "\"", "!"] {
             let script = format!("A={}\nprintf %s \"$A\"", environment_file(text));
             let output = Command::new("sh").args(["-c", &script]).output().unwrap();

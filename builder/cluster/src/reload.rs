@@ -1,4 +1,4 @@
-//! What reloads services when their certificates are replaced on a running node: units from
+//! Units that reload services when their certificates are replaced on a running node. Rendered from
 //! `overlays/node/reload.*`.
 
 use crate::ComposeNodeError;
@@ -12,13 +12,13 @@ use minijinja::context;
 const PATH: Template = overlay!("node/reload.path");
 const SERVICE: Template = overlay!("node/reload.service");
 
-/// The certificates of a node for whose sake units are reloaded.
+/// Returns the node's certificates that trigger a unit reload.
 fn reloading<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = &'a PkiServer> {
     let servers = recipe.pki.servers_of(&node.name);
     servers.filter(|server| !server.reload.is_empty())
 }
 
-/// The units that are reloaded. They must exist.
+/// Returns the units to reload, which must exist.
 pub(crate) fn units<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = &'a UnitName> {
     reloading(recipe, node).flat_map(|server| &server.reload)
 }

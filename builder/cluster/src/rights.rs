@@ -1,8 +1,8 @@
-//! etcd's own users and roles, where the recipe has any: what is to be, and the units that bring it to
-//! the cluster, from `overlays/etcd/users*`.
+//! etcd users and roles, if the recipe defines any: the desired state, and the units that apply it
+//! to the cluster. Rendered from `overlays/etcd/users*`.
 //!
-//! Users are part of etcd's data, so it takes a running cluster to make them. Every node does it, for
-//! the others as well: whichever comes first.
+//! Users are stored in etcd's data, so creating them requires a running cluster. Every node tries,
+//! and the first to succeed applies them for all.
 
 use crate::ComposeNodeError;
 use crate::data_dir::kept;
@@ -17,21 +17,20 @@ const SCRIPT: &str = include_str!("../../../overlays/etcd/users");
 const SERVICE: Template = overlay!("etcd/users.service");
 const PATH: Template = overlay!("etcd/users.path");
 
-/// Where the script is, below the root.
+/// Root-relative path of the script.
 const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-users";
 
-/// The file of a node's layer with the users and roles that etcd is to have; it counts as soon as it is
-/// another.
+/// File in a node's layer with the desired etcd users and roles. Changes take effect immediately.
 pub const ETCD_USERS: &str = "usr/local/lib/imgbuild/etcd-users.txt";
 
-/// Adds them to a node's layer.
+/// Adds the script, the desired state and the units to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     rights: &EtcdAccess,
     etcd: &Etcd,
 ) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    layer.text(ETCD_USERS, wished(rights))?;
+    layer.text(ETCD_USERS, desired_state(rights))?;
     let values = context! {
         program => format!("/{PROGRAM}"),
         wished => format!("/{ETCD_USERS}"),
@@ -49,8 +48,8 @@ pub(crate) fn add(
     layer.enable("etcd-users.path", "/etc/systemd/system")
 }
 
-/// What the script reads.
-fn wished(rights: &EtcdAccess) -> String {
+/// Renders the desired users and roles in the script's input format.
+fn desired_state(rights: &EtcdAccess) -> String {
     let mut out = format!(
         "# etcd's users and roles, from [[etcd.user]] and [[etcd.role]] in the recipe.\n\
          role {ROOT}\n"
@@ -69,7 +68,8 @@ fn wished(rights: &EtcdAccess) -> String {
         }
     };
     user(ROOT, &[ROOT]);
-    // It did everything before there were users. It also compacts, which only this role may.
+    // The API server had full access before users existed. It also compacts, which requires the
+    // root role.
     if !rights
         .users
         .iter()
@@ -84,7 +84,8 @@ fn wished(rights: &EtcdAccess) -> String {
     out
 }
 
-/// A permission as `etcdctl role get --write-out=fields` shows it, and as it is told to etcdctl.
+/// Formats a permission as `etcdctl role get --write-out=fields` shows it, followed by the etcdctl
+/// arguments that grant it.
 fn permit(keys: &KeyPattern, permission: Permission) -> String {
     let what = match permission {
         Permission::Read => "READ",
@@ -93,17 +94,18 @@ fn permit(keys: &KeyPattern, permission: Permission) -> String {
     };
     match keys.prefix() {
         None => format!("{what} \"{keys}\" \"\" --prefix=false {keys}"),
-        // From the first key of all on, without an end.
+        // The range from the very first key, with no upper bound.
         Some("") => format!(r#"{what} "\x00" "\x00" --prefix=true"#),
         Some(prefix) => {
-            let end = behind(prefix);
+            let end = prefix_end(prefix);
             format!("{what} \"{prefix}\" \"{end}\" --prefix=true {prefix}")
         }
     }
 }
 
-/// The first text behind all that begin with `prefix`, which is ASCII.
-fn behind(prefix: &str) -> String {
+/// Returns the smallest string greater than all strings that start with `prefix`, which must be
+/// ASCII.
+fn prefix_end(prefix: &str) -> String {
     let mut end = prefix.to_owned();
     if let Some(last) = end.pop().and_then(|last| u8::try_from(last).ok()) {
         end.push(char::from(last + 1));
@@ -116,11 +118,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_said_as_etcdctl_shows_them() {
-        let said = |keys: &str| permit(&keys.parse().unwrap(), Permission::Read);
-        assert_eq!(said("/a"), r#"READ "/a" "" --prefix=false /a"#);
-        assert_eq!(said("/a/*"), r#"READ "/a/" "/a0" --prefix=true /a/"#);
-        assert_eq!(said("z*"), r#"READ "z" "{" --prefix=true z"#);
-        assert_eq!(said("*"), r#"READ "\x00" "\x00" --prefix=true"#);
+    fn formats_key_ranges_like_etcdctl() {
+        let message = |keys: &str| permit(&keys.parse().unwrap(), Permission::Read);
+        assert_eq!(message("/a"), r#"READ "/a" "" --prefix=false /a"#);
+        assert_eq!(message("/a/*"), r#"READ "/a/" "/a0" --prefix=true /a/"#);
+        assert_eq!(message("z*"), r#"READ "z" "{" --prefix=true z"#);
+        assert_eq!(message("*"), r#"READ "\x00" "\x00" --prefix=true"#);
     }
 }

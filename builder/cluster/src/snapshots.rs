@@ -1,4 +1,4 @@
-//! Snapshots that a node makes by itself: a timer, its service, and the script that runs, from
+//! Automatic snapshots on a node: a timer, its service and the script, from
 //! `overlays/etcd/snapshot*`.
 
 use crate::ComposeNodeError;
@@ -13,13 +13,13 @@ const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
 const SERVICE: Template = overlay!("etcd/snapshot.service");
 const TIMER: Template = overlay!("etcd/snapshot.timer");
 
-/// Where the script is, below the root.
+/// Root-relative path of the script.
 const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-snapshot";
 
-/// What curl reads next to it (curl(1), "--config").
+/// curl's configuration file, next to the script (curl(1), "--config").
 const CREDENTIALS: &str = "usr/local/lib/imgbuild/s3";
 
-/// Adds them to a node's layer.
+/// Adds the snapshot script and units to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     node: &Node,
@@ -57,11 +57,12 @@ pub(crate) fn add(
     )
 }
 
-/// How curl signs its requests (AWS Signature Version 4).
+/// Renders the curl configuration for signing requests (AWS Signature Version 4).
 fn credentials(upload: &Upload, sources: &RecipeFiles) -> Result<String, ComposeNodeError> {
     let path = &upload.credentials;
-    let read = sources.get(path);
-    let read = read.ok_or_else(|| ComposeNodeError::Source(path.clone()))?;
+    let read = sources
+        .get(path)
+        .ok_or_else(|| ComposeNodeError::Source(path.clone()))?;
     let text = std::str::from_utf8(read).unwrap_or_default().trim_end();
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
     match text.split_once(':') {

@@ -1,14 +1,15 @@
 use crate::ComposeNodeError;
 use minijinja::{Environment, UndefinedBehavior, Value};
 
-/// A file of `overlays/` with `{{ … }}` in it, compiled in. Unknown names are errors.
+/// A compiled-in template from `overlays/` with `{{ … }}` placeholders. Undefined variables are
+/// errors.
 pub(crate) struct Template {
-    /// Where it is below `overlays/`, for errors.
+    /// Path relative to `overlays/`, for error messages.
     pub(crate) name: &'static str,
     pub(crate) text: &'static str,
 }
 
-/// The template in the file `overlays/$name`.
+/// Embeds the template `overlays/$name`.
 macro_rules! overlay {
     ($name:literal) => {
         $crate::template::Template {
@@ -24,7 +25,7 @@ macro_rules! overlay {
 pub(crate) use overlay;
 
 impl Template {
-    /// The file's text with `values` filled in.
+    /// Renders the template with `values`.
     pub(crate) fn render(&self, values: Value) -> Result<String, ComposeNodeError> {
         let mut environment = Environment::new();
         environment.set_undefined_behavior(UndefinedBehavior::Strict);

@@ -17,14 +17,14 @@ pub(crate) fn add(layer: &mut LayerTree, trusted: &[Certificate]) -> Result<(), 
     Ok(())
 }
 
-/// The authorities that a node with these files trusts.
+/// Returns the CAs that a node with these files trusts.
 pub fn of<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
-    let names = paths.filter_map(|path| path.strip_prefix(DIR)?.strip_prefix('/'));
-    names.collect()
+    paths
+        .filter_map(|path| path.strip_prefix(DIR)?.strip_prefix('/'))
+        .collect()
 }
 
-/// The authorities that a node with this layer trusts.
-#[must_use]
+/// Returns the CAs that a node with this layer trusts.
 pub fn of_layer(layer: &Tree) -> BTreeSet<&str> {
     of(layer.iter().map(|(path, _)| path.as_str()))
 }

@@ -14,13 +14,13 @@ use minijinja::context;
 
 const TEMPLATE: Template = overlay!("etcd/etcd.service");
 
-/// The unit of `node`, whose settings are written as in `config`.
+/// Renders the unit for `node`, with the settings in `config`.
 ///
 /// On 32-bit ARM it sets `ETCD_UNSUPPORTED_ARCH=arm`, without which upstream's etcd exits.
 ///
 /// # Errors
-/// [`ComposeNodeError::Path`] when a path would need quoting, [`ComposeNodeError::DataDirectory`]
-/// when the data directory is not on the state partition.
+/// Returns [`ComposeNodeError::Path`] if a path would need quoting, or
+/// [`ComposeNodeError::DataDirectory`] if the data directory is not on the state partition.
 pub fn unit(
     recipe: &Recipe,
     node: MemberNode<'_>,

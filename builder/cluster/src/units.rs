@@ -1,4 +1,5 @@
-//! The units of the recipe's `[[unit]]` sections: written, changed by drop-ins, started, masked.
+//! Applies the recipe's `[[unit]]` sections, which create units, add drop-ins, and enable or mask
+//! units.
 
 use crate::ComposeNodeError;
 use crate::files::RecipeFiles;
@@ -13,7 +14,7 @@ use imgbuild_systemd::{
 };
 use std::collections::BTreeSet;
 
-/// Adds what the sections say to a node's layer, after all that the builder has for it.
+/// Applies the sections to a node's layer. Must run after all generated files have been added.
 pub(crate) fn add(
     layer: &mut LayerTree,
     units: &[UnitChange],
@@ -33,7 +34,7 @@ pub(crate) fn add(
             units_of.write(&unit.name, content, *replace)?;
         }
     }
-    // What is written may be changed and started by other sections, so these come later.
+    // Other sections may modify or enable the units written above, so they come second.
     for unit in units {
         match &unit.action {
             UnitAction::DropIn { name, content } => {
@@ -65,7 +66,7 @@ pub(crate) fn add(
     units.iter().try_for_each(|unit| units_of.loads(&unit.name))
 }
 
-/// Refuses units that do not exist, though something else of the recipe's names them.
+/// Rejects references from elsewhere in the recipe to units that do not exist.
 pub(crate) fn check_named<'a>(
     layer: &mut LayerTree,
     named: impl IntoIterator<Item = &'a UnitName>,
@@ -86,7 +87,7 @@ struct NodeUnits<'a> {
     sources: &'a RecipeFiles,
 }
 
-/// Those of the node's own layer over those of the layers below.
+/// Unit files in the node's layer take precedence over those in the lower layers.
 impl UnitFiles for NodeUnits<'_> {
     fn entry(&self, path: &str) -> Option<UnitEntry> {
         let path = TreePath::new(path).ok()?;
@@ -139,14 +140,14 @@ impl NodeUnits<'_> {
         content: &ContentSource,
         replace: bool,
     ) -> Result<(), ComposeNodeError> {
-        if find(self, name.as_str())?.is_some_and(|there| is_of(&there, name)) && !replace {
+        if find(self, name.as_str())?.is_some_and(|there| has_own_file(&there, name)) && !replace {
             return Err(ComposeNodeError::UnitExists(name.clone()));
         }
         let text = self.text(name, content, true)?;
         self.layer.text(&format!("{}/{name}", ADMIN_DIR), text)
     }
 
-    /// The unit must be there.
+    /// Checks that the unit exists.
     fn wanted(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         match find(self, name.as_str())? {
             Some(_) => Ok(()),
@@ -155,7 +156,7 @@ impl NodeUnits<'_> {
         }
     }
 
-    /// Whether the node makes the unit of an init script (systemd-sysv-generator(8)).
+    /// Whether the unit is generated from an init script on the node (systemd-sysv-generator(8)).
     fn is_init_script(&self, name: &UnitName) -> Result<bool, ComposeNodeError> {
         let Some(script) = name.as_str().strip_suffix(".service") else {
             return Ok(false);
@@ -164,19 +165,20 @@ impl NodeUnits<'_> {
         Ok(self.below.kind(&script).is_some())
     }
 
-    /// Takes back what the layers below enable. Their links cannot be removed, but one to
-    /// /dev/null in their place is none (systemd.unit(5)).
+    /// Disables a unit that the lower layers enable. Their symlinks cannot be removed, but
+    /// overriding them with links to /dev/null has the same effect (systemd.unit(5)).
     fn disable(&mut self, name: &UnitName) -> Result<(), ComposeNodeError> {
         self.wanted(name)?;
         if find(self, name.as_str())?.is_none() {
-            // No unit is made of a script whose unit is masked.
+            // Masking the unit prevents it from being generated from the init script.
             return self.layer.link(&format!("{ADMIN_DIR}/{name}"), "/dev/null");
         }
         for entry in self.below.names(&TreePath::new(ADMIN_DIR)?) {
             let path = format!("{ADMIN_DIR}/{entry}");
-            let (link, starts) = match is_starting_dir(&entry) {
-                true => (format!("{path}/{name}"), true),
-                false => (path, entry != name.as_str()),
+            let (link, starts) = if is_starting_dir(&entry) {
+                (format!("{path}/{name}"), true)
+            } else {
+                (path, entry != name.as_str())
             };
             let to_it = |target: &str| target.rsplit('/').next() == Some(name.as_str());
             match self.below.kind(&TreePath::new(&link)?) {
@@ -189,7 +191,7 @@ impl NodeUnits<'_> {
         Ok(())
     }
 
-    /// With all that the recipe says of it, a service must still be one that systemd loads.
+    /// Checks that systemd would still load the unit after all of the recipe's changes.
     fn loads(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         let definition = find(self, name.as_str())?;
         match definition {
@@ -219,8 +221,8 @@ impl NodeUnits<'_> {
     }
 }
 
-/// Whether a unit has its own file, and is not only an instance of a template that is there.
-fn is_of(there: &Definition, name: &UnitName) -> bool {
+/// Whether a unit has its own file, as opposed to being an instance of an existing template.
+fn has_own_file(there: &Definition, name: &UnitName) -> bool {
     match there {
         Definition::Unit { path, .. } => path.rsplit('/').next() == Some(name.as_str()),
         Definition::Masked => true,

@@ -1,5 +1,5 @@
-//! Releases that a node fetches by itself: a timer, its service, one that judges what was started, and
-//! the script that both run, from `overlays/updates`.
+//! Automatic updates on a node: a timer, its service, a service that checks the health of a newly
+//! booted release, and the script that both run. Rendered from `overlays/updates`.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -14,18 +14,20 @@ const SERVICE: Template = overlay!("updates/update.service");
 const TIMER: Template = overlay!("updates/update.timer");
 const JUDGE: Template = overlay!("updates/judge.service");
 
-/// Where the script is, below the root.
+/// Root-relative path of the script.
 pub const PROGRAM: &str = "usr/local/lib/imgbuild/update";
-/// What it reads: a word and its value on each line.
+/// The script's settings file, with one key and value per line.
 const SETTINGS: &str = "usr/local/lib/imgbuild/updates";
 
-/// The time of the lock, in seconds since 1970. The agent refuses releases of earlier locks.
+/// The file with the lock's timestamp, in seconds since the Unix epoch. The agent rejects releases
+/// built from older locks.
 pub const LOCK_TIME: &str = "usr/local/lib/imgbuild/lock-time";
 
-/// Nodes begin within this part of the window, not all at once.
+/// Start times are staggered over the window's length divided by this, so nodes do not all start at
+/// once.
 const SPREAD: u16 = 8;
 
-/// Adds them to a node's layer.
+/// Adds the update script, settings and units to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,

@@ -53,13 +53,11 @@ pub struct StanzaRef<'a> {
 
 impl<'a> StanzaRef<'a> {
     /// Returns the 1-based line number at which the stanza starts.
-    #[must_use]
     pub const fn line(&self) -> usize {
         self.line
     }
 
     /// Returns the raw text, without the trailing blank line.
-    #[must_use]
     pub const fn as_str(&self) -> &'a str {
         self.text
     }
@@ -71,7 +69,6 @@ impl<'a> StanzaRef<'a> {
     }
 
     /// Returns the value of a field. Names are case-insensitive (Policy 5.1).
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.fields()
             .find(|(field, _)| field.eq_ignore_ascii_case(name))
@@ -222,7 +219,6 @@ impl Stanza {
     }
 
     /// Borrows the stanza as a [`StanzaRef`].
-    #[must_use]
     pub fn view(&self) -> StanzaRef<'_> {
         StanzaRef {
             text: &self.0,
@@ -231,13 +227,11 @@ impl Stanza {
     }
 
     /// Returns the value of a field. Names are case-insensitive.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.view().get(name)
     }
 
     /// Returns the raw text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

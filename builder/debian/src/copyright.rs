@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 /// Returns the licence synopses of all files in the package, such as `GPL-2+` or
 /// `GPL-2+ or Artistic`. Returns `None` if the file is not machine-readable and needs manual
 /// review.
-#[must_use]
 pub fn licences(text: &[u8]) -> Option<BTreeSet<String>> {
     let text = control::text(text).ok()?;
     let mut stanzas = control::stanzas(text);

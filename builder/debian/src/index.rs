@@ -303,7 +303,6 @@ pub struct Index<'a> {
 
 impl VerifiedIndex {
     /// Returns the reference that this index was verified against.
-    #[must_use]
     pub const fn source(&self) -> &IndexRef {
         &self.source
     }

@@ -24,7 +24,6 @@ macro_rules! archive_name {
         pub struct $name(String);
 
         impl $name {
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -52,7 +52,6 @@ pub enum VersionOperator {
 
 impl VersionOperator {
     /// Whether `version` satisfies this comparison against `bound`.
-    #[must_use]
     pub fn holds(self, version: &Version, bound: &Version) -> bool {
         match self {
             Self::Earlier => version < bound,
@@ -96,7 +95,6 @@ pub struct Relation {
 
 impl Relation {
     /// Whether the relation applies when resolving for `arch`.
-    #[must_use]
     pub fn applies_to(&self, arch: Arch) -> bool {
         let name = arch.debian();
         if self.architectures.is_empty() {
@@ -112,7 +110,6 @@ impl Relation {
 
     /// Whether `version` satisfies the relation. `None`, as for an unversioned `Provides`, only
     /// satisfies an unversioned relation.
-    #[must_use]
     pub fn accepts(&self, version: Option<&Version>) -> bool {
         match (&self.version, version) {
             (None, _) => true,
@@ -222,7 +219,6 @@ pub struct Dependency(Vec<Relation>);
 
 impl Dependency {
     /// Returns the alternatives. Never empty.
-    #[must_use]
     pub fn alternatives(&self) -> &[Relation] {
         &self.0
     }

@@ -37,24 +37,20 @@ pub struct VersionError {
 
 impl Version {
     /// The version as written.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
     /// Returns the epoch, or 0 if there is none.
-    #[must_use]
     pub const fn epoch(&self) -> u32 {
         self.epoch
     }
 
-    #[must_use]
     pub fn upstream(&self) -> &str {
         &self.text[self.upstream.0..self.upstream.1]
     }
 
     /// Returns the Debian revision, or an empty string (which sorts as `0`) if there is none.
-    #[must_use]
     pub fn revision(&self) -> &str {
         self.text.get(self.upstream.1 + 1..).unwrap_or_default()
     }

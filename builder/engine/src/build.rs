@@ -34,9 +34,10 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
             request.events.warn(problem.to_string());
         }
     }
-    let passphrases = match request.formats.iter().any(|format| format.has_system()) {
-        true => passphrase::read(request)?,
-        false => Passphrases::new(),
+    let passphrases = if request.formats.iter().any(|format| format.has_system()) {
+        passphrase::read(request)?
+    } else {
+        Passphrases::new()
     };
     let mut out = OutDir::open(&request.out, &request.events)?;
     if out.is_new() {
@@ -130,11 +131,13 @@ pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<Stri
         let last = fs_err::read(dir.join(path));
         !last.is_ok_and(|last| last == body)
     };
-    let new = admin.iter().filter_map(|(path, entry)| match &entry.kind {
-        Kind::File(body) if is_new(path.as_str(), body.bytes()) => Some(path.to_string()),
-        _ => None,
-    });
-    let new = new.collect();
+    let new = admin
+        .iter()
+        .filter_map(|(path, entry)| match &entry.kind {
+            Kind::File(body) if is_new(path.as_str(), body.bytes()) => Some(path.to_string()),
+            _ => None,
+        })
+        .collect();
     out.put_tree(ADMIN, &admin)?;
     Ok(new)
 }

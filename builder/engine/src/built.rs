@@ -52,7 +52,7 @@ pub struct Built {
     pub names: OutputNames,
     /// Images and other output files, grouped by format, in recipe order.
     pub images: Vec<BuiltImage>,
-    /// The nodes by the Raspberry Pi models that their images boot, in words.
+    /// Node names, grouped by a description of the Raspberry Pi models that their images boot on.
     pub boards: BTreeMap<String, Vec<NodeName>>,
     pub admin: PathBuf,
     /// Path of the secret file, and whether this build created it.

@@ -76,19 +76,24 @@ impl Fleet {
         let mut files = vec![place.to_owned()];
         if place.is_dir() {
             let entries = fs_err::read_dir(place)?;
-            let paths = entries.map(|entry| Ok(entry?.path()));
-            let paths: Vec<PathBuf> = paths.collect::<io::Result<_>>()?;
+            let paths: Vec<PathBuf> = entries
+                .map(|entry| Ok(entry?.path()))
+                .collect::<io::Result<_>>()?;
             let is_recipe = |path: &PathBuf| path.extension().is_some_and(|end| end == "toml");
             files = paths.into_iter().filter(is_recipe).collect();
             files.sort();
-            let texts = files.iter().map(fs_err::read_to_string);
-            let texts: Vec<String> = texts.collect::<io::Result<_>>()?;
+            let texts: Vec<String> = files
+                .iter()
+                .map(fs_err::read_to_string)
+                .collect::<io::Result<_>>()?;
             let texts = texts.iter().map(String::as_str);
             let bases = imgbuild_recipe::bases(files.iter().map(PathBuf::as_path).zip(texts));
             files.retain(|file| !bases.contains(file));
         }
-        let projects = files.iter().map(|file| find(&file.to_string_lossy()));
-        let projects: Vec<Project> = projects.collect::<Result<_, _>>()?;
+        let projects: Vec<Project> = files
+            .iter()
+            .map(|file| find(&file.to_string_lossy()))
+            .collect::<Result<_, _>>()?;
         let mut names = BTreeSet::new();
         for project in &projects {
             if !names.insert(project.name()) {
@@ -97,28 +102,29 @@ impl Fleet {
                 );
             }
         }
-        match projects.is_empty() {
-            true => Err(Failure::Recipe.error(format!("no recipes found in {}", place.display()))),
-            false => Ok(Self { projects }),
+        if projects.is_empty() {
+            Err(Failure::Recipe.error(format!("no recipes found in {}", place.display())))
+        } else {
+            Ok(Self { projects })
         }
     }
 
-    #[must_use]
     pub fn projects(&self) -> &[Project] {
         &self.projects
     }
 
     /// Returns a shard's clusters, sorted by name. Clusters are assigned largest first, each to the
     /// least loaded worker.
-    #[must_use]
     pub fn part(&self, shard: Shard) -> Vec<&Project> {
         let sizes = self
             .projects
             .iter()
             .map(|project| project.recipe.nodes.len());
         let workers = spread(&sizes.collect::<Vec<_>>(), shard.count);
-        let own = self.projects.iter().zip(workers);
-        own.filter(|(_, worker)| *worker == shard.index)
+        self.projects
+            .iter()
+            .zip(workers)
+            .filter(|(_, worker)| *worker == shard.index)
             .map(|(project, _)| project)
             .collect()
     }
@@ -127,8 +133,12 @@ impl Fleet {
     fn digest(&self) -> io::Result<Digest> {
         let mut hasher = Hasher::new();
         for project in &self.projects {
-            let lock = project.lock_path().ok().filter(|path| path.exists());
-            let lock = lock.map(fs_err::read).transpose()?;
+            let lock = project
+                .lock_path()
+                .ok()
+                .filter(|path| path.exists())
+                .map(fs_err::read)
+                .transpose()?;
             hasher.field(project.name());
             hasher.field(project.text());
             hasher.field(lock.unwrap_or_default());
@@ -157,7 +167,10 @@ impl Fleet {
                 .collect(),
             built: built.collect::<io::Result<_>>()?,
         };
-        let path = out.join(format!("{RECORD_PREFIX}{}-of-{}.json", record.shard, record.of));
+        let path = out.join(format!(
+            "{RECORD_PREFIX}{}-of-{}.json",
+            record.shard, record.of
+        ));
         let text = serde_json::to_vec_pretty(&record).map_err(io::Error::from)?;
         fs_err::write(&path, text)?;
         Ok(path)
@@ -172,8 +185,9 @@ fn spread(sizes: &[usize], workers: NonZeroUsize) -> Vec<usize> {
     let mut loads = vec![0; workers.get()];
     let mut whose = vec![0; sizes.len()];
     for piece in order {
-        let least = (0..loads.len()).min_by_key(|&worker| loads[worker]);
-        let least = least.unwrap_or_default();
+        let least = (0..loads.len())
+            .min_by_key(|&worker| loads[worker])
+            .unwrap_or_default();
         loads[least] += sizes[piece];
         whose[piece] = least;
     }
@@ -242,8 +256,10 @@ pub fn check(out: &Path) -> Result<CompleteFleet, AnyError> {
         );
     }
     let there: BTreeSet<usize> = records.iter().map(|record| record.shard).collect();
-    let missing = (1..=first.of.get()).filter(|part| !there.contains(part));
-    let missing: Vec<String> = missing.map(|part| format!("{part}/{}", first.of)).collect();
+    let missing: Vec<String> = (1..=first.of.get())
+        .filter(|part| !there.contains(part))
+        .map(|part| format!("{part}/{}", first.of))
+        .collect();
     if !missing.is_empty() {
         return incomplete(format!("the shards {} are missing", missing.join(", ")));
     }
@@ -309,8 +325,7 @@ mod tests {
             let workers = NonZeroUsize::new(workers).unwrap();
             let whose = spread(&sizes, workers);
             let load = |worker| {
-                let own = sizes.iter().zip(&whose).filter(|(_, whose)| **whose == worker);
-                own.map(|(size, _)| *size).sum::<usize>()
+                sizes.iter().zip(&whose).filter(|(_, whose)| **whose == worker).map(|(size, _)| *size).sum::<usize>()
             };
             let loads: Vec<usize> = (0..workers.get()).map(load).collect();
             let largest = sizes.iter().max().copied().unwrap_or_default();

@@ -1,11 +1,12 @@
 //! The build engine, which turns a recipe into disk images.
 //!
-//! In the order of the data: [`project`] finds recipe, lock and secret and decides what to build, [`plan`]
-//! puts [`steps`] into a [`graph`] (pure), [`realise`] runs those whose results the store lacks, [`images`] puts layers
-//! and disks together and writes every format, and [`output`] is the directory that they go to.
-//! [`build`] has the verbs, [`resources`] what they work with. [`lock`] pins a recipe's inputs,
-//! [`install_check`] installs them before the lock is written, and [`checks`] compares results: with other
-//! builds, with upstream's programs, with what a shared cache gave.
+//! Data flows through the modules in this order: [`project`] finds the recipe, lock and secret and
+//! decides what to build; [`plan`] arranges [`steps`] into a [`graph`] (a pure function);
+//! [`realise`] runs the steps whose results are not in the store; [`images`] assembles layers and
+//! disks and writes each format; and [`output`] manages the output directory. [`build`] provides
+//! the entry points, and [`resources`] the resources they use. [`lock`] pins a recipe's inputs,
+//! [`install_check`] installs them before the lock is written, and [`checks`] compares results
+//! against other builds, upstream's binaries and results from a shared cache.
 //!
 //! This crate has no command line or terminal code. Options are plain structs
 //! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), progress is reported

@@ -88,10 +88,11 @@ impl Resources {
             Some(base) => Locations::at([base.as_str()]),
             None => Locations::upstream(),
         };
-        let repositories = recipe.repositories.iter();
-        let repositories =
-            repositories.map(|one| Ok((one.name.to_string(), one.url.as_str().parse()?)));
-        let repositories = repositories.collect::<Result<_, LocationError>>();
+        let repositories = recipe
+            .repositories
+            .iter()
+            .map(|one| Ok((one.name.to_string(), one.url.as_str().parse()?)))
+            .collect::<Result<_, LocationError>>();
         Ok(Self {
             repositories: repositories.map_err(|error| Failure::Recipe.error(error))?,
             store,
@@ -108,7 +109,7 @@ impl Resources {
         })
     }
 
-    /// The resources for building from a lock, with its snapshots as the last resort.
+    /// Creates the resources for building from a lock, with the lock's snapshots as a last resort.
     pub(crate) fn of_lock(
         options: &ResourceOptions,
         recipe: &Recipe,
@@ -120,7 +121,8 @@ impl Resources {
             .with_kernel_snapshot(options, recipe, lock)
     }
 
-    /// Adds the snapshot that has the lock's kernel, if that is older than the other packages.
+    /// Adds the snapshot that contains the locked kernel, if the kernel is older than the other
+    /// packages.
     pub(crate) fn with_kernel_snapshot(
         mut self,
         options: &ResourceOptions,

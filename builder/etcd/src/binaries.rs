@@ -26,7 +26,7 @@ pub enum BinaryOrigin {
     Build {
         version: EtcdVersion,
         go: GoVersion,
-        /// SHA-256 of the bundle of modules, as in the lock.
+        /// SHA-256 of the module bundle, as recorded in the lock.
         modules: Digest,
         /// Maps each compiled-in module (`path version`) to its go.sum hash.
         module_hashes: BTreeMap<String, H1>,
@@ -111,12 +111,10 @@ impl EtcdBinaries {
     }
 
     /// Returns the target architecture.
-    #[must_use]
     pub const fn arch(&self) -> Arch {
         self.arch
     }
 
-    #[must_use]
     pub const fn origin(&self) -> &BinaryOrigin {
         &self.origin
     }
@@ -130,16 +128,16 @@ impl EtcdBinaries {
 
     /// Returns the time of the newest commit recorded in the binaries' build information. It
     /// depends only on the binaries, so it changes only when they do.
-    #[must_use]
     pub fn time(&self) -> Epoch {
-        let programs = self.iter();
-        let infos = programs.filter_map(|(_, bytes)| BuildInfo::of(bytes).ok());
-        let newest = infos.filter_map(|info| info.newest_module()).max();
+        let newest = self
+            .iter()
+            .filter_map(|(_, bytes)| BuildInfo::of(bytes).ok())
+            .filter_map(|info| info.newest_module())
+            .max();
         newest.unwrap_or(UNDATED)
     }
 
     /// Renders the origin note: JSON with the source and the SHA-256 of each binary.
-    #[must_use]
     pub fn note(&self) -> String {
         #[derive(Serialize)]
         struct Note<'a> {
@@ -160,7 +158,8 @@ impl EtcdBinaries {
         serde_json::to_string_pretty(&note).map_or_else(|error| error.to_string(), |t| t + "\n")
     }
 
-    /// The programs in `dir` (0755) and the note at [`EtcdNote::PATH`], all of root's and of time `epoch`.
+    /// Returns a tree with the binaries in `dir` (0755) and the note at [`EtcdNote::PATH`], all
+    /// owned by root and dated `epoch`.
     ///
     /// # Errors
     /// Returns [`PathError`] only if `dir` is too long, which does not happen in practice.

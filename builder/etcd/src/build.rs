@@ -30,7 +30,6 @@ pub struct BuildLock {
 }
 
 /// Returns the modules of a version, for [`request`].
-#[must_use]
 pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
     let mut modules: Vec<_> = PACKAGES
         .iter()
@@ -41,7 +40,6 @@ pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
 }
 
 /// Builds the request that locks these [`modules`].
-#[must_use]
 pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
     ResolveRequest {
         main: MAIN,
@@ -56,7 +54,6 @@ pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
 
 impl BuildLock {
     /// Returns the origin of binaries built from this lock.
-    #[must_use]
     pub fn origin(&self) -> BinaryOrigin {
         BinaryOrigin::Build {
             version: self.version,

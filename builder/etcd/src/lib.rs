@@ -1,11 +1,11 @@
 //! Sources of etcd binaries: upstream releases, our own cross-compilation, or Debian packages.
 //!
-//! Each ends in the same [`EtcdBinaries`]: etcd, etcdctl and
-//! etcdutl for one architecture, checked to be programs of that architecture, with a
-//! [`BinaryOrigin`] that says what they were made from. [`EtcdBinaries::layer_tree`] lays them out.
+//! Every source produces [`EtcdBinaries`]: etcd, etcdctl and etcdutl, verified to match one
+//! architecture, with a [`BinaryOrigin`] that records where they came from.
+//! [`EtcdBinaries::layer_tree`] turns them into a file tree.
 //!
 //! - [`release`]: upstream's archives, hosted at two locations and pinned by SHA-256.
-//! - [`build`]: what to ask of [`imgbuild_golang`] for a given version.
+//! - [`build`]: the [`imgbuild_golang`] build parameters for a given version.
 //! - [`reproduce`]: compares upstream's binaries with ones rebuilt the same way.
 //! - [`debian`]: the names and required contents of Debian's packages.
 

@@ -67,7 +67,6 @@ pub enum EtcdReleaseError {
 }
 
 impl Locations {
-    #[must_use]
     pub fn upstream() -> Self {
         Self(vec![
             "https://github.com/etcd-io/etcd/releases/download".to_owned(),
@@ -76,14 +75,12 @@ impl Locations {
     }
 
     /// Uses custom locations, tried in order. Each must mirror upstream's layout.
-    #[must_use]
     pub fn at(bases: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let trim = |base: String| base.trim_end_matches('/').to_owned();
         Self(bases.into_iter().map(|base| trim(base.into())).collect())
     }
 
     /// Returns the candidate URLs of a release file.
-    #[must_use]
     pub fn urls(&self, version: EtcdVersion, file: &str) -> Vec<String> {
         let tag = version.tag();
         let url = |base: &String| format!("{base}/{tag}/{file}");
@@ -181,8 +178,11 @@ impl ReleaseLock {
     pub fn archive(&self, arch: Arch) -> Result<PinnedArchive, EtcdReleaseError> {
         let version = self.version;
         let name = archive_name(version, arch)?;
-        let sha256 = self.archives.get(&arch).copied();
-        let sha256 = sha256.ok_or(EtcdReleaseError::Unpinned { version, arch })?;
+        let sha256 = self
+            .archives
+            .get(&arch)
+            .copied()
+            .ok_or(EtcdReleaseError::Unpinned { version, arch })?;
         Ok(PinnedArchive { name, sha256 })
     }
 
@@ -241,7 +241,9 @@ fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, Etcd
                 let mut limited = entry.take(MAX_BINARY_SIZE + 1);
                 limited.read_to_end(&mut program).map_err(broken)?;
                 if program.len() as u64 > MAX_BINARY_SIZE {
-                    return Err(refuse(format!("{name} is larger than {MAX_BINARY_SIZE} bytes")));
+                    return Err(refuse(format!(
+                        "{name} is larger than {MAX_BINARY_SIZE} bytes"
+                    )));
                 }
                 if programs
                     .insert((*file).to_owned(), program.into())
@@ -280,8 +282,8 @@ mod tests {
             ("etcd", EntryType::Regular),
             ("etcdctl", EntryType::Regular),
             ("etcdutl", EntryType::Regular),
-        ];
-        let usual = usual.map(|(name, kind)| (format!("{TOP}/{name}"), kind));
+        ]
+        .map(|(name, kind)| (format!("{TOP}/{name}"), kind));
         let extra = extra.iter().map(|(name, kind)| ((*name).to_owned(), *kind));
         for (name, kind) in usual.into_iter().chain(extra) {
             let body = match kind {

@@ -75,20 +75,23 @@ impl MirrorHistory {
 
     /// Returns the servers that could not be reached.
     fn unreached(&self) -> impl Iterator<Item = String> {
-        let places = self.0.iter();
-        places
+        self.0
+            .iter()
             .filter(|(_, _, fault)| matches!(fault, Some(MirrorFault::Connect(_))))
             .filter_map(|(place, _, _)| place.server())
     }
 
     fn into_error(self, what: &str, offline: bool) -> ItemError {
         let what = what.to_owned();
-        let tries = self.0.into_iter().map(|(location, times, fault)| Attempt {
-            location,
-            times,
-            fault: fault.unwrap_or(MirrorFault::Offline),
-        });
-        let tries = tries.collect();
+        let tries = self
+            .0
+            .into_iter()
+            .map(|(location, times, fault)| Attempt {
+                location,
+                times,
+                fault: fault.unwrap_or(MirrorFault::Offline),
+            })
+            .collect();
         if offline {
             ItemError::Offline { what, tries }
         } else {

@@ -199,9 +199,10 @@ impl Classified for ItemError {
         let failure = match self {
             Self::Sink { .. } => Failure::Storage,
             Self::Failed { tries, .. } | Self::Offline { tries, .. } => {
-                match tries.iter().any(|one| one.fault.is_wrong_content()) {
-                    true => Failure::Verify,
-                    false => Failure::Fetch,
+                if tries.iter().any(|one| one.fault.is_wrong_content()) {
+                    Failure::Verify
+                } else {
+                    Failure::Fetch
                 }
             }
             Self::Broken { .. } => Failure::Fetch,
@@ -269,7 +270,6 @@ pub enum FetchError {
 
 impl FetchError {
     /// Whether any item was skipped because network access is disabled.
-    #[must_use]
     pub fn is_offline(&self) -> bool {
         let offline = |error: &ItemError| matches!(error, ItemError::Offline { .. });
         matches!(self, Self::Items(errors) if errors.iter().any(offline))
@@ -287,7 +287,6 @@ impl FetchError {
 
     /// Whether some location reported the file as missing and none served different content. If so,
     /// the same content may be available in another format.
-    #[must_use]
     pub fn is_missing(&self) -> bool {
         let missing = |tries: &[Attempt]| {
             // A throttling server may still have the file.
@@ -314,8 +313,11 @@ impl Classified for FetchError {
         };
         let kinds: Vec<Failure> = items.iter().map(|one| one.class().failure).collect();
         let worst = [Failure::Storage, Failure::Verify];
-        let mut worst = worst.into_iter().filter(|kind| kinds.contains(kind));
-        worst.next().unwrap_or(Failure::Fetch).into()
+        worst
+            .into_iter()
+            .find(|kind| kinds.contains(kind))
+            .unwrap_or(Failure::Fetch)
+            .into()
     }
 }
 

@@ -12,7 +12,6 @@ pub enum Length {
 
 impl Length {
     /// Returns the exact size in bytes, if known.
-    #[must_use]
     pub const fn exact(self) -> Option<u64> {
         match self {
             Self::Exactly(length) => Some(length),

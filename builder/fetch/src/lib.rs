@@ -6,7 +6,7 @@
 //!
 //! - A [`Location`] is an `http`, `https` or `file` URL, or an absolute path.
 //! - [`mirrors`] builds the ordered list of Debian mirrors.
-//! - A [`FetchItem`] is one file wanted: its digest, its length, its places.
+//! - A [`FetchItem`] describes one file to download: its digest, length and locations.
 //! - A [`Fetcher`] downloads many items concurrently into a [`Sink`], which the caller connects to
 //!   its store. [`Fetcher::fetch_bytes`] keeps small items in memory.
 //! - [`Fetcher::get_unpinned`] fetches signed indexes, the only files without a known digest. The

@@ -63,13 +63,11 @@ impl Location {
     }
 
     /// Whether the location is reachable without a network.
-    #[must_use]
     pub const fn is_local(&self) -> bool {
         matches!(self.0, LocationKind::Local(_))
     }
 
     /// Returns the path of a local location.
-    #[must_use]
     pub fn as_path(&self) -> Option<&Path> {
         match &self.0 {
             LocationKind::Local(path) => Some(path),

@@ -66,14 +66,16 @@ impl SignatureList {
         Some(lists)
     }
 
-    /// The lists that an `.auth` file sets; `None` if it is cut off. Its signature is not checked.
+    /// Parses the signature lists in an `.auth` file without verifying its signature. Returns
+    /// `None` if the file is truncated.
     pub fn of_update(file: &[u8]) -> Option<Vec<Self>> {
-        // A time, then a `WIN_CERTIFICATE` that begins with its length.
+        // The file starts with a timestamp, followed by a `WIN_CERTIFICATE` whose first field is
+        // its length.
         const TIME: usize = 16;
         Self::split(file.get(size_at(file, TIME)?.checked_add(TIME)?..)?)
     }
 
-    /// All certificates in DER; none in a list of hashes.
+    /// Returns all certificates as DER. The result is empty for a list of hashes.
     pub fn certificates(&self) -> Vec<&[u8]> {
         match size_at(&self.0, 24) {
             Some(size @ 1..) if self.0.starts_with(&X509.to_disk()) => self.0[LIST_HEADER..]
@@ -117,13 +119,15 @@ impl VariableUpdate<'_> {
             KeyVariable::Pk | KeyVariable::Kek => GLOBAL,
             KeyVariable::Db => SECURITY_DATABASE,
         };
-        let name = self
-            .variable
+        self.variable
             .name()
             .encode_utf16()
-            .flat_map(u16::to_le_bytes);
-        let head = name.chain(vendor.to_disk()).chain(ATTRIBUTES.to_le_bytes());
-        head.chain(self.efi_time()).chain(self.value()).collect()
+            .flat_map(u16::to_le_bytes)
+            .chain(vendor.to_disk())
+            .chain(ATTRIBUTES.to_le_bytes())
+            .chain(self.efi_time())
+            .chain(self.value())
+            .collect()
     }
 
     /// Builds the `.auth` file. `signature` is a detached PKCS #7 `SignedData`.

@@ -24,7 +24,6 @@ pub enum FileNameError {
 impl FileName {
     const LONGEST: usize = 100;
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -28,7 +28,6 @@ const PIECE: NonZeroU32 = NonZeroU32::new(64 << 10).expect("64 KiB are not zero"
 const NAME: &str = "disk.raw";
 
 /// Rounds a disk size up to a whole number of GiB, with a minimum of one.
-#[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let gib = size.get().div_ceil(GIB).max(1);
     ByteSize::bytes(gib.saturating_mul(GIB))
@@ -40,9 +39,11 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
     let mut gzip = GzBuilder::new().write(out, Compression::fast());
     let size = rounded(image.size()).get();
     let piece = u64::from(PIECE.get());
-    let parts = image.mapped_blocks(PIECE).into_iter();
-    let parts = parts.map(|part| part.start * piece..(part.end * piece).min(size));
-    let parts: Vec<Range<u64>> = parts.collect();
+    let parts: Vec<Range<u64>> = image
+        .mapped_blocks(PIECE)
+        .into_iter()
+        .map(|part| part.start * piece..(part.end * piece).min(size))
+        .collect();
     gzip.write_all(&headers(&parts, size, made)?)?;
     let mut buffer = Vec::new();
     for part in &parts {

@@ -22,7 +22,6 @@ const ZLIB_RS: &str = "0.6.8";
 
 impl Library {
     /// Returns the name and version, such as `zstd 1.5.7`.
-    #[must_use]
     pub fn version(self) -> String {
         match self {
             Self::Zstd => format!("zstd {}", zstd::zstd_safe::version_string()),

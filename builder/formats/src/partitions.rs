@@ -54,7 +54,6 @@ impl Partitions {
     }
 
     /// Returns `MBR` or `GPT`.
-    #[must_use]
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Mbr(_) => "MBR",
@@ -63,24 +62,21 @@ impl Partitions {
     }
 
     /// Returns the byte range of each partition, ordered by number.
-    #[must_use]
     pub fn ranges(&self) -> Vec<Range<u64>> {
         match self {
-            Self::Mbr(table) => {
-                let parts = table.partitions.iter();
-                parts
-                    .map(|part| {
-                        let first = u64::from(part.first);
-                        first * SECTOR..(first + u64::from(part.sectors)) * SECTOR
-                    })
-                    .collect()
-            }
-            Self::Gpt(table) => {
-                let parts = table.partitions.iter();
-                parts
-                    .map(|part| part.first * SECTOR..(part.last + 1) * SECTOR)
-                    .collect()
-            }
+            Self::Mbr(table) => table
+                .partitions
+                .iter()
+                .map(|part| {
+                    let first = u64::from(part.first);
+                    first * SECTOR..(first + u64::from(part.sectors)) * SECTOR
+                })
+                .collect(),
+            Self::Gpt(table) => table
+                .partitions
+                .iter()
+                .map(|part| part.first * SECTOR..(part.last + 1) * SECTOR)
+                .collect(),
         }
     }
 }

@@ -36,17 +36,20 @@ pub struct EfiProgram<'a> {
 impl<'a> EfiProgram<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<Self, PeError> {
         let file = PeFile64::parse(bytes).map_err(unusable)?;
-        let mut directories = file.data_directories().iter();
-        let entry = directories.nth(pe::IMAGE_DIRECTORY_ENTRY_SECURITY);
-        let entry = entry.ok_or_else(|| unusable("it has no place for a signature"))?;
+        let entry = file
+            .data_directories()
+            .iter()
+            .nth(pe::IMAGE_DIRECTORY_ENTRY_SECURITY)
+            .ok_or_else(|| unusable("it has no place for a signature"))?;
         let end = match entry.address_range() {
             (_, 0) => bytes.len(),
             (start, _) => start as usize,
         };
         let program = Self { bytes, file, end };
-        match (program.signature_entry() + 8..=bytes.len()).contains(&end) {
-            true => Ok(program),
-            false => Err(unusable("its signature is outside the file")),
+        if (program.signature_entry() + 8..=bytes.len()).contains(&end) {
+            Ok(program)
+        } else {
+            Err(unusable("its signature is outside the file"))
         }
     }
 
@@ -65,8 +68,11 @@ impl<'a> EfiProgram<'a> {
 
     /// Returns a section's contents, without padding.
     pub fn section(&self, name: &str) -> Option<&'a [u8]> {
-        let mut sections = self.file.section_table().iter();
-        let section = sections.find(|section| section.raw_name() == name.as_bytes())?;
+        let section = self
+            .file
+            .section_table()
+            .iter()
+            .find(|section| section.raw_name() == name.as_bytes())?;
         section.pe_data(self.bytes).ok()
     }
 
@@ -105,8 +111,10 @@ impl<'a> EfiProgram<'a> {
                 characteristics: U32::new(LE, flags),
                 ..ImageSectionHeader::default()
             };
-            let field = header.name.get_mut(..name.len());
-            let field = field.ok_or_else(|| unusable("a section's name has more than 8 bytes"))?;
+            let field = header
+                .name
+                .get_mut(..name.len())
+                .ok_or_else(|| unusable("a section's name has more than 8 bytes"))?;
             field.copy_from_slice(name.as_bytes());
             put(&mut out, entry(number), pod::bytes_of(&header));
             out.resize(position, 0);

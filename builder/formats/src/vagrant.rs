@@ -108,20 +108,23 @@ mod tests {
 
     #[test]
     fn box_contains_the_same_disk_as_qcow2_write() {
-        let image = DiskImage::new(ByteSize::bytes(GIB + 1024), [Extent::new(7, "content")]);
-        let image = image.unwrap();
+        let image =
+            DiskImage::new(ByteSize::bytes(GIB + 1024), [Extent::new(7, "content")]).unwrap();
         let (mut packed, mut alone) = (Cursor::new(Vec::new()), Cursor::new(Vec::new()));
         write(&image, "# settings", Epoch::from_u32(1), &mut packed).unwrap();
         qcow2::write(&image, &mut alone).unwrap();
         assert_eq!(packed.position(), packed.get_ref().len() as u64);
         let mut archive = tar::Archive::new(&packed.get_ref()[..]);
-        let members = archive.entries().unwrap().map(|member| {
-            let mut member = member.unwrap();
-            let mut content = Vec::new();
-            member.read_to_end(&mut content).unwrap();
-            (member.path().unwrap().display().to_string(), content)
-        });
-        let members: Vec<(String, Vec<u8>)> = members.collect();
+        let members: Vec<(String, Vec<u8>)> = archive
+            .entries()
+            .unwrap()
+            .map(|member| {
+                let mut member = member.unwrap();
+                let mut content = Vec::new();
+                member.read_to_end(&mut content).unwrap();
+                (member.path().unwrap().display().to_string(), content)
+            })
+            .collect();
         let names: Vec<&str> = members.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(names, [METADATA, SETTINGS, DISK]);
         assert!(members[0].1.ends_with(b"\"virtual_size\": 2}\n"));

@@ -65,10 +65,11 @@ fn tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
     if blocks.len() <= BLOCK {
         return (Vec::new(), Digest::of(blocks));
     }
-    let hashes = blocks
+    let mut level = blocks
         .par_chunks(BLOCK)
-        .map(|block| *Digest::of(block).as_bytes());
-    let mut level = hashes.collect::<Vec<_>>().into_flattened();
+        .map(|block| *Digest::of(block).as_bytes())
+        .collect::<Vec<_>>()
+        .into_flattened();
     level.resize(level.len().next_multiple_of(BLOCK), 0);
     let (mut above, hash) = tree(&level);
     above.extend(level);
@@ -123,11 +124,13 @@ impl Trailer {
             blocks: blocks.parse().ok()?,
         };
         let mut field = |name| STANDARD.decode(lines.next()?.strip_prefix(name)?).ok();
-        let signed = field("signature ").zip(field("certificate "));
-        let signed = signed.map(|(signature, certificate)| LayerSignature {
-            signature,
-            certificate,
-        });
+        let signed =
+            field("signature ")
+                .zip(field("certificate "))
+                .map(|(signature, certificate)| LayerSignature {
+                    signature,
+                    certificate,
+                });
         Some(Self { root, signed })
     }
 }

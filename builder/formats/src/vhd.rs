@@ -33,7 +33,6 @@ pub enum VhdWriteError {
 }
 
 /// Rounds a disk size up to a whole number of MiB, with a minimum of one.
-#[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let mib = size.get().div_ceil(MIB).max(1);
     ByteSize::bytes(mib.saturating_mul(MIB))
@@ -138,9 +137,12 @@ mod tests {
         assert_eq!(footer[56..60], [0x03, 0xEB, 12, 17]);
         assert_eq!(footer[60..64], [0, 0, 0, 2]);
         assert_eq!(footer[68..84], *id.as_bytes());
-        let bytes = footer.iter().enumerate();
-        let others = bytes.filter(|(at, _)| !(64..68).contains(at));
-        let sum: u32 = others.map(|(_, &byte)| u32::from(byte)).sum();
+        let sum: u32 = footer
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| !(64..68).contains(at))
+            .map(|(_, &byte)| u32::from(byte))
+            .sum();
         assert_eq!(footer[64..68], (u32::MAX - sum).to_be_bytes());
         let before = super::footer(MIB, id, Epoch::ZERO);
         assert_eq!(before[24..28], [0; 4]);

@@ -52,7 +52,6 @@ pub enum VhdxWriteError {
 }
 
 /// Rounds a disk size up to a whole number of sectors, with a minimum of one.
-#[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let sector = u64::from(SECTOR);
     ByteSize::bytes(size.get().max(1).next_multiple_of(sector))

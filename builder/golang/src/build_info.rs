@@ -83,8 +83,9 @@ impl BuildInfo {
     pub fn of(program: &[u8]) -> Result<Self, BuildInfoError> {
         let file =
             object::File::parse(program).map_err(|error| BuildInfoError::Elf(error.to_string()))?;
-        let section = file.section_by_name(SECTION);
-        let section = section.ok_or(BuildInfoError::NoSection)?;
+        let section = file
+            .section_by_name(SECTION)
+            .ok_or(BuildInfoError::NoSection)?;
         Self::of_section(section.data().map_err(|_| BuildInfoError::Section)?)
     }
 
@@ -100,8 +101,12 @@ impl BuildInfo {
         let lines = match lines.len() {
             0 => lines,
             len => {
-                let end = len.checked_sub(SENTINEL_LEN).ok_or(BuildInfoError::Section)?;
-                lines.get(SENTINEL_LEN..end).ok_or(BuildInfoError::Section)?
+                let end = len
+                    .checked_sub(SENTINEL_LEN)
+                    .ok_or(BuildInfoError::Section)?;
+                lines
+                    .get(SENTINEL_LEN..end)
+                    .ok_or(BuildInfoError::Section)?
             }
         };
         let lines = std::str::from_utf8(lines).map_err(|_| BuildInfoError::Section)?;
@@ -117,17 +122,16 @@ impl BuildInfo {
 
     /// Returns the latest time encoded in the module versions. Reproducible binaries contain no
     /// other timestamp.
-    #[must_use]
     pub fn newest_module(&self) -> Option<Epoch> {
-        let modules = self.modules.values();
-        let modules = modules.map(|one| one.replaced.as_ref().unwrap_or(&one.module));
-        let all = modules.chain([&self.main]);
-        all.filter_map(|module| pseudo_version::time(&module.version))
+        self.modules
+            .values()
+            .map(|one| one.replaced.as_ref().unwrap_or(&one.module))
+            .chain([&self.main])
+            .filter_map(|module| pseudo_version::time(&module.version))
             .max()
     }
 
     /// Lists the differences from `other`, ordered by Go version, package, modules and settings.
-    #[must_use]
     pub fn differences(&self, other: &Self) -> Vec<BuildDifference> {
         let (first, second) = (self.facts(), other.facts());
         let whats: BTreeSet<_> = first.keys().chain(second.keys()).collect();
@@ -164,8 +168,11 @@ impl BuildInfo {
 
 impl fmt::Display for ModuleInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let words = [&self.path, &self.version, &self.sum].map(String::as_str);
-        let words: Vec<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
+        let words: Vec<&str> = [&self.path, &self.version, &self.sum]
+            .map(String::as_str)
+            .into_iter()
+            .filter(|word| !word.is_empty())
+            .collect();
         f.write_str(&words.join(" "))
     }
 }
@@ -222,8 +229,10 @@ fn line(
             read.modules.insert(one.module.path.clone(), one);
         }
         "=>" => {
-            let of = last.take().and_then(|path| read.modules.get_mut(&path));
-            of.ok_or_else(bad)?.replaced = Some(module());
+            last.take()
+                .and_then(|path| read.modules.get_mut(&path))
+                .ok_or_else(bad)?
+                .replaced = Some(module());
         }
         "build" => {
             let (name, value) = setting(value).ok_or_else(bad)?;
@@ -236,16 +245,13 @@ fn line(
 
 /// Parses `name=value`, where either side may be a quoted Go string.
 fn setting(text: &str) -> Option<(String, String)> {
-    let (name, rest) = match text.starts_with(['"', '`']) {
-        true => {
-            let quote = text.chars().next()?;
-            let end = text[1..].find(quote)? + 2;
-            (unquoted(&text[..end])?, &text[end..])
-        }
-        false => {
-            let end = text.find('=')?;
-            (text[..end].to_owned(), &text[end..])
-        }
+    let (name, rest) = if text.starts_with(['"', '`']) {
+        let quote = text.chars().next()?;
+        let end = text[1..].find(quote)? + 2;
+        (unquoted(&text[..end])?, &text[end..])
+    } else {
+        let end = text.find('=')?;
+        (text[..end].to_owned(), &text[end..])
     };
     Some((name, unquoted(rest.strip_prefix('=')?)?))
 }

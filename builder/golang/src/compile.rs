@@ -12,11 +12,11 @@ use std::path::Path;
 /// any host.
 #[derive(Clone, Debug)]
 pub struct CompileRequest<'a> {
-    /// What the toolchain and the modules are checked against, and what to build.
+    /// The pins for the toolchain and the modules, and the build targets.
     pub lock: &'a GoLock,
     /// The toolchain bundle for this host.
     pub toolchain: &'a Path,
-    /// Any bundle of the lock's modules: go checks each of them against the lock's `go.sum`.
+    /// Any bundle of the locked modules. `go` verifies each one against the lock's `go.sum`.
     pub modules: &'a BundleFile,
     pub arch: Arch,
     /// String variables to set at link time (`-X`), as `package.name` and value.

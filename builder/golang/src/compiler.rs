@@ -116,8 +116,8 @@ impl Compiler {
         argv.extend(["-o", &output, package]);
         let done = self.go(&argv, dir, events)?;
         if !done.status.success() {
-            let said = String::from_utf8_lossy(&done.stderr);
-            let errors: Vec<&str> = said.lines().filter(|line| !is_package(line)).collect();
+            let message = String::from_utf8_lossy(&done.stderr);
+            let errors: Vec<&str> = message.lines().filter(|line| !is_package(line)).collect();
             return Err(failed(format!(
                 "go build {name} for {} failed ({}): {}",
                 self.arch,
@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn full_disk_error_has_a_hint() {
-        let hint = |said: &str| failed(said.to_owned()).class().hint;
+        let hint = |message: &str| failed(message.to_owned()).class().hint;
         let full = "go: writing /build/out/etcd: no space left on device";
         assert!(hint(full).unwrap().contains("--store DIR"));
         assert_eq!(hint("undefined: x"), None);

@@ -35,7 +35,6 @@ pub(crate) fn broken(name: &str, error: io::Error) -> AnyError {
 
 impl H1 {
     /// Returns the raw digest, without prefix or base64 encoding.
-    #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -59,7 +58,6 @@ impl H1 {
     }
 
     /// Hashes a module's `go.mod`, as for the `/go.mod` lines of `go.sum`.
-    #[must_use]
     pub fn of_go_mod(text: &[u8]) -> Self {
         let digest = imgbuild_base::Digest::of(text);
         Self::of_listing(&BTreeMap::from([("go.mod".to_owned(), digest)]))

@@ -100,6 +100,9 @@ mod tests {
             good[1..],
             [Event::Advanced { id: 0, by: 2 }, Event::Finished { id: 0 }]
         );
-        assert_eq!(collect_events(Err(())).last(), Some(&Event::Stopped { id: 0 }));
+        assert_eq!(
+            collect_events(Err(())).last(),
+            Some(&Event::Stopped { id: 0 })
+        );
     }
 }

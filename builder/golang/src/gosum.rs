@@ -43,7 +43,6 @@ pub enum GoSumError {
 
 impl GoSum {
     /// Returns the hash of a module file.
-    #[must_use]
     pub fn get(&self, module: &ModuleHash) -> Option<H1> {
         self.0.get(module).copied()
     }
@@ -54,12 +53,10 @@ impl GoSum {
     }
 
     /// Returns the number of lines.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -57,7 +57,8 @@ pub(crate) struct Downloaded {
     pub(crate) sum: String,
 }
 
-/// The part of that output that go fills in before it fetches the module's archive.
+/// The part of the `go mod download -json` output that is set before `go` fetches the module's
+/// archive.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct DownloadedGoMod {
@@ -66,7 +67,6 @@ struct DownloadedGoMod {
 
 impl HostGo {
     /// Finds `go` in `PATH`. Returns `None` if it is missing or fails to run.
-    #[must_use]
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path)
@@ -89,7 +89,6 @@ impl HostGo {
     }
 
     /// Returns a copy that runs a different binary, such as a pinned `go` instead of the host's.
-    #[must_use]
     pub fn with_binary(&self, go: &Path) -> Self {
         Self {
             go: go.to_owned(),
@@ -98,7 +97,6 @@ impl HostGo {
     }
 
     /// Returns a copy that only downloads from a local module cache.
-    #[must_use]
     pub(crate) fn offline(&self, download: &Path) -> Self {
         let proxy = format!("file://{}", download.display());
         let settings = [("GOPROXY", proxy.as_str()), ("GOSUMDB", "off")];
@@ -147,8 +145,8 @@ impl HostGo {
 
     /// Downloads the `go.mod` files of modules given as `path@version`, and returns their paths.
     ///
-    /// This also works for modules that need a newer Go. go refuses those, but only after it has
-    /// downloaded and verified their `go.mod`, and it still prints where that is
+    /// This also works for modules that require a newer Go. `go` rejects those, but only after
+    /// downloading and verifying their `go.mod`, and it still prints the file's path
     /// (`cmd/go/internal/modcmd/download.go`, `DownloadModule`).
     pub(crate) fn download_go_mods(
         &self,
@@ -164,7 +162,8 @@ impl HostGo {
         }
     }
 
-    /// Runs `go mod download -json`. Returns its output, successful or not, and the command for messages.
+    /// Runs `go mod download -json`. Returns its output, even on failure, and the command line for
+    /// use in error messages.
     fn mod_download(&self, home: &Path, modules: &[String]) -> Result<(Output, String), AnyError> {
         let mut command = self.command(home, home, "");
         command.args(["mod", "download", "-json"]).args(modules);
@@ -209,8 +208,10 @@ pub(crate) fn write_main_module(lock: &GoLock, dir: &Path) -> io::Result<()> {
 
 /// Runs a command and returns its standard output.
 pub(crate) fn run(command: &mut Command, what: &str) -> Result<Vec<u8>, AnyError> {
-    let output = command.stdin(Stdio::null()).output();
-    let output = output.map_err(|source| cannot_start(command, source))?;
+    let output = command
+        .stdin(Stdio::null())
+        .output()
+        .map_err(|source| cannot_start(command, source))?;
     stdout_or_error(output, what)
 }
 
@@ -264,9 +265,9 @@ fn stdout_or_error(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
 
 fn failed(output: Output, what: &str) -> AnyError {
     // With -json, errors are printed to standard output.
-    let said = [output.stderr, output.stdout].concat();
-    let (status, said) = (output.status, tail(&said));
-    Failure::Other.error(format!("go {what} failed ({status}): {said}"))
+    let message = [output.stderr, output.stdout].concat();
+    let (status, message) = (output.status, tail(&message));
+    Failure::Other.error(format!("go {what} failed ({status}): {message}"))
 }
 
 /// Returns the last lines of a program's output, for error messages.
@@ -358,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_the_go_mod_of_a_module_that_needs_a_newer_go() {
+    fn downloads_go_mod_of_module_requiring_newer_go() {
         const GO_MOD: &str = "module example.org/m\n\ngo 1.999.0\n";
         let proxy = tempfile::tempdir().unwrap();
         let dir = proxy.path().join("example.org/m/@v");

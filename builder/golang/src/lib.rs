@@ -5,9 +5,9 @@
 //! 1. [`resolve`] determines the modules and the Go version that the requested programs need, and
 //!    records them in a [`GoLock`]. Go verifies every module against the public checksum database
 //!    in the process.
-//! 2. [`toolchain::acquire`] and [`modules::acquire`] turn the lock into two [`bundle`]s: plain
-//!    tar files. Both are verified by their contents, the toolchain against a SHA-256 and the
-//!    modules against `go.sum`, so any proxy and any mirror will do.
+//! 2. [`toolchain::acquire`] and [`modules::acquire`] turn the lock into two [`bundle`]s, which are
+//!    plain tar files. Both are verified by content (the toolchain against a SHA-256, the modules
+//!    against `go.sum`), so any proxy or mirror can be used.
 //! 3. [`compile`] unpacks both and runs the compiler in a [`sandbox`], with no network, no host
 //!    files other than the inputs, and no host environment variables.
 //!

@@ -21,7 +21,6 @@ pub struct GoVersion {
 pub struct GoVersionError(pub String);
 
 impl GoVersion {
-    #[must_use]
     pub const fn new(major: u16, minor: u16, patch: u16) -> Self {
         Self {
             major,
@@ -32,7 +31,6 @@ impl GoVersion {
 
     /// Returns the version of the `golang.org/toolchain` module that contains this Go release for
     /// `host`.
-    #[must_use]
     pub fn module_version(self, host: HostPlatform) -> String {
         format!("v0.0.1-go{self}.{host}")
     }
@@ -98,7 +96,6 @@ impl HostPlatform {
 
     /// Returns the platform that this program was built for, or `None` if it has no pinned
     /// compiler.
-    #[must_use]
     pub const fn current() -> Option<Self> {
         if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
             Some(Self::LinuxAmd64)
@@ -110,7 +107,6 @@ impl HostPlatform {
     }
 
     /// Returns the CPU architecture.
-    #[must_use]
     pub const fn arch(self) -> Arch {
         match self {
             Self::LinuxAmd64 => Arch::Amd64,
@@ -141,8 +137,9 @@ pub struct ToolchainLock {
 #[serde(deny_unknown_fields)]
 pub struct GoLock {
     pub toolchain: ToolchainLock,
-    /// SHA-256 of the modules' bundle ([`crate::modules`]) as it was downloaded when locking. Stores and
-    /// caches are asked for it, but `go_sum` is the pin: a bundle with the same contents is as good.
+    /// SHA-256 of the module bundle ([`crate::modules`]) as downloaded at lock time. It is used for
+    /// store and cache lookups, but the real pin is `go_sum`: any bundle with the same contents is
+    /// accepted.
     pub modules: Digest,
     /// Programs to build, mapping file names to packages.
     pub programs: BTreeMap<String, String>,

@@ -2,8 +2,8 @@
 //! use the module proxy layout (`<path>/@v/<version>.mod`, `.zip`), and each is verified against
 //! the lock's `go.sum` before it is added.
 //!
-//! `go.sum` covers the names and contents of a module's files, not their order or compression in the
-//! archive. Those differ between proxies and between versions of Go, and so does the bundle's digest.
+//! `go.sum` covers the names and contents of a module's files, but not their order or compression
+//! in the archive. Those vary between proxies and Go versions, so the bundle's digest varies too.
 
 use crate::bundle::{BundleFile, publish};
 use crate::dirhash::H1;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// Downloads what the lock lists through `go` (the pinned one, with the user's settings:
-/// [`HostGo::with_binary`]) and writes the bundle to `out`. `scratch` is an existing
-/// empty directory; the caller removes it. How far it is is told to `events`.
+/// Downloads the locked modules and writes the bundle to `out`, reporting progress to `events`.
+/// `go` is the pinned binary with the user's settings (see [`HostGo::with_binary`]). `scratch` must
+/// be an existing empty directory; the caller removes it.
 ///
 /// # Errors
 /// Fails without creating `out` if a module's hash does not match.

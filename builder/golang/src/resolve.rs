@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-/// The Go that a host without one uses to download `go.mod` files and the toolchain that they name.
-/// It may be older than that toolchain.
+/// The Go version used to download `go.mod` files and the toolchain they require, if the host has
+/// no Go installed. It may be older than that toolchain.
 pub const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
 
 #[derive(Clone, Debug)]
@@ -34,9 +34,10 @@ pub struct ResolveRequest<'a> {
 #[derive(Clone, Debug)]
 pub struct Resolved {
     pub lock: GoLock,
-    /// The toolchains' bundles in the scratch directory, so that a build need not fetch them again.
+    /// The toolchain bundles in the scratch directory, kept so that a build need not fetch them
+    /// again.
     pub toolchains: Vec<BundleFile>,
-    /// The modules' bundle, likewise.
+    /// The module bundle in the scratch directory, kept for the same reason.
     pub modules: BundleFile,
 }
 
@@ -174,8 +175,9 @@ fn go_of(go_mod: &str) -> Option<GoVersion> {
             .lines()
             .find_map(|line| line.trim().strip_prefix(word)?.split_whitespace().next())
     };
-    let toolchain = line("toolchain go").and_then(|text| text.parse().ok());
-    toolchain.or_else(|| line("go ").and_then(|text| text.parse().ok()))
+    line("toolchain go")
+        .and_then(|text| text.parse().ok())
+        .or_else(|| line("go ").and_then(|text| text.parse().ok()))
 }
 
 fn main_module(request: &ResolveRequest<'_>, go: GoVersion) -> String {

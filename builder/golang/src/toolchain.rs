@@ -20,11 +20,11 @@ use std::fmt::Display;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// The documented address of Go's archives. It redirects to [`FILE_SERVER`], but only for archives:
-/// for `ARCHIVE.sha256` it returns a web page with status 200 (golang/go issue 41894).
+/// The documented download URL for Go archives. It redirects to [`FILE_SERVER`], but only for
+/// archives: for `ARCHIVE.sha256` it returns a web page with status 200 (golang/go issue 41894).
 const DOWNLOAD_SITE: &str = "https://go.dev/dl";
 
-/// The server that has the archives and their checksums.
+/// The server that hosts the archives and their checksums.
 const FILE_SERVER: &str = "https://dl.google.com/go";
 
 /// Sources to obtain a toolchain from.
@@ -47,8 +47,11 @@ pub fn acquire(
     scratch: &Path,
     out: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = lock.bundles.get(&host).copied();
-    let pinned = pinned.ok_or_else(|| unpinned(host))?;
+    let pinned = lock
+        .bundles
+        .get(&host)
+        .copied()
+        .ok_or_else(|| unpinned(host))?;
     let files = obtain(lock.version, host, sources, scratch, false)?;
     pack(&files, out, Some(pinned)).map(|_| ())
 }
@@ -229,8 +232,11 @@ pub fn unpack(
     bundle: &Path,
     into: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = lock.bundles.get(&host).copied();
-    let pinned = pinned.ok_or_else(|| unpinned(host))?;
+    let pinned = lock
+        .bundles
+        .get(&host)
+        .copied()
+        .ok_or_else(|| unpinned(host))?;
     bundle::unpack(bundle, pinned, into)
 }
 
@@ -332,8 +338,9 @@ mod tests {
         assert!(error.to_string().contains("no such host"), "{error}");
     }
 
-    /// Pins a toolchain while `dl.google.com` returns `checksum` for it. `go.dev` redirects archives
-    /// and returns a page for the checksum (golang/website, `internal/dl/server.go`, `getHandler`).
+    /// Runs [`discover`] against a mock in which `dl.google.com` returns `checksum`. Like the real
+    /// site, the mock `go.dev` serves archives but returns a web page for the checksum
+    /// (golang/website, `internal/dl/server.go`, `getHandler`).
     fn discover_with(checksum: &str) -> Result<Digest, AnyError> {
         let dir = tempfile::tempdir().unwrap();
         let fetch = |url: &str, to: &Path| {
@@ -357,7 +364,7 @@ mod tests {
     const PAGE: &str = "<!DOCTYPE html>\n<html></html>\n";
 
     #[test]
-    fn the_checksum_comes_from_the_file_server() {
+    fn fetches_checksum_from_file_server() {
         discover_with(&Digest::of(&archive()).to_string()).unwrap();
     }
 

@@ -124,7 +124,7 @@ fn same_program_in_every_confinement() {
         "a path of this host leaks"
     );
 
-    // The bundle is checked by its contents, not by the digest in the lock.
+    // The bundle is verified against `go.sum`, not against the bundle digest in the lock.
     let (archive, go_mod) = (lock.modules().next().unwrap().1, H1::of_go_mod(GO_MOD));
     let go_sum = lock.go_sum.to_string();
     let go_sum = go_sum.replace(&archive.to_string(), &go_mod.to_string());

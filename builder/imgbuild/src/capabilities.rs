@@ -2,10 +2,10 @@
 
 use std::io::IsTerminal as _;
 
-/// When colours are used.
+/// Colour mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Color {
-    /// On a terminal that has them, unless `NO_COLOR` is set.
+    /// On a terminal that supports colours, unless `NO_COLOR` is set.
     Auto,
     /// Always.
     Always,
@@ -35,8 +35,11 @@ impl TerminalCapabilities {
     fn of(color: Color, is_terminal: bool, variable: &dyn Fn(&str) -> Option<String>) -> Self {
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         let live = is_terminal && set("TERM").is_some_and(|kind| kind != "dumb");
-        let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);
-        let locale = locale.unwrap_or_default().to_ascii_lowercase();
+        let locale = ["LC_ALL", "LC_CTYPE", "LANG"]
+            .into_iter()
+            .find_map(set)
+            .unwrap_or_default()
+            .to_ascii_lowercase();
         Self {
             live,
             color: match color {
@@ -55,8 +58,10 @@ mod tests {
 
     fn with(color: Color, variables: &[(&str, &str)]) -> TerminalCapabilities {
         TerminalCapabilities::of(color, true, &|name| {
-            let found = variables.iter().find(|(known, _)| *known == name);
-            found.map(|(_, value)| (*value).to_owned())
+            variables
+                .iter()
+                .find(|(known, _)| *known == name)
+                .map(|(_, value)| (*value).to_owned())
         })
     }
 

@@ -126,8 +126,11 @@ impl CliInvocation {
             if matches.value_source(id) != Some(ValueSource::CommandLine) {
                 continue;
             }
-            let values = matches.get_raw(id).into_iter().flatten();
-            let values = values.map(|value| format!("--{long} {}", quoted(value)));
+            let values = matches
+                .get_raw(id)
+                .into_iter()
+                .flatten()
+                .map(|value| format!("--{long} {}", quoted(value)));
             self.places.retain(|(known, _)| *known != place);
             let words = values.collect::<Vec<_>>().join(" ");
             self.places.push((place, words));
@@ -136,17 +139,19 @@ impl CliInvocation {
 
     /// Expands every backticked command in `text`.
     pub(crate) fn complete(&self, text: &str) -> String {
-        let parts = text.split('`').enumerate();
-        let parts = parts.map(|(at, part)| {
-            let of_root = part.strip_prefix("sudo imgbuild ");
-            match (part.strip_prefix("imgbuild "), of_root) {
-                _ if at % 2 == 0 => Cow::Borrowed(part),
-                (Some(words), _) => Cow::Owned(self.command(words)),
-                (_, Some(words)) => Cow::Owned(self.command_as_root(words)),
-                (None, None) => Cow::Borrowed(part),
-            }
-        });
-        parts.collect::<Vec<_>>().join("`")
+        text.split('`')
+            .enumerate()
+            .map(|(at, part)| {
+                let of_root = part.strip_prefix("sudo imgbuild ");
+                match (part.strip_prefix("imgbuild "), of_root) {
+                    _ if at % 2 == 0 => Cow::Borrowed(part),
+                    (Some(words), _) => Cow::Owned(self.command(words)),
+                    (_, Some(words)) => Cow::Owned(self.command_as_root(words)),
+                    (None, None) => Cow::Borrowed(part),
+                }
+            })
+            .collect::<Vec<_>>()
+            .join("`")
     }
 
     /// Builds a shell command line for a follow-up command. `words` follow the program name. NAME
@@ -177,8 +182,10 @@ impl CliInvocation {
     fn line(&self, program: &str, words: &str, places: &[(&str, String)]) -> String {
         if words == "ARGUMENTS" {
             let known = |option: &str| self.places.iter().any(|(known, _)| *known == option);
-            let more = places.iter().filter(|(option, _)| !known(option));
-            let more = more.map(|(_, words)| format!(" {words}"));
+            let more = places
+                .iter()
+                .filter(|(option, _)| !known(option))
+                .map(|(_, words)| format!(" {words}"));
             return format!("{program} {}{}", self.arguments, more.collect::<String>());
         }
         let takes = |command: &Command, id: &str| {
@@ -192,8 +199,11 @@ impl CliInvocation {
             line.extend(words.next().map(str::to_owned));
             command = inner;
         }
-        let places = places.iter().filter(|(id, _)| takes(command, id));
-        let mut places: Vec<String> = places.map(|(_, words)| words.clone()).collect();
+        let mut places: Vec<String> = places
+            .iter()
+            .filter(|(id, _)| takes(command, id))
+            .map(|(_, words)| words.clone())
+            .collect();
         let mut positionals = command.get_positionals();
         if positionals.any(clap::Arg::is_trailing_var_arg_set) {
             // Trailing arguments belong to another program, so the options must come first.

@@ -24,8 +24,10 @@ pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
         *time += span.ended.saturating_duration_since(span.began.max(*until));
         *until = span.ended.max(*until);
     }
-    let times = kinds.into_iter().map(|(kind, (time, _))| (kind, time));
-    times.collect()
+    kinds
+        .into_iter()
+        .map(|(kind, (time, _))| (kind, time))
+        .collect()
 }
 
 /// Returns the critical path, from first step to last. Each step delayed the next, either by
@@ -34,8 +36,9 @@ pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a 
     let last = spans.iter().max_by_key(|span| span.ended);
     let mut way: Vec<&TimeSpan> = last.into_iter().collect();
     while let Some(last) = way.last() {
-        let inputs = graph.find(&name(last)).map(|step| step.facts.all_inputs());
-        let inputs: BTreeSet<String> = inputs
+        let inputs: BTreeSet<String> = graph
+            .find(&name(last))
+            .map(|step| step.facts.all_inputs())
             .into_iter()
             .flatten()
             .map(|input| input.name.to_string())
@@ -97,8 +100,10 @@ mod tests {
             ("unpack", 3, 5),
             ("disk", 7, 9),
         ]);
-        let seconds = by_kind(&spans).into_iter();
-        let seconds: Vec<_> = seconds.map(|(kind, time)| (kind, time.as_secs())).collect();
+        let seconds: Vec<_> = by_kind(&spans)
+            .into_iter()
+            .map(|(kind, time)| (kind, time.as_secs()))
+            .collect();
         assert_eq!(seconds, [("disk", 2), ("unpack", 5)]);
     }
 }

@@ -1,11 +1,11 @@
-//! Whether hardware virtualisation really works.
+//! Detects whether hardware virtualisation really works.
 //!
-//! `/dev/kvm` can exist, accept a virtual machine, and then never run an instruction, or run
-//! some and stumble over others (nested or emulated virtualisation). So a real guest decides:
-//! the very UEFI firmware that the images boot with is started on a machine without disks. It
-//! goes through real, protected and long mode and the floating-point unit, and then says on
-//! its serial console that it found nothing to boot. If it says so in time under KVM, KVM is
-//! used; otherwise QEMU translates (TCG). `--accelerator` skips this probe.
+//! `/dev/kvm` can exist and accept a virtual machine, yet run no instructions or fail on some of
+//! them (nested or emulated virtualisation). So we probe with a real guest: the UEFI firmware that
+//! the images boot with, on a machine without disks. It exercises real, protected and long mode and
+//! the floating-point unit, then reports on its serial console that there is nothing to boot. If
+//! that happens in time under KVM, KVM is used; otherwise QEMU emulates (TCG). `--accelerator`
+//! skips this probe.
 
 use crate::firmware;
 use crate::process::ChildProcess;
@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How guests are run.
+/// The QEMU accelerator that runs guests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Accelerator {
     Kvm,
@@ -23,8 +23,7 @@ pub enum Accelerator {
 }
 
 impl Accelerator {
-    /// The value of QEMU's `-accel`.
-    #[must_use]
+    /// Returns the value for QEMU's `-accel`.
     pub const fn qemu(self) -> &'static str {
         match self {
             Self::Kvm => "kvm",
@@ -32,16 +31,15 @@ impl Accelerator {
         }
     }
 
-    /// The value of QEMU's `-cpu` on a machine that is not a model of a board: the host's own
-    /// processor, or the newest one as far as translating it is cheap.
+    /// Returns the value for QEMU's `-cpu` on a generic machine: the host's CPU, or the newest
+    /// model without the features that are expensive to emulate.
     ///
-    /// Measured in CPU seconds of a node's first boot, two machines side by side. amd64: the
-    /// kernel believes of ERMS that `rep movsb` is the fastest way to copy, and QEMU translates
-    /// it byte by byte (without it, 6 % less); a fifth level of page tables is one more to
-    /// walk. arm64: authenticated pointers are computed by a cipher in software, and SVE's long
-    /// vectors by loops; what else `max` has saves a third against a Cortex-A53 (no page-table
-    /// switch at each access to user memory, ranges of the TLB invalidated at once).
-    #[must_use]
+    /// Measured in CPU seconds of a node's first boot, with two machines running concurrently. On
+    /// amd64, ERMS makes the kernel prefer `rep movsb`, which QEMU emulates byte by byte (disabling
+    /// it saves 6 %), and five-level paging lengthens page walks. On arm64, pointer authentication
+    /// needs a software cipher and SVE's long vectors need loops. The other features of `max` save
+    /// a third compared to a Cortex-A53 (no page table switch on each user memory access, and TLB
+    /// range invalidation).
     pub const fn cpu(self, guest: Arch) -> &'static str {
         match (self, guest) {
             (Self::Kvm, _) => "host",
@@ -51,8 +49,9 @@ impl Accelerator {
         }
     }
 
-    /// What is added to the kernel's command line. QEMU reuses more of its translations when libraries have
-    /// the same addresses in all processes: a first boot takes a fifth less on amd64, a twelfth on armhf.
+    /// Returns an extra kernel argument. QEMU reuses more translations if libraries have the same
+    /// address in all processes, which shortens a first boot by a fifth on amd64 and a twelfth on
+    /// armhf.
     pub(crate) const fn kernel_argument(self) -> Option<&'static str> {
         match self {
             Self::Kvm => None,
@@ -61,15 +60,14 @@ impl Accelerator {
     }
 }
 
-/// How long the probe's guest may take; with working hardware it needs about two seconds.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for the probe guest, which takes about two seconds on working hardware.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the firmware prints once it looks for something to boot.
+/// Text that the firmware prints when it starts looking for a boot device.
 const SIGN_OF_LIFE: &[u8] = b"BdsDxe";
 
-/// KVM when guests are of this machine's architecture and a probe guest runs, else TCG.
-/// `scratch` is a directory for the probe's files.
-#[must_use]
+/// Chooses KVM if the guest has this machine's architecture and a probe guest runs, and TCG
+/// otherwise. `scratch` is a directory for the probe's files.
 pub fn choose(guest: Arch, scratch: &Path) -> Accelerator {
     let native = cfg!(target_arch = "x86_64") && guest == Arch::Amd64;
     if native && Path::new("/dev/kvm").exists() && probe(Accelerator::Kvm, scratch).unwrap_or(false)
@@ -80,12 +78,12 @@ pub fn choose(guest: Arch, scratch: &Path) -> Accelerator {
     }
 }
 
-/// Runs the probe guest; true when it came to life in time.
+/// Runs the probe guest and returns whether it booted in time.
 fn probe(accelerator: Accelerator, scratch: &Path) -> io::Result<bool> {
     let Some((code, _)) = firmware::installed(Arch::Amd64) else {
         return Ok(false);
     };
-    run_guest(accelerator, scratch, Path::new(code), PATIENCE)
+    run_guest(accelerator, scratch, Path::new(code), PROBE_TIMEOUT)
 }
 
 fn run_guest(
@@ -113,8 +111,8 @@ fn run_guest(
     let mut guest = ChildProcess::start(&mut command)?;
     let deadline = Instant::now() + patience;
     while guest.is_running() && Instant::now() < deadline {
-        let said = fs_err::read(&console).unwrap_or_default();
-        if said
+        let message = fs_err::read(&console).unwrap_or_default();
+        if message
             .windows(SIGN_OF_LIFE.len())
             .any(|text| text == SIGN_OF_LIFE)
         {
@@ -130,13 +128,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_probe_tells_a_living_guest_from_a_hanging_one() {
+    fn probe_distinguishes_a_running_guest_from_a_hung_one() {
         let dir = tempfile::tempdir().unwrap();
         let (code, _) = firmware::installed(Arch::Amd64).expect("ovmf is installed");
         let patience = Duration::from_secs(120);
         let tcg = Accelerator::Tcg;
         assert!(run_guest(tcg, dir.path(), Path::new(code), patience).unwrap());
-        // A firmware that only spins: `jmp $` at the reset vector.
+        // Firmware that only spins: `jmp $` at the reset vector.
         let mut spin = vec![0x90; 64 << 10];
         let reset = spin.len() - 16;
         spin[reset..reset + 2].copy_from_slice(&[0xeb, 0xfe]);

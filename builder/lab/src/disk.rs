@@ -1,4 +1,4 @@
-//! Working copies of images: what a guest writes never reaches the image itself.
+//! Working copies of images, so that guest writes never modify the original.
 
 use rustix::fs::{SeekFrom, seek};
 use std::fs::File;
@@ -8,16 +8,13 @@ use std::path::Path;
 
 const CHUNK: usize = 1 << 20;
 
-/// The size of a medium for an image that leaves no space for the state partition. QEMU's SD cards
-/// must be a power of two.
+/// Returns the disk size to use for an image that leaves no space for the state partition. QEMU
+/// requires SD card sizes to be a power of two.
 pub(crate) fn medium_for(image: u64) -> u64 {
     (image + (256 << 20)).next_power_of_two().max(1 << 30)
 }
 
 /// Copies an image sparsely and grows the copy to at least `size` bytes.
-///
-/// # Errors
-/// When reading or writing fails; the error names the file.
 pub fn working_copy(image: &Path, copy: &Path, size: u64) -> io::Result<()> {
     let from = fs_err::File::open(image)?;
     let to = fs_err::OpenOptions::new()
@@ -29,14 +26,14 @@ pub fn working_copy(image: &Path, copy: &Path, size: u64) -> io::Result<()> {
     copy_data(from.file(), to.file(), length)
 }
 
-/// Copies what is not a hole.
+/// Copies the data regions, skipping holes.
 fn copy_data(from: &File, to: &File, length: u64) -> io::Result<()> {
     let mut buffer = vec![0; CHUNK];
     let mut at = 0;
     while at < length {
         let start = match seek(from, SeekFrom::Data(at)) {
             Ok(start) => start,
-            // Nothing but a hole is left.
+            // Only a trailing hole remains.
             Err(rustix::io::Errno::NXIO) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
@@ -61,7 +58,7 @@ mod tests {
     use std::os::unix::fs::MetadataExt;
 
     #[test]
-    fn a_medium_leaves_space_after_the_image() {
+    fn medium_leaves_space_after_image() {
         let sizes = [150, 768, 769, 1024, 2000].map(|mib| medium_for(mib << 20) >> 20);
         assert_eq!(sizes, [1024, 1024, 2048, 2048, 4096]);
     }

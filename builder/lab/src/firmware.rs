@@ -1,4 +1,4 @@
-//! The firmware that machines start with, as distributions install it.
+//! Machine firmware, as installed by distributions.
 
 use imgbuild_base::Arch;
 use std::path::Path;
@@ -10,28 +10,28 @@ pub enum MachineFirmware {
     Uefi(FirmwareKeys),
 }
 
-/// The keys that UEFI firmware comes with. If there are any, Secure Boot is on.
+/// The keys preinstalled in UEFI firmware. Secure Boot is enabled if there are any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FirmwareKeys {
-    /// It has none, and starts any program.
+    /// No keys, so any program can boot.
     #[default]
     None,
-    /// It has those of Microsoft, as PCs and most hypervisors do.
+    /// Microsoft's keys, as on PCs and most hypervisors.
     Microsoft,
-    /// It is in setup mode: the first image that it starts enrols its own.
+    /// Setup mode: the first image to boot enrols its own keys.
     Own,
 }
 
 /// UEFI firmware for an architecture.
 pub(crate) struct UefiFirmware {
-    /// Debian's package of it.
+    /// The Debian package that provides it.
     pub(crate) package: &'static str,
-    /// Where distributions put its code and the template of its variables.
+    /// Paths of the code and the variables template on various distributions.
     pub(crate) pairs: &'static [(&'static str, &'static str)],
 }
 
 impl UefiFirmware {
-    /// The one for these keys. None is known for armhf.
+    /// Returns the firmware for an architecture and key set. There are no known paths for armhf.
     pub(crate) const fn of(arch: Arch, keys: FirmwareKeys) -> Self {
         let (package, pairs) = match (arch, keys) {
             (Arch::Amd64, FirmwareKeys::None) => ("ovmf", AMD64),
@@ -45,14 +45,16 @@ impl UefiFirmware {
         Self { package, pairs }
     }
 
-    /// The first pair of code and variables that is on this machine.
+    /// Returns the first pair of code and variables that is installed on this machine.
     pub(crate) fn installed(&self) -> Option<(&'static str, &'static str)> {
-        let mut pairs = self.pairs.iter().copied();
-        pairs.find(|(code, vars)| Path::new(code).exists() && Path::new(vars).exists())
+        self.pairs
+            .iter()
+            .copied()
+            .find(|(code, vars)| Path::new(code).exists() && Path::new(vars).exists())
     }
 }
 
-/// The UEFI firmware without keys that is on this machine: its code and the template of its variables.
+/// Returns the code and variables template of the installed UEFI firmware without keys.
 pub(crate) fn installed(arch: Arch) -> Option<(&'static str, &'static str)> {
     UefiFirmware::of(arch, FirmwareKeys::None).installed()
 }
@@ -76,7 +78,7 @@ const AMD64: &[(&str, &str)] = &[
     ),
 ];
 
-/// This code keeps its variables from programs by system management mode.
+/// This firmware protects its variables with system management mode.
 const AMD64_MICROSOFT: &[(&str, &str)] = &[
     (
         "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd",

@@ -1,37 +1,37 @@
-//! The hardware of a virtual machine, as QEMU imitates it.
+//! Virtual machine hardware, as emulated by QEMU.
 
 use crate::firmware::{FirmwareKeys, MachineFirmware};
 use imgbuild_base::Arch;
 
-/// What a virtual machine is made of.
+/// The hardware of a virtual machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hardware {
     pub board: Mainboard,
     pub firmware: MachineFirmware,
-    /// What its disk is attached to.
+    /// The disk controller.
     pub disk: Controller,
-    pub card: Card,
-    /// What its screen is attached to.
+    pub card: Nic,
+    /// The display adapter.
     pub screen: Screen,
-    /// Whether it has a serial port.
+    /// Whether the machine has a serial port.
     pub serial: bool,
-    /// Whether its host gives it random numbers (virtio-rng).
+    /// Whether the host provides entropy (virtio-rng).
     pub entropy: bool,
-    /// What its firmware's tables say of it, as QEMU's `-smbios` takes that.
+    /// The machine's identity in its firmware tables, as values for QEMU's `-smbios`.
     pub identity: &'static [&'static str],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mainboard {
-    /// A PC with Intel's chipset of 1996, i440FX.
+    /// A PC with Intel's i440FX chipset (1996).
     Pc,
-    /// A PC with Intel's chipset of 2007, Q35.
+    /// A PC with Intel's Q35 chipset (2007).
     Q35,
-    /// QEMU's own board for ARM.
+    /// QEMU's generic ARM board.
     Arm,
 }
 
-/// What a disk is attached to.
+/// A disk controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Controller {
     /// virtio-blk: `/dev/vda`.
@@ -40,43 +40,42 @@ pub enum Controller {
     VirtioScsi,
     /// SATA: `/dev/sda`.
     Sata,
-    /// The IDE of the old chipset: `/dev/sda`.
+    /// IDE on the i440FX chipset: `/dev/sda`.
     Ide,
     /// NVMe: `/dev/nvme0n1`.
     Nvme,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Card {
+pub enum Nic {
     Virtio,
-    /// virtio-net that tells the machine how large packets may be.
+    /// virtio-net that advertises the MTU to the guest.
     VirtioWithMtu,
     /// Intel's 82540EM.
     E1000,
     Vmxnet3,
 }
 
-/// What a screen is attached to.
+/// A display adapter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Screen {
     None,
-    /// A card as PCs have it, which firmware and kernel draw on without a driver.
+    /// A standard PC card, which firmware and kernel can use without a driver.
     Vga,
-    /// virtio-gpu, which needs one.
+    /// virtio-gpu, which needs a driver.
     VirtioGpu,
 }
 
 impl Hardware {
-    /// What starts fastest in QEMU: everything by virtio, messages on a serial port.
-    #[must_use]
+    /// Returns the hardware that boots fastest in QEMU: virtio devices and a serial console.
     pub const fn plain(board: Mainboard, firmware: MachineFirmware) -> Self {
         Self {
             board,
             firmware,
             disk: Controller::Virtio,
-            card: Card::Virtio,
+            card: Nic::Virtio,
             screen: match firmware {
-                // GRUB writes to the screen that such machines have.
+                // GRUB writes to the screen on BIOS machines.
                 MachineFirmware::Bios => Screen::Vga,
                 MachineFirmware::Uefi(_) => Screen::None,
             },
@@ -86,7 +85,7 @@ impl Hardware {
         }
     }
 
-    /// The value of QEMU's `-machine`.
+    /// Returns the value for QEMU's `-machine`.
     pub(crate) const fn machine(&self) -> &'static str {
         match (self.board, self.firmware) {
             (Mainboard::Pc, _) => "pc",
@@ -99,10 +98,10 @@ impl Hardware {
         }
     }
 
-    /// The values of `-device` for the disk `disk0` and the card of the network `net0`, whose largest packet
-    /// is given, and for all that is not a console.
+    /// Returns the `-device` values for the disk `disk0`, the NIC on network `net0` with the given
+    /// MTU, and all other devices except consoles.
     pub(crate) fn devices(&self, mac: &str, mtu: u16) -> Vec<String> {
-        // Without an order the firmware tries the network first.
+        // Without a boot index, the firmware tries the network first.
         let disk = |device: &str| format!("{device},drive=disk0,bootindex=0");
         let mut devices = match self.disk {
             Controller::Virtio => vec![disk("virtio-blk-pci")],
@@ -115,12 +114,12 @@ impl Hardware {
             Controller::Nvme => vec![disk("nvme,serial=disk0")],
         };
         let (model, limit) = match self.card {
-            Card::Virtio => ("virtio-net-pci", String::new()),
-            Card::VirtioWithMtu => ("virtio-net-pci", format!(",host_mtu={mtu}")),
-            Card::E1000 => ("e1000", String::new()),
-            Card::Vmxnet3 => ("vmxnet3", String::new()),
+            Nic::Virtio => ("virtio-net-pci", String::new()),
+            Nic::VirtioWithMtu => ("virtio-net-pci", format!(",host_mtu={mtu}")),
+            Nic::E1000 => ("e1000", String::new()),
+            Nic::Vmxnet3 => ("vmxnet3", String::new()),
         };
-        // The card's own boot program would only cost time.
+        // Skip the NIC's boot ROM, which only wastes time.
         devices.push(format!("{model},netdev=net0,mac={mac}{limit},romfile="));
         devices.extend(match self.screen {
             Screen::None => None,
@@ -133,9 +132,8 @@ impl Hardware {
 }
 
 impl Mainboard {
-    /// The board that QEMU imitates best for an architecture; none for 32-bit ARM, which has no images for
-    /// virtual machines.
-    #[must_use]
+    /// Returns the board that QEMU emulates best for an architecture, or `None` for 32-bit ARM,
+    /// which has no VM images.
     pub const fn of(arch: Arch) -> Option<Self> {
         match arch {
             Arch::Amd64 => Some(Self::Q35),
@@ -144,8 +142,7 @@ impl Mainboard {
         }
     }
 
-    /// What its processor executes.
-    #[must_use]
+    /// Returns the board's CPU architecture.
     pub const fn arch(self) -> Arch {
         match self {
             Self::Pc | Self::Q35 => Arch::Amd64,

@@ -1,22 +1,22 @@
-//! How the members are, asked over mutual TLS.
+//! Member health checks over mutual TLS.
 
 use imgbuild_base::AnyError;
 use imgbuild_operate::access::Credentials;
 use imgbuild_operate::api::{ApiError, Endpoint, EtcdClient};
 use std::path::{Path, PathBuf};
 
-/// How one member answered.
+/// The health of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// No answer over TLS yet; the reason in a word or two.
+    /// No response over TLS yet, with a short reason.
     Silent(String),
-    /// etcd answers but has no leader or does not serve.
+    /// etcd responds, but has no leader or does not serve requests.
     Unhealthy(String),
-    /// The member serves reads through quorum.
+    /// The member serves quorum reads.
     Healthy { leader: bool, version: String },
 }
 
-/// Asks members as an admin bundle lets it, which may get other certificates while they run.
+/// Queries members with the credentials of an admin bundle, which may change while they run.
 #[derive(Clone)]
 pub struct Probe {
     admin: PathBuf,
@@ -25,8 +25,8 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// A probe that trusts the cluster's CA only and shows the client certificate, both from the admin
-    /// bundle in `admin`.
+    /// Creates a probe that trusts only the cluster's CA and presents the client certificate, both
+    /// from the admin bundle in `admin`.
     pub fn new(admin: &Path) -> Result<Self, AnyError> {
         let credentials = Credentials::read(admin)?;
         Ok(Self {
@@ -36,10 +36,9 @@ impl Probe {
         })
     }
 
-    /// Asks a member how it is.
-    #[must_use]
+    /// Checks a member's health.
     pub fn ask(&mut self, at: &Endpoint) -> Health {
-        // Not /health: a recipe may have that served elsewhere.
+        // Avoid /health, which a recipe may move to a different listener.
         let status = match self.client.status(at) {
             Ok((status, _)) => status,
             Err(error) => {
@@ -53,10 +52,11 @@ impl Probe {
         if !status.errors.is_empty() {
             return Health::Unhealthy(status.errors.join(", "));
         }
-        // A learner serves no reads through a quorum, and is healthy.
-        let serves = match status.is_learner {
-            true => Ok(()),
-            false => self.client.serves(at),
+        // A learner is healthy even though it serves no quorum reads.
+        let serves = if status.is_learner {
+            Ok(())
+        } else {
+            self.client.serves(at)
         };
         match serves {
             Ok(()) => Health::Healthy {
@@ -67,8 +67,8 @@ impl Probe {
         }
     }
 
-    /// Takes what the admin bundle holds now: the cluster may have got another CA. What is being written
-    /// there is read the next time.
+    /// Reloads the admin bundle, in case the cluster's CA has changed. A partially written bundle
+    /// is picked up next time.
     fn renew(&mut self) {
         if let Ok(credentials) = Credentials::read(&self.admin)
             && credentials != self.credentials

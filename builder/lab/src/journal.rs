@@ -1,8 +1,9 @@
-//! What is in a node's journal and on its screen, asked over a serial port that only machines of the lab have.
+//! Reads a node's journal and screen over a serial port that only lab machines have.
 //!
-//! Images know nothing of it, and it needs no login: systemd finds the unit that answers in
-//! the machine's firmware tables (systemd.system-credentials(7), `systemd.extra-unit.*`). A question is
-//! a line with a number and the unit that it is about, or [`SCREEN`]; behind the answer come EOT and the number.
+//! This needs no support in the image and no login: systemd loads the responding unit from the
+//! machine's firmware tables (systemd.system-credentials(7), `systemd.extra-unit.*`). A request is
+//! a line with a number and a unit name, or [`SCREEN`]. The response ends with EOT and the same
+//! number.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,15 +16,16 @@ use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// The port's name, below /dev/virtio-ports.
+/// Name of the port under /dev/virtio-ports.
 pub(crate) const PORT: &str = "logs";
 
-/// Asks for the text on the screen instead of a unit's journal. The first two bytes of /dev/vcsa1 are the
-/// numbers of its lines and columns (vcs(4)).
+/// Requests the text on the screen instead of a unit's journal. The first two bytes of /dev/vcsa1
+/// are the line and column counts (vcs(4)).
 pub(crate) const SCREEN: &str = "@screen";
 
-/// What answers on the node. Only one program may have the port open, and only once. It waits for the port
-/// itself: systemd would call it an error after 90 seconds, which a slow machine may need to find its devices.
+/// The unit that responds on the node. The port can only be opened once, by one program. The unit
+/// waits for the port itself, because systemd would time out after 90 seconds, and a slow machine
+/// may need that long to find its devices.
 const UNIT: &str = r#"[Unit]
 Description=Tells `imgbuild run` what is in the journal
 DefaultDependencies=no
@@ -41,13 +43,13 @@ Restart=always
 RestartSec=1
 "#;
 
-/// What has it start.
+/// Drop-in that starts the unit.
 const WANTED: &str = "[Unit]\nWants=imgbuild-logs.service\n";
 
-/// How long a node may take to answer. The lab does nothing else meanwhile.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for a node's response. The lab is blocked in the meantime.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What systemd is told through the machine's firmware, as QEMU's `-smbios` takes it.
+/// Returns the systemd credentials to pass through the firmware, as values for QEMU's `-smbios`.
 pub(crate) fn credentials() -> [String; 2] {
     let units = [
         ("systemd.extra-unit.imgbuild-logs.service", UNIT),
@@ -59,7 +61,7 @@ pub(crate) fn credentials() -> [String; 2] {
     })
 }
 
-/// Makes the pipes between this process and a machine: QEMU wants `PATH.in` and `PATH.out`.
+/// Creates the FIFOs between this process and a machine. QEMU expects `PATH.in` and `PATH.out`.
 pub(crate) fn prepare(pipes: &Path) -> io::Result<()> {
     for pipe in ends(pipes) {
         match mkfifo(&pipe, Mode::S_IRUSR | Mode::S_IWUSR) {
@@ -74,8 +76,8 @@ fn ends(pipes: &Path) -> [PathBuf; 2] {
     ["in", "out"].map(|end| pipes.with_extension(end))
 }
 
-/// Asks for the end of the journal, or of a unit's part of it. `number` must be another one each time.
-/// Nothing when the node does not answer.
+/// Requests the tail of the journal, optionally for one unit. `number` must be unique per request.
+/// Returns `None` if the node does not respond.
 pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<String>> {
     let open = |pipe: PathBuf| {
         // Opening a pipe for reading and writing does not block.
@@ -86,9 +88,9 @@ pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<St
     let (mut question, mut answer) = (question?, answer?);
     writeln!(question, "{number} {unit}")?;
     let end = format!("\u{4}{number}\n");
-    let deadline = Instant::now() + PATIENCE;
-    let mut said = Vec::new();
-    while !said.ends_with(end.as_bytes()) {
+    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    let mut message = Vec::new();
+    while !message.ends_with(end.as_bytes()) {
         let left = deadline.saturating_duration_since(Instant::now());
         let left = PollTimeout::try_from(left).unwrap_or(PollTimeout::ZERO);
         let mut arrives = [PollFd::new(answer.as_fd(), PollFlags::POLLIN)];
@@ -97,17 +99,17 @@ pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<St
         }
         let mut part = [0; 4096];
         let length = answer.read(&mut part)?;
-        said.extend_from_slice(part.get(..length).unwrap_or_default());
+        message.extend_from_slice(part.get(..length).unwrap_or_default());
     }
-    said.truncate(said.len() - end.len());
-    Ok(Some(last(&String::from_utf8_lossy(&said)).to_owned()))
+    message.truncate(message.len() - end.len());
+    Ok(Some(last(&String::from_utf8_lossy(&message)).to_owned()))
 }
 
-/// The reply, without late replies to earlier requests.
-fn last(said: &str) -> &str {
-    let behind = said.rsplit_once('\u{4}');
+/// Extracts the reply, dropping late replies to earlier requests.
+fn last(message: &str) -> &str {
+    let behind = message.rsplit_once('\u{4}');
     let answer = behind.and_then(|(_, number)| number.split_once('\n'));
-    answer.map_or(said, |(_, answer)| answer).trim_end()
+    answer.map_or(message, |(_, answer)| answer).trim_end()
 }
 
 #[cfg(test)]
@@ -115,15 +117,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_late_answer_is_nobody_s() {
+    fn drops_late_replies() {
         assert_eq!(last("a\nb\n"), "a\nb");
         assert_eq!(last("old\n\u{4}1\n\u{4}2\nnew\n"), "new");
         assert_eq!(last("old\n\u{4}1\n"), "");
     }
 
-    /// A shell plays the node's part.
+    /// A shell stands in for the node.
     #[test]
-    fn questions_get_their_own_answers() {
+    fn replies_are_matched_to_requests() {
         let dir = tempfile::tempdir().unwrap();
         let pipes = dir.path().join("journal");
         prepare(&pipes).unwrap();

@@ -1,4 +1,4 @@
-//! The lab itself: nodes, switch and gateway together.
+//! The lab, which combines the nodes, the switch and the gateway.
 
 use crate::accel::{self, Accelerator};
 use crate::disk::{medium_for, working_copy};
@@ -10,7 +10,7 @@ use crate::machine::{Machine, MachineKind};
 use crate::process::ChildProcess;
 use crate::qemu::{Qemu, QemuExit};
 use crate::spec::{CLIENT_PORT, LabNode, LabSpec, SSH_PORT};
-use crate::status::{ConsoleLog, NodeStatus, Phase, phase, phase_of_other};
+use crate::status::{ConsoleLog, NodeStatus, Phase, non_member_phase, phase};
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
 use crate::unlock::{TPM_SOCKET, Unlock, start_tpm};
 use crate::watch::Watch;
@@ -30,19 +30,18 @@ struct Running {
     ports: Ports,
     qemu: Option<Qemu>,
     tpm: Option<ChildProcess>,
-    /// Asks its member, if it is one.
+    /// Polls the node's health, if it is a member.
     watch: Option<Watch>,
-    /// The length of its console when it was last switched on: what is there is of earlier starts.
+    /// Length of the console log at the last power-on. Anything before that is from earlier boots.
     said_before: u64,
-    /// How often its journal was asked for.
+    /// Number of journal requests so far.
     asked: u32,
 }
 
 impl Running {
     fn switch_on(&mut self) -> Result<(), AnyError> {
         let boot = boot_partition(&self.machine, &self.node.image)?;
-        let arguments = self.machine.arguments(boot.as_ref());
-        let arguments = arguments.map_err(|error| {
+        let arguments = self.machine.arguments(boot.as_ref()).map_err(|error| {
             error.while_doing(format!("preparing the machine of {}", self.node.name))
         })?;
         let (program, package) = self.machine.kind.program();
@@ -80,23 +79,23 @@ impl Running {
         match &self.watch {
             _ if self.qemu.is_none() => Phase::Off,
             Some(watch) => phase(watch.last(), console),
-            None => phase_of_other(console),
+            None => non_member_phase(console),
         }
     }
 }
 
-/// Running nodes, their network and the gateway. Dropping it ends everything.
+/// Running nodes with their network and gateway. Dropping it stops everything.
 pub struct Lab {
     nodes: Vec<Running>,
     switch: Switch,
     accelerator: Accelerator,
     _gateway: Gateway,
-    /// Held as long as the lab lives.
+    /// Held for the lifetime of the lab.
     _lock: Flock<std::fs::File>,
 }
 
 impl Lab {
-    /// Makes disks, network and gateway. No node is started yet.
+    /// Creates the disks, network and gateway without starting any node.
     pub fn prepare(spec: LabSpec) -> Result<Self, AnyError> {
         fs_err::create_dir_all(&spec.work)?;
         let lock = lock(&spec.work)?;
@@ -106,24 +105,38 @@ impl Lab {
         let accelerator = spec.accelerator.unwrap_or_else(choose);
         let switch = Switch::new(spec.rules);
         let hosts: Vec<Host> = spec.nodes.iter().map(LabNode::host).collect();
-        let members = spec.nodes.iter().filter(|node| node.is_member);
-        let members = members.map(|node| node.loopback_port(CLIENT_PORT));
-        let servers = spec.nodes.iter().filter(|_| spec.ssh);
-        let servers = servers.map(|node| node.loopback_port(SSH_PORT));
+        let members = spec
+            .nodes
+            .iter()
+            .filter(|node| node.is_member)
+            .map(|node| node.loopback_port(CLIENT_PORT));
+        let servers = spec
+            .nodes
+            .iter()
+            .filter(|_| spec.ssh)
+            .map(|node| node.loopback_port(SSH_PORT));
         let forwards: Vec<Forward> = members.chain(servers).collect();
         let gateway = Gateway::start(&switch, spec.subnet, &hosts, &forwards)
             .map_err(|error| error.while_doing("setting up the gateway to this machine"))?;
         let mut forwarded = gateway.ports().iter().copied();
-        let clients = spec.nodes.iter().map(|node| match node.is_member {
-            true => forwarded.next(),
-            false => None,
-        });
-        let clients: Vec<Option<u16>> = clients.collect();
-        let ports = clients.into_iter().map(|client| Ports {
-            client,
-            ssh: forwarded.next(),
-        });
-        let ports: Vec<Ports> = ports.collect();
+        let clients: Vec<Option<u16>> = spec
+            .nodes
+            .iter()
+            .map(|node| {
+                if node.is_member {
+                    forwarded.next()
+                } else {
+                    None
+                }
+            })
+            .collect();
+        let ports: Vec<Ports> = clients
+            .into_iter()
+            .map(|client| Ports {
+                client,
+                ssh: forwarded.next(),
+            })
+            .collect();
         let mut nodes = Vec::new();
         for (node, ports) in spec.nodes.into_iter().zip(ports) {
             let scratch = spec.work.join(node.name.as_str());
@@ -179,8 +192,7 @@ impl Lab {
         })
     }
 
-    /// How the nodes are executed.
-    #[must_use]
+    /// Returns the accelerator that runs the nodes.
     pub fn accelerator(&self) -> Accelerator {
         self.accelerator
     }
@@ -189,13 +201,13 @@ impl Lab {
         self.nodes.iter().map(|node| &node.node.name)
     }
 
-    /// Where a node's console is written to.
+    /// Returns the path of a node's console log.
     pub fn console(&self, name: &str) -> Result<&Path, AnyError> {
         let at = self.find(name)?;
         Ok(&self.nodes[at].machine.console)
     }
 
-    /// The end of a node's journal since it started, or of a unit's part of it.
+    /// Returns the tail of a node's journal for the current boot, optionally for one unit.
     pub fn journal(&mut self, name: &str, unit: Option<&str>) -> Result<String, AnyError> {
         let at = self.find(name)?;
         let node = &mut self.nodes[at];
@@ -212,8 +224,8 @@ impl Lab {
         answer.ok_or_else(|| silent(name))
     }
 
-    /// Takes a picture of a node's screen, as a file of this name with its own ending, and gives the text there, if
-    /// the node is far enough to tell.
+    /// Saves a screenshot of a node to `picture`, with the extension of the image format. Also
+    /// returns the text on the screen if the node has booted far enough to report it.
     pub fn screen(
         &mut self,
         name: &str,
@@ -236,7 +248,7 @@ impl Lab {
         Ok((picture, text))
     }
 
-    /// Switches a node on; one that runs is left alone.
+    /// Powers on a node, unless it is already running.
     pub fn start(&mut self, name: &str) -> Result<(), AnyError> {
         let at = self.find(name)?;
         if self.nodes[at].qemu.is_none() {
@@ -245,21 +257,22 @@ impl Lab {
         Ok(())
     }
 
-    /// Takes a node's power away.
+    /// Cuts a node's power.
     pub fn kill(&mut self, name: &str) -> Result<(), AnyError> {
         let at = self.find(name)?;
         self.nodes[at].switch_off();
         Ok(())
     }
 
-    /// Cuts a node off from the network, or reconnects it.
+    /// Disconnects a node from the network, or reconnects it.
     pub fn set_cut(&mut self, name: &str, cut: bool) -> Result<(), AnyError> {
         let at = self.find(name)?;
         self.switch.set_cut(self.nodes[at].port, cut);
         Ok(())
     }
 
-    /// Every node as it is now, at once: members are asked all the time, side by side.
+    /// Returns the current status of every node without blocking, since members are polled
+    /// concurrently in the background.
     pub fn status(&mut self) -> Vec<NodeStatus> {
         self.nodes
             .iter_mut()
@@ -278,9 +291,8 @@ impl Lab {
             .collect()
     }
 
-    /// Does for the machines what they cannot do themselves: starts those whose guest restarts,
-    /// and takes note of those that switched themselves off. To be called again and again. An error when a
-    /// QEMU could not go on.
+    /// Restarts machines that rebooted and records those that powered off. Call this periodically.
+    /// Fails if a QEMU process exited unexpectedly.
     pub fn reap_and_update(&mut self) -> Result<(), AnyError> {
         for node in &mut self.nodes {
             let Some(qemu) = &mut node.qemu else { continue };
@@ -288,11 +300,11 @@ impl Lab {
                 None => {}
                 Some(QemuExit::Restart) => node.switch_on()?,
                 Some(QemuExit::PowerOff) => node.switch_off(),
-                Some(QemuExit::Fault(said)) => {
+                Some(QemuExit::Fault(message)) => {
                     return Err(Failure::Cluster.error(format!(
                         "QEMU for {} exited unexpectedly: {}",
                         node.node.name,
-                        said.trim()
+                        message.trim()
                     )));
                 }
             }
@@ -320,7 +332,7 @@ fn no_screen(node: &str) -> AnyError {
     ))
 }
 
-/// Takes the directory for this lab until the lab ends, however that happens.
+/// Locks the work directory until the lab exits, even abnormally.
 fn lock(work: &Path) -> Result<Flock<std::fs::File>, AnyError> {
     let file = fs_err::File::create(work.join("lock"))?;
     match Flock::lock(file.into_parts().0, FlockArg::LockExclusiveNonblock) {
@@ -333,7 +345,7 @@ fn lock(work: &Path) -> Result<Flock<std::fs::File>, AnyError> {
     }
 }
 
-/// The path of a socket that is about to be made, with what an earlier lab left there removed.
+/// Prepares the path for a new socket, removing any that an earlier lab left behind.
 fn fresh_socket(path: PathBuf) -> Result<PathBuf, AnyError> {
     let length = path.as_os_str().len();
     if length > MAX_SOCKET_PATH {
@@ -349,20 +361,20 @@ fn fresh_socket(path: PathBuf) -> Result<PathBuf, AnyError> {
     }
 }
 
-/// The files of a Pi's boot partition, which its node may have changed; nothing for machines that boot by
-/// themselves.
+/// Returns the files on a Pi's boot partition, which the node may have changed. Returns `None` for
+/// machines that boot from their own firmware.
 fn boot_partition(machine: &Machine, image: &Path) -> Result<Option<Tree>, AnyError> {
     match machine.kind {
         MachineKind::Virtual(_) => return Ok(None),
         MachineKind::PiOnVirt(_) | MachineKind::Raspi2b | MachineKind::Raspi3b => {}
     }
-    // Power may have failed in the midst of a write. The firmware minds that less than our reader, and the
-    // initramfs repairs it: for that start the image's own will do.
+    // Power may have been cut during a write. The firmware tolerates that better than our reader,
+    // and the initramfs repairs it, so use the image's files for this boot.
     let files = boot_files(&machine.disk).or_else(|_| boot_files(image))?;
     Ok(Some(files))
 }
 
-/// The files of the first partition of a disk with an MBR.
+/// Reads the files on the first partition of an MBR disk.
 fn boot_files(disk: &Path) -> Result<Tree, AnyError> {
     let bad = |reason: &dyn std::fmt::Display| {
         let disk = disk.display();
@@ -391,7 +403,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_lab_a_directory() {
+    fn work_directory_allows_only_one_lab() {
         let dir = tempfile::tempdir().unwrap();
         let first = lock(dir.path()).unwrap();
         let second = lock(dir.path()).unwrap_err();
@@ -401,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn sockets_are_made_anew_where_they_fit() {
+    fn removes_stale_sockets_and_rejects_long_paths() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a");
         fs_err::write(&path, "left behind").unwrap();

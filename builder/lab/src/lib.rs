@@ -1,13 +1,12 @@
-//! Boots images together in QEMU on a private network and watches them become a cluster.
+//! Boots images in QEMU on a private network and watches them form a cluster.
 //!
-//! A [`Lab`] holds one QEMU process a node, one [`switch`] in this process that joins them,
-//! and on it a small host of this process's own, the [`gateway`], that forwards each member's
-//! client port, and its ssh server's, to loopback, plays the router and answers DHCP. [`health`]
-//! asks the members over mutual TLS how they are. Nodes can be killed, started again from their
-//! disks, cut off and reconnected; dropping the lab ends every process it started, and so does the
-//! end of the process that owns it.
+//! A [`Lab`] runs one QEMU process per node, connected by an in-process [`switch`]. A small
+//! in-process host on that switch, the [`gateway`], exposes each member's client and ssh ports on
+//! loopback, acts as the router and answers DHCP. [`health`] checks the members over mutual TLS.
+//! Nodes can be killed, restarted from their disks, disconnected and reconnected. All child
+//! processes are killed when the lab is dropped or its owning process exits.
 //!
-//! Nothing listens outside loopback and unix sockets; no packet leaves the machine.
+//! The lab only listens on loopback and unix sockets, and no packet leaves the machine.
 
 pub mod accel;
 pub mod disk;

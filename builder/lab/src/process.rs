@@ -4,13 +4,13 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
 
-/// A running child; dropped, it is killed and reaped.
+/// A running child process that is killed and reaped on drop.
 #[derive(Debug)]
 pub(crate) struct ChildProcess(Child);
 
 impl ChildProcess {
-    /// Starts a command in its own process group, so that a Ctrl-C meant for the lab reaches
-    /// the lab alone, and bound to the life of this process.
+    /// Spawns a command that dies with this process. It gets its own process group, so Ctrl-C only
+    /// reaches the lab.
     pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
         command.process_group(0);
         die_with_parent(command);
@@ -20,7 +20,7 @@ impl ChildProcess {
         })
     }
 
-    /// Writes to its standard input, which must be a pipe, and leaves that open.
+    /// Writes to the child's standard input, which must be a pipe, and keeps it open.
     pub(crate) fn tell(&mut self, text: &[u8]) -> io::Result<()> {
         match &mut self.0.stdin {
             Some(input) => input.write_all(text),
@@ -28,14 +28,14 @@ impl ChildProcess {
         }
     }
 
-    /// Whether it still runs.
+    /// Whether the child is still running.
     pub(crate) fn is_running(&mut self) -> bool {
         matches!(self.0.try_wait(), Ok(None))
     }
 
-    /// Ends it at once, as a power cut does.
+    /// Kills the child immediately, like a power cut.
     pub(crate) fn kill(&mut self) {
-        // It may have ended by itself: then there is nothing left to do.
+        // Ignore errors, since the child may have already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

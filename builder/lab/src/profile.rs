@@ -1,31 +1,29 @@
-//! The machines that platforms give their users, as data: what they start with, what they are made of, and
-//! the rules of their networks.
+//! The default VMs of various platforms: firmware, hardware and network rules.
 //!
-//! The lab starts them, `imgbuild run --machine` offers them, docs/virtual-machines.md lists them, and the
-//! tests boot a cluster in each. Where a figure comes from is said next to it.
+//! The lab starts them, `imgbuild run --machine` offers them, docs/virtual-machines.md lists them,
+//! and the tests boot a cluster on each. Sources are cited next to each profile.
 
 use crate::firmware::{FirmwareKeys, MachineFirmware};
-use crate::hardware::{Card, Controller, Hardware, Mainboard, Screen};
+use crate::hardware::{Controller, Hardware, Mainboard, Nic, Screen};
 use crate::switch::{NetworkRules, Reach};
 
-/// A machine as a platform gives it to who chooses nothing.
+/// A platform's default VM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Profile {
-    /// Its name on the command line.
+    /// The name used on the command line.
     pub name: &'static str,
-    /// The platform, as its vendor calls it, and what was chosen there.
+    /// The vendor's name for the platform, and any selected options.
     pub platform: &'static str,
-    /// What the machine is made of.
     pub hardware: Hardware,
     pub network: NetworkRules,
 }
 
-/// A PC without anything that its platform adds.
+/// A baseline PC without platform-specific additions.
 const PC: Hardware = Hardware {
     board: Mainboard::Pc,
     firmware: MachineFirmware::Bios,
     disk: Controller::VirtioScsi,
-    card: Card::Virtio,
+    card: Nic::Virtio,
     screen: Screen::Vga,
     serial: false,
     entropy: false,
@@ -35,7 +33,7 @@ const PC: Hardware = Hardware {
 const SECURE_BOOT: MachineFirmware = MachineFirmware::Uefi(FirmwareKeys::Microsoft);
 const UEFI: MachineFirmware = MachineFirmware::Uefi(FirmwareKeys::None);
 
-/// A network on which machines see each other.
+/// A network on which machines reach each other directly.
 const FLAT: NetworkRules = NetworkRules {
     reach: Reach::Flat,
     guarded: false,
@@ -48,35 +46,35 @@ pub const PROFILES: &[Profile] = &[
         name: "proxmox",
         platform: "Proxmox VE",
         hardware: Hardware {
-            card: Card::VirtioWithMtu,
+            card: Nic::VirtioWithMtu,
             ..PC
         },
         network: FLAT,
     },
-    // the same: src/PVE/QemuServer/OVMF.pm; "Pre-Enroll keys" is ticked
+    // Same repository: src/PVE/QemuServer/OVMF.pm, with "Pre-Enroll keys" ticked
     Profile {
         name: "proxmox-uefi",
         platform: "Proxmox VE with OVMF",
         hardware: Hardware {
             firmware: SECURE_BOOT,
-            card: Card::VirtioWithMtu,
+            card: Nic::VirtioWithMtu,
             ..PC
         },
         network: FLAT,
     },
-    // github.com/VirtualBox/virtualbox: src/VBox/Main/src-all/Global.cpp, "Debian (64-bit)"; on its NAT,
-    // machines would not see each other
+    // github.com/VirtualBox/virtualbox: src/VBox/Main/src-all/Global.cpp, "Debian (64-bit)"; with
+    // its NAT, machines could not reach each other
     Profile {
         name: "virtualbox",
         platform: "VirtualBox, in an internal network",
         hardware: Hardware {
             disk: Controller::Sata,
-            card: Card::E1000,
+            card: Nic::E1000,
             ..PC
         },
         network: FLAT,
     },
-    // what our own appliances ask for: builder/formats/src/ova/descriptor.rs
+    // The hardware that our own appliances request: builder/formats/src/ova/descriptor.rs
     Profile {
         name: "vmware",
         platform: "VMware, from an OVA",
@@ -84,7 +82,7 @@ pub const PROFILES: &[Profile] = &[
             board: Mainboard::Q35,
             firmware: UEFI,
             disk: Controller::Sata,
-            card: Card::Vmxnet3,
+            card: Nic::Vmxnet3,
             ..PC
         },
         network: FLAT,
@@ -107,13 +105,13 @@ pub const PROFILES: &[Profile] = &[
             mtu: Some(1460),
         },
     },
-    // github.com/openstack/nova: nova/virt/libvirt; 1450 is what VXLAN leaves of 1500
+    // github.com/openstack/nova: nova/virt/libvirt; 1450 is 1500 minus the VXLAN overhead
     Profile {
         name: "openstack",
         platform: "OpenStack",
         hardware: Hardware {
             disk: Controller::Virtio,
-            card: Card::VirtioWithMtu,
+            card: Nic::VirtioWithMtu,
             serial: true,
             identity: &["type=1,manufacturer=OpenStack Foundation,product=OpenStack Nova"],
             ..PC
@@ -138,7 +136,8 @@ pub const PROFILES: &[Profile] = &[
             mtu: Some(1450),
         },
     },
-    // github.com/utmapp/UTM: Platform/Shared/VMWizardState.swift; the board's own port is not shown
+    // github.com/utmapp/UTM: Platform/Shared/VMWizardState.swift; the board's serial port is not
+    // exposed
     Profile {
         name: "utm",
         platform: "UTM on Apple silicon",
@@ -155,13 +154,11 @@ pub const PROFILES: &[Profile] = &[
 ];
 
 impl Profile {
-    #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         PROFILES.iter().find(|profile| profile.name == name)
     }
 
-    /// What sets it apart, in a phrase: what it starts with, its disk, its card, its consoles, its network.
-    #[must_use]
+    /// Summarizes the profile's firmware, disk, NIC, consoles and network in one phrase.
     pub fn summary(&self) -> String {
         let hardware = &self.hardware;
         let consoles = match (hardware.screen, hardware.serial) {
@@ -188,9 +185,9 @@ impl Profile {
             }
             .to_owned(),
             match hardware.card {
-                Card::Virtio | Card::VirtioWithMtu => "virtio card",
-                Card::E1000 => "e1000 card",
-                Card::Vmxnet3 => "vmxnet3 card",
+                Nic::Virtio | Nic::VirtioWithMtu => "virtio card",
+                Nic::E1000 => "e1000 card",
+                Nic::Vmxnet3 => "vmxnet3 card",
             }
             .to_owned(),
             consoles.to_owned(),
@@ -211,7 +208,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn names_are_unique_and_found() {
+    fn profiles_have_unique_names_and_can_be_looked_up() {
         let names: BTreeSet<&str> = PROFILES.iter().map(|profile| profile.name).collect();
         assert_eq!(names.len(), PROFILES.len());
         for profile in PROFILES {
@@ -221,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_names_what_differs() {
+    fn summary_lists_the_distinguishing_features() {
         let summary = |name: &str| Profile::named(name).unwrap().summary();
         assert_eq!(
             summary("google"),

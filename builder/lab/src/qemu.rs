@@ -1,9 +1,9 @@
-//! One QEMU process, and why it ended.
+//! A QEMU process and its exit reason.
 //!
-//! A restart of the guest ends QEMU (`-no-reboot`), and the lab starts another one: where QEMU
-//! translates, firmware and loader take up to twenty times as long after a warm reset as after
-//! a cold start. The exit status is the same for a restart and for a guest that switched itself
-//! off, so the event `SHUTDOWN` of the QEMU Machine Protocol (QMP) tells them apart.
+//! A guest reboot makes QEMU exit (`-no-reboot`), and the lab starts a new process. Under
+//! emulation, the firmware and boot loader take up to twenty times longer after a warm reset than
+//! after a cold start. A reboot and a power-off have the same exit status, so we distinguish them
+//! by the `SHUTDOWN` event of the QEMU Machine Protocol (QMP).
 
 use crate::process::ChildProcess;
 use serde::Deserialize;
@@ -22,43 +22,48 @@ const CONTROL: [&str; 5] = [
     "chardev=control,mode=control",
     "-no-reboot",
 ];
-/// Asks for events; without this QEMU sends none.
+/// Enables events, which QEMU does not send otherwise.
 const ASK_FOR_EVENTS: &[u8] = b"{\"execute\":\"qmp_capabilities\"}\n";
 
-/// How long it may take to answer.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for a QMP response.
+const QMP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A QEMU that was started. Dropped, it is killed, as a power cut does.
+/// A running QEMU process. Dropping it kills it, like a power cut.
 pub(crate) struct Qemu {
     process: ChildProcess,
-    /// What it says over its control channel.
-    said: PathBuf,
+    /// Log of the output on the control channel.
+    output: PathBuf,
     log: PathBuf,
 }
 
 impl Qemu {
-    /// Starts one that leaves its messages in `scratch`.
+    /// Starts QEMU, with its logs in `scratch`.
     pub(crate) fn start(
         program: &str,
         arguments: Vec<OsString>,
         scratch: &Path,
     ) -> io::Result<Self> {
-        let (said, log) = (scratch.join("qmp.log"), scratch.join("qemu.log"));
+        let (output, log) = (scratch.join("qmp.log"), scratch.join("qemu.log"));
         let file = |path: &Path| fs_err::File::create(path).map(|file| file.into_parts().0);
         let mut command = Command::new(program);
         command
             .args(CONTROL)
             .args(arguments)
             .stdin(Stdio::piped())
-            .stdout(file(&said)?)
+            .stdout(file(&output)?)
             .stderr(file(&log)?);
         let mut process = ChildProcess::start(&mut command)?;
-        // One that ended at once says why in its log.
+        // If QEMU exited immediately, the reason is in its log.
         let _ = process.tell(ASK_FOR_EVENTS);
-        Ok(Self { process, said, log })
+        Ok(Self {
+            process,
+            output,
+            log,
+        })
     }
 
-    /// Takes a picture of its screen: `to` with the ending of its format, which is PNG from QEMU 7.1 on.
+    /// Saves a screenshot to `to`, with the extension of the format used. That is PNG on QEMU 7.1
+    /// and later.
     pub(crate) fn picture(&mut self, to: &Path) -> io::Result<PathBuf> {
         let (png, ppm) = (to.with_extension("png"), to.with_extension("ppm"));
         if self.ask(json!({"filename": png, "format": "png"}))?.is_ok() {
@@ -70,23 +75,27 @@ impl Qemu {
         }
     }
 
-    /// Asks for a picture; the reason, if there is none.
+    /// Sends a `screendump` command. The inner error is QEMU's reason for failing.
     fn ask(&mut self, arguments: serde_json::Value) -> io::Result<Result<(), String>> {
-        let before = fs_err::metadata(&self.said)?.len();
+        let before = fs_err::metadata(&self.output)?.len();
         let id = before.to_string();
         let ask = json!({"execute": "screendump", "arguments": arguments, "id": id});
         self.process.tell(format!("{ask}\n").as_bytes())?;
         self.answer(&id, before)
     }
 
-    /// The answer to a question, among what it said since so many bytes; what went wrong, if something did.
+    /// Waits for the response to request `id` in the log after offset `since`. The inner error is
+    /// QEMU's reason for failing.
     fn answer(&mut self, id: &str, since: u64) -> io::Result<Result<(), String>> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + QMP_TIMEOUT;
         let since = usize::try_from(since).unwrap_or(usize::MAX);
         loop {
-            let said = fs_err::read_to_string(&self.said)?;
-            let lines = said.get(since..).unwrap_or_default().lines();
-            let answers = lines.filter_map(|line| serde_json::from_str::<QmpResponse>(line).ok());
+            let output = fs_err::read_to_string(&self.output)?;
+            let answers = output
+                .get(since..)
+                .unwrap_or_default()
+                .lines()
+                .filter_map(|line| serde_json::from_str::<QmpResponse>(line).ok());
             if let Some(answer) = answers.into_iter().find(|answer| answer.id == id) {
                 return Ok(answer.error.map_or(Ok(()), |error| Err(error.desc)));
             }
@@ -97,25 +106,25 @@ impl Qemu {
         }
     }
 
-    /// Why it is no longer running; nothing while it runs.
+    /// Returns the exit reason, or `None` if QEMU is still running.
     pub(crate) fn ending(&mut self) -> io::Result<Option<QemuExit>> {
         if self.process.is_running() {
             return Ok(None);
         }
-        let said = fs_err::read_to_string(&self.said)?;
-        QemuExit::read(&said).map_or_else(
+        let output = fs_err::read_to_string(&self.output)?;
+        QemuExit::read(&output).map_or_else(
             || Ok(Some(QemuExit::Fault(fs_err::read_to_string(&self.log)?))),
             |ending| Ok(Some(ending)),
         )
     }
 }
 
-/// Why a QEMU is no longer there.
+/// The reason why QEMU exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum QemuExit {
     Restart,
     PowerOff,
-    /// QEMU itself could not go on, and wrote this.
+    /// QEMU itself failed, with this output.
     Fault(String),
 }
 
@@ -142,9 +151,9 @@ struct QmpEventData {
 }
 
 impl QemuExit {
-    /// What the guest did, from the JSON objects that QEMU said until it ended, one on each line.
-    fn read(said: &str) -> Option<Self> {
-        let reason = said
+    /// Determines the guest's action from QEMU's QMP output, which has one JSON object per line.
+    fn read(output: &str) -> Option<Self> {
+        let reason = output
             .lines()
             .filter_map(|line| serde_json::from_str::<QmpMessage>(line).ok())
             .filter(|message| message.event.as_deref() == Some("SHUTDOWN"))
@@ -162,8 +171,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_restart_is_told_from_an_end() {
-        let said = |reason: &str| {
+    fn distinguishes_reboot_from_power_off() {
+        let output = |reason: &str| {
             format!(
                 "{{\"QMP\": {{\"version\": {{}}, \"capabilities\": [\"oob\"]}}}}\n{{\"return\": {{}}}}\n\
                  {{\"timestamp\": {{\"seconds\": 1, \"microseconds\": 2}}, \"event\": \"RTC_CHANGE\", \
@@ -172,14 +181,14 @@ mod tests {
             )
         };
         assert_eq!(
-            QemuExit::read(&said("guest-reset")),
+            QemuExit::read(&output("guest-reset")),
             Some(QemuExit::Restart)
         );
         assert_eq!(
-            QemuExit::read(&said("guest-shutdown")),
+            QemuExit::read(&output("guest-shutdown")),
             Some(QemuExit::PowerOff)
         );
-        assert_eq!(QemuExit::read(&said("host-error")), None);
+        assert_eq!(QemuExit::read(&output("host-error")), None);
         assert_eq!(QemuExit::read("{\"return\": {}}\n"), None);
         assert_eq!(QemuExit::read(""), None);
     }

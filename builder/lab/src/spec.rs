@@ -1,4 +1,4 @@
-//! What a lab is asked to be.
+//! The specification of a lab.
 
 use crate::accel::Accelerator;
 use crate::gateway::{Forward, Host};
@@ -14,34 +14,34 @@ use std::path::PathBuf;
 pub struct LabNode {
     pub name: NodeName,
     pub is_member: bool,
-    /// Its address, as the image has it.
+    /// The address configured in the image.
     pub address: IpAddr,
-    /// The address of its network card, when the image looks for that one.
+    /// The MAC address, if the image expects a specific one.
     pub mac: Option<[u8; 6]>,
-    /// The VLAN that its address is on.
+    /// The VLAN of the node's address.
     pub vlan: Option<u16>,
     pub router: Option<IpAddr>,
-    /// The client that its firewall lets in, when it does not let in any of the subnet.
+    /// A client address that the firewall allows, if it does not allow the whole subnet.
     pub client: Option<IpAddr>,
-    /// Its image; never written to.
+    /// The node's image, which is never modified.
     pub image: PathBuf,
-    /// Whether the image is made for a larger medium, as a Pi's is, and needs more space to start.
+    /// Whether the image needs extra space to boot because it is built for a larger medium, as Pi
+    /// images are.
     pub needs_larger_disk: bool,
-    /// The machine that it runs in.
+    /// The machine that the node runs on.
     pub machine: MachineKind,
     pub machine_name: &'static str,
-    /// `None` if its state is not encrypted.
+    /// `None` if the node's state is not encrypted.
     pub unlock: Option<Unlock>,
 }
 
-/// The port etcd serves clients on.
+/// etcd's client port.
 pub(crate) const CLIENT_PORT: u16 = 2379;
 
-/// The port an ssh server listens on.
 pub(crate) const SSH_PORT: u16 = 22;
 
 impl LabNode {
-    /// Its network card's address: the one that the image looks for, or one of its name's.
+    /// Returns the MAC address that the image expects, or else one derived from the node's name.
     pub(crate) fn mac(&self) -> [u8; 6] {
         self.mac.unwrap_or_else(|| self.name.mac())
     }
@@ -54,7 +54,8 @@ impl LabNode {
         }
     }
 
-    /// The node as its network knows it, where `gateway` is who serves those without their own router.
+    /// Returns the node's addresses on its network. `gateway` is used if it has no router
+    /// configured.
     pub(crate) fn guest(&self, gateway: IpAddr) -> GuestAddress {
         GuestAddress {
             mac: self.mac(),
@@ -71,22 +72,22 @@ impl LabNode {
     }
 }
 
-/// What a lab is made of.
+/// The configuration of a lab.
 pub struct LabSpec {
     pub nodes: Vec<LabNode>,
     pub subnet: IpNet,
     pub rules: NetworkRules,
     /// Whether the nodes have an ssh server.
     pub ssh: bool,
-    /// The admin bundle, with which members are asked.
+    /// The admin bundle used to query members.
     pub admin: PathBuf,
-    /// Memory of each node in MiB, when not the machine's default.
+    /// Memory per node in MiB, overriding the machine's default.
     pub memory: Option<u32>,
-    /// How guests are executed, when it was decided already.
+    /// The accelerator to use, or `None` to detect it.
     pub accelerator: Option<Accelerator>,
-    /// What the clocks say at power-on, when not the host's time.
+    /// Clock value at power-on. Defaults to the host's time.
     pub clock: Option<String>,
-    /// Size of each disk in bytes, when not the default for its image.
+    /// Size of each disk in bytes. `None` uses the default for the image.
     pub disk_size: Option<u64>,
     /// The directory for disks, consoles and sockets. Its path must be short: unix sockets
     /// allow 107 bytes.

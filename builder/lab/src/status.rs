@@ -1,4 +1,4 @@
-//! How far nodes have come, from what their members answer and their consoles show.
+//! Node boot progress, derived from member responses and console output.
 
 use crate::gateway::Ports;
 use crate::health::Health;
@@ -6,64 +6,64 @@ use imgbuild_base::NodeName;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// How far a node has come.
+/// A node's boot progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
     Off,
-    /// Running; nothing from the kernel yet.
+    /// Running, but with no kernel output yet.
     Firmware,
     Kernel,
-    /// Its encrypted state needs a key.
+    /// Waiting for the key to the encrypted state.
     Locked,
-    /// The initramfs or systemd has given up, for this reason.
+    /// Booting failed in the initramfs or systemd, with the given reason.
     CannotStart(String),
     System,
-    /// etcd ends each time that it is started; what it said last.
+    /// etcd exits on every start. Contains its last message.
     Failing(String),
-    /// etcd answers, but has no quorum.
+    /// etcd responds, but has no quorum.
     Unhealthy(String),
     Healthy {
         leader: bool,
         version: String,
     },
-    /// A node that is not a member has finished starting, and no unit has failed.
+    /// A non-member node has finished booting with no failed units.
     Running,
-    /// The same, but these units have failed.
+    /// A non-member node has finished booting, but these units failed.
     Degraded(Vec<String>),
 }
 
-/// A node as it is now.
+/// The current status of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
     pub name: NodeName,
-    /// What people call the machine that it runs in.
+    /// Display name of the machine that the node runs on.
     pub machine: &'static str,
     pub phase: Phase,
-    /// Whether it is cut off from the network.
+    /// Whether the node is disconnected from the network.
     pub cut: bool,
-    /// The loopback ports that lead to it.
+    /// The loopback ports forwarded to the node.
     pub ports: Ports,
-    /// The last line of its own report on the console, if there was one.
+    /// The node's latest report line on the console, if any.
     pub report: Option<String>,
-    /// The units that it then named as failed.
+    /// The failed units listed in that report.
     pub failed: Vec<String>,
 }
 
-/// How far a member has come that is switched on.
+/// Returns the phase of a member that is powered on.
 pub(crate) fn phase(health: Health, console: &ConsoleLog) -> Phase {
     match health {
         Health::Healthy { leader, version } => Phase::Healthy { leader, version },
         Health::Unhealthy(reason) => Phase::Unhealthy(reason),
         Health::Silent(_) if console.says("etcd=failing") => {
-            let said = console.failed.last().cloned();
-            Phase::Failing(said.unwrap_or_else(|| "no reason given".to_owned()))
+            let message = console.failed.last().cloned();
+            Phase::Failing(message.unwrap_or_else(|| "no reason given".to_owned()))
         }
         Health::Silent(_) => console.stage(),
     }
 }
 
-/// The same of a node that is not a member: its own report is all that there is.
-pub(crate) fn phase_of_other(console: &ConsoleLog) -> Phase {
+/// Returns the phase of a non-member node, based only on its console report.
+pub(crate) fn non_member_phase(console: &ConsoleLog) -> Phase {
     if console.says("state=running") {
         Phase::Running
     } else if console.says("state=degraded") {
@@ -73,7 +73,7 @@ pub(crate) fn phase_of_other(console: &ConsoleLog) -> Phase {
     }
 }
 
-/// What the console shows so far.
+/// State parsed from the console output so far.
 #[derive(Default)]
 pub(crate) struct ConsoleLog {
     kernel: bool,
@@ -85,16 +85,17 @@ pub(crate) struct ConsoleLog {
 }
 
 impl ConsoleLog {
-    /// How much of the end is looked at.
+    /// Number of bytes to read from the end of the log.
     const TAIL: u64 = 64 << 10;
-    /// How a report begins, and the lines below it that name failed units
+    /// Prefixes of a report line and of the following lines that list failed units
     /// (`overlays/base/usr/lib/imgbuild/report`).
     const REPORT: &str = "imgbuild: node=";
     const FAILED: &str = "imgbuild-failed: ";
-    /// Printed by `fail` in the initramfs, and by `overlays/base/usr/lib/imgbuild/emergency`.
+    /// Prefix of the message printed by `fail` in the initramfs and by
+    /// `overlays/base/usr/lib/imgbuild/emergency`.
     const CANNOT_START: &str = "imgbuild: CANNOT START: ";
 
-    /// Reads what was added to the file behind its first `before` bytes.
+    /// Reads the part of the file after its first `before` bytes.
     pub(crate) fn read(path: &Path, before: u64) -> Self {
         Self::tail(path, before).map_or_else(|_| Self::default(), |text| Self::parse(&text))
     }
@@ -122,13 +123,13 @@ impl ConsoleLog {
         }
     }
 
-    /// Whether the node's last report has this word.
+    /// Whether the node's latest report contains this word.
     fn says(&self, wanted: &str) -> bool {
         let report = self.report.as_deref().unwrap_or_default();
         report.split_whitespace().any(|word| word == wanted)
     }
 
-    /// How far a node has come whose services are not known to work yet.
+    /// Returns the boot phase of a node that has not reported working services yet.
     fn stage(&self) -> Phase {
         if let Some(reason) = &self.cannot_start {
             return Phase::CannotStart(reason.clone());
@@ -157,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_failed_is_read_from_the_last_report() {
+    fn failed_units_come_from_the_last_report() {
         let text = "x] y\nimgbuild: node=a state=starting etcd=activating up=4\nimgbuild-failed: old\n\
                     [   9.0] z\n\rimgbuild: node=a state=starting failed=0 err=0 etcd=failing up=9\r\n\
                     imgbuild-failed: etcd.service: no such file\r\n";
@@ -173,12 +174,12 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_cannot_start_gives_its_reason() {
+    fn boot_failure_is_reported_with_its_reason() {
         let text = "[ 1.0] x\r\nimgbuild: CANNOT START: no node layer\r\nimgbuild: rebooting in 120 seconds\r\n";
         let console = ConsoleLog::parse(text);
         let expected = Phase::CannotStart("no node layer".to_owned());
         assert_eq!(phase(Health::Silent(String::new()), &console), expected);
-        assert_eq!(phase_of_other(&console), expected);
+        assert_eq!(non_member_phase(&console), expected);
         let incomplete = &text[..text.find(" layer").unwrap()];
         assert_eq!(ConsoleLog::parse(incomplete).stage(), Phase::Kernel);
         let rebooted = format!("{text}[ 0.0] Linux version 6.12\n");
@@ -186,8 +187,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_not_a_member_is_healthy_when_it_says_so() {
-        let phase = |text: &str| phase_of_other(&ConsoleLog::parse(text));
+    fn non_member_phase_follows_its_console_report() {
+        let phase = |text: &str| non_member_phase(&ConsoleLog::parse(text));
         let report = "imgbuild: node=a state=starting failed=0 err=0 up=4\n";
         assert_eq!(phase(report), Phase::System);
         let report = "imgbuild: node=a state=running failed=0 err=1 up=9\nimgbuild-err: x\n";
@@ -195,13 +196,13 @@ mod tests {
         let report =
             "imgbuild: node=a state=degraded failed=1 err=0 up=9\nimgbuild-failed: b.service\n";
         assert_eq!(phase(report), Phase::Degraded(vec!["b.service".to_owned()]));
-        // What an earlier start has left there tells nothing.
+        // Output from an earlier boot is ignored.
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("console.log");
         fs_err::write(&path, report).unwrap();
         let before = report.len() as u64;
         assert_eq!(
-            phase_of_other(&ConsoleLog::read(&path, before)),
+            non_member_phase(&ConsoleLog::read(&path, before)),
             Phase::Firmware
         );
     }

@@ -78,8 +78,8 @@ fn create_tpm(scratch: &Path) -> Result<(), AnyError> {
         .output()
         .map_err(no_swtpm)?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(Failure::Cluster.error(format!("swtpm_setup failed: {}", said.trim())));
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(Failure::Cluster.error(format!("swtpm_setup failed: {}", message.trim())));
     }
     Ok(fs_err::rename(
         scratch.join("tpm.new"),

@@ -5,7 +5,8 @@ use crate::opened::Opened;
 use imgbuild_system::boot::PiBoards;
 use std::path::Path;
 
-/// `None` for anything but a readable card or image for Raspberry Pis: `flash` also writes foreign images.
+/// Returns the models that a card or image supports, or `None` if it is unreadable or not for a
+/// Raspberry Pi. That is not an error, since `flash` also writes third-party images.
 pub fn of_card(path: &Path) -> Option<PiBoards> {
     let card = Opened::new(Medium::open(path, LARGEST).ok()?).ok()?;
     let config = card.text("config.txt").ok()??;

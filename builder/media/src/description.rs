@@ -48,8 +48,9 @@ pub fn differences(expected: &DiskRecord, found: &DiskRecord) -> Vec<String> {
     hold("the disk", &size(expected.size), &size(found.size));
     hold("the partition table", &expected.table, &found.table);
     let parts = |disk: &DiskRecord| -> String {
-        let parts = disk.partitions.iter();
-        let parts: Vec<String> = parts
+        let parts: Vec<String> = disk
+            .partitions
+            .iter()
             .map(|part| format!("{} bytes from {} on", part.size, part.start))
             .collect();
         parts.join(", ")

@@ -37,14 +37,15 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
     }
     let medium = Medium::open(path, MAX_UNPACKED_SIZE)?;
     let shown = path.display();
-    let disk = Opened::new(&medium).map_err(|error| match error.is_lost() {
-        true => AnyError::from(error).while_doing(format!("inspecting {shown}")).hint(
+    let disk = Opened::new(&medium).map_err(|error| if error.is_lost() {
+AnyError::from(error).while_doing(format!("inspecting {shown}")).hint(
             "write its image again: `imgbuild flash NAME NODE --keep-state` leaves the node's data as they are",
-        ),
-        false => AnyError::from(error)
+        )
+} else {
+AnyError::from(error)
             .while_doing(format!("{shown} does not contain an imgbuild image"))
-            .hint("give a raw image, one ending in .zst or .xz, or the whole device of a card"),
-    })?;
+            .hint("give a raw image, one ending in .zst or .xz, or the whole device of a card")
+})?;
     Inspection::of(&disk, medium.size())
         .map_err(|error| error.while_doing(format!("inspecting {shown}")))
 }
@@ -88,7 +89,8 @@ pub struct Inspection {
     pub signatures: Option<Signatures>,
     /// Whether the node's layer has moved into its encrypted state.
     pub is_encrypted: bool,
-    /// Node layers on the boot partition of a node whose own layer has moved into its encrypted state.
+    /// Node layers left on the boot partition even though the node's layer has moved to the
+    /// encrypted state partition.
     pub exposed_layers: Vec<String>,
 }
 
@@ -211,12 +213,12 @@ impl Inspection {
 
     /// Records the identity and certificates in a node layer.
     fn own(&mut self, tree: &Tree, name: &str) -> Result<(), AnyError> {
-        let identity = tree
+        let identity: NodeIdentity = tree
             .file(NODE_IDENTITY)
-            .and_then(|text| serde_json::from_slice(text).ok());
-        let identity: NodeIdentity = identity.ok_or_else(|| {
-            Failure::Verify.error(format!("/{NODE_IDENTITY} does not name a node and cluster"))
-        })?;
+            .and_then(|text| serde_json::from_slice(text).ok())
+            .ok_or_else(|| {
+                Failure::Verify.error(format!("/{NODE_IDENTITY} does not name a node and cluster"))
+            })?;
         if let Some(first) = &self.node {
             let error = Failure::Verify.error(format!(
                 "it has two node layers, for {} and {}; the last is {name}",
@@ -287,8 +289,9 @@ fn arch(layer: &str) -> Option<String> {
 /// its binaries.
 fn etcd(note: &str) -> Option<String> {
     let note: EtcdNote = serde_json::from_str(note).ok()?;
-    let upstream = note.upstream_version().map(|version| version.to_string());
-    upstream.or_else(|| note.debian_version().map(str::to_owned))
+    note.upstream_version()
+        .map(|version| version.to_string())
+        .or_else(|| note.debian_version().map(str::to_owned))
 }
 
 #[cfg(test)]

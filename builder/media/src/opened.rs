@@ -71,12 +71,12 @@ pub struct Opened<S> {
 struct GenerationLayers {
     number: u32,
     kernel: Option<String>,
-    /// Lowest first.
+    /// The layers, lowest first.
     layers: Vec<(TreePath, Digest)>,
 }
 
 impl GenerationLayers {
-    /// Returns `None` if the list is damaged.
+    /// Parses a generation's file list. Returns `None` if it is corrupt.
     fn of_list(number: u32, list: &str) -> Option<Self> {
         let list = GenerationList::parse(list)?;
         Some(Self {
@@ -173,31 +173,35 @@ impl<S: Source> Opened<S> {
 
     /// Returns the layers that shipped with the image.
     fn first_layers(&self) -> Vec<FoundLayer<'_>> {
-        let layers = self.files().filter_map(|(path, content)| {
-            let name = path.as_str().strip_prefix(LAYERS)?.strip_prefix('/')?;
-            let is_layer = name.ends_with(".squashfs") && !name.contains('/');
-            is_layer.then_some(FoundLayer {
-                name,
-                content,
-                is_own: is_node_layer(name),
-                listed: None,
+        self.files()
+            .filter_map(|(path, content)| {
+                let name = path.as_str().strip_prefix(LAYERS)?.strip_prefix('/')?;
+                let is_layer = name.ends_with(".squashfs") && !name.contains('/');
+                is_layer.then_some(FoundLayer {
+                    name,
+                    content,
+                    is_own: is_node_layer(name),
+                    listed: None,
+                })
             })
-        });
-        layers.collect()
+            .collect()
     }
 
     fn layers_of<'a>(&'a self, later: &'a GenerationLayers) -> Vec<FoundLayer<'a>> {
         let own = later.layers.len().saturating_sub(1);
-        let layers = later.layers.iter().enumerate();
-        let layers = layers.filter_map(|(at, (path, digest))| {
-            Some(FoundLayer {
-                name: path.name(),
-                content: self.file(path)?,
-                is_own: at == own,
-                listed: Some(*digest),
+        later
+            .layers
+            .iter()
+            .enumerate()
+            .filter_map(|(at, (path, digest))| {
+                Some(FoundLayer {
+                    name: path.name(),
+                    content: self.file(path)?,
+                    is_own: at == own,
+                    listed: Some(*digest),
+                })
             })
-        });
-        layers.collect()
+            .collect()
     }
 
     /// Reads the generation that boots, or returns `None` for generation 0.
@@ -210,8 +214,9 @@ impl<S: Source> Opened<S> {
             return Ok(None);
         };
         let list = self.text(&list_path(number))?;
-        let later = list.and_then(|list| GenerationLayers::of_list(number, &list));
-        let later = later.ok_or(OpenDiskError::NoList(number))?;
+        let later = list
+            .and_then(|list| GenerationLayers::of_list(number, &list))
+            .ok_or(OpenDiskError::NoList(number))?;
         let mut layers = later.layers.iter();
         match layers.find(|(path, _)| !path.is_within(PRIVATE) && self.file(path).is_none()) {
             None => Ok(Some(later)),

@@ -1,8 +1,9 @@
 //! Verifies a disk with `secure_boot = "own"` as its firmware and initramfs would, but checks each
 //! layer in full up front.
 //!
-//! The disk may be started with Secure Boot off, or in setup mode. So this also checks what the firmware would
-//! otherwise ignore or refuse: the loader's entries, other programs, and the keys that the loader enrols.
+//! The disk may be booted with Secure Boot off or in setup mode, so this also checks files that the
+//! firmware would otherwise ignore or reject: boot loader entries, other EFI programs, and the keys
+//! that the loader enrols.
 
 use crate::opened::Opened;
 use imgbuild_base::Digest;
@@ -20,12 +21,12 @@ use std::io;
 const ENROLLED_KEYS: &str = "loader/keys/";
 const ENROLLED_PLATFORM_KEYS: [&str; 2] = ["loader/keys/auto/PK.auth", "loader/keys/auto/KEK.auth"];
 
-/// The certificates of a cluster's keys for Secure Boot.
+/// A cluster's Secure Boot certificates.
 #[derive(Clone, Debug)]
 pub struct BootCertificates {
-    /// In db.
+    /// The certificate enrolled in db.
     pub signing: Certificate,
-    /// In PK and KEK.
+    /// The certificate enrolled in PK and KEK.
     pub platform: Certificate,
 }
 
@@ -35,10 +36,10 @@ pub struct Signatures {
     pub signer: Option<Certificate>,
     /// Files that could not be verified against the signer.
     pub unverified: Vec<String>,
-    /// Whether [`Self::compare_keys`] was called. Until then, the signer may be anyone.
+    /// Whether [`Self::compare_keys`] has been called. Until then, the signer is untrusted.
     pub is_signer_checked: bool,
     kernel: String,
-    /// The path of each file for PK or KEK, and the certificate that it enrols if that is exactly one.
+    /// The path of each PK or KEK update file, with its certificate if it enrols exactly one.
     platform_keys: Vec<(String, Option<Vec<u8>>)>,
 }
 
@@ -70,7 +71,7 @@ impl Signatures {
         }
         for (path, content) in disk.files() {
             let path = path.as_str();
-            // FAT ignores case.
+            // FAT is case-insensitive.
             let name = path.to_ascii_lowercase();
             let is_intact = if path == found.kernel {
                 true
@@ -108,8 +109,8 @@ impl Signatures {
         Ok(Some(found))
     }
 
-    /// Whether an entry starts a kernel of the signer, with nothing but that kernel's own options. `words` is the
-    /// command line of the generation that starts next.
+    /// Whether a boot entry starts a kernel signed by `signer`, with only that kernel's embedded
+    /// options. `words` is the command line of the generation that boots next.
     fn is_entry_intact<S: Source>(
         &self,
         disk: &Opened<S>,
@@ -129,7 +130,7 @@ impl Signatures {
             && signer_of(&kernel).is_some_and(|other| other.der() == signer.der()))
     }
 
-    /// Adds the files that have a different key than the cluster's to the unverified ones.
+    /// Marks files as unverified if their key does not match the cluster's.
     pub fn compare_keys(&mut self, expected: &BootCertificates) {
         self.is_signer_checked = true;
         if self.has_foreign_signer(expected) {
@@ -142,7 +143,7 @@ impl Signatures {
         }
     }
 
-    /// Whether the kernel has a valid signature, but by a different key than the cluster's.
+    /// Whether the kernel is validly signed, but not with the cluster's key.
     pub fn has_foreign_signer(&self, expected: &BootCertificates) -> bool {
         self.signer
             .as_ref()
@@ -166,16 +167,16 @@ fn read<S: Source>(disk: &Opened<S>, content: &Stretches) -> io::Result<Vec<u8>>
     disk.source(content).bytes(0, length)
 }
 
-/// A missing file reads as an empty one.
+/// Reads the file at `path`, treating a missing file as empty.
 fn read_path<S: Source>(disk: &Opened<S>, path: &str) -> io::Result<Vec<u8>> {
     find(disk, path).map_or(Ok(Vec::new()), |content| read(disk, content))
 }
 
-/// The kernel's path and its options, without those that number a generation and time its trial. `None` if the entry
-/// has any line that imgbuild does not write, such as `initrd`.
+/// Parses a boot entry into its kernel path and options, omitting the generation and trial options.
+/// Returns `None` if the entry has a line that imgbuild never writes, such as `initrd`.
 fn parse_entry(text: &str) -> Option<(&str, String)> {
     let (mut kernel, mut options) = (None, None);
-    // systemd-boot ends a line at either.
+    // systemd-boot treats both LF and CR as line endings.
     for line in text.split(['\n', '\r']).filter(|line| !line.is_empty()) {
         match line.split_once(' ')? {
             ("title" | "sort-key" | "version", _) => {}
@@ -197,7 +198,7 @@ fn parse_entry(text: &str) -> Option<(&str, String)> {
     Some((kernel?, words.join(" ")))
 }
 
-/// The certificate that an `.auth` file enrols, if it enrols nothing else.
+/// Returns the certificate that an `.auth` file enrols, provided that it enrols nothing else.
 fn enrolled_certificate(file: &[u8]) -> Option<Vec<u8>> {
     match &SignatureList::of_update(file)?[..] {
         [list] => list.certificate().map(<[u8]>::to_vec),

@@ -42,8 +42,8 @@ impl Credentials {
         let lock = project.matching_lock()?;
         let times = Times::checked(&project.recipe, &lock, events)?;
         let issuance = times.issuance(&lock);
-        let record = SecretRecord::of_output(&project.out_path());
-        let record = record.or_else(|| SecretRecord::of_lock(project, &lock));
+        let record = SecretRecord::of_output(&project.out_path())
+            .or_else(|| SecretRecord::of_lock(project, &lock));
         let secret = SecretFile::new(secret, project.secret_path());
         let secret = secret.read(record, events).map_err(|error| {
             AnyError::from(error).hint(

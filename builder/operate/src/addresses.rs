@@ -41,18 +41,19 @@ const SSH_PORT: u16 = 22;
 impl Addresses {
     /// Returns the node names that are known.
     pub fn nodes(&self) -> impl Iterator<Item = &str> {
-        let members = self.members.iter();
-        let members = members.filter_map(|member| member.node.as_deref());
-        members.chain(self.others.iter().map(|other| other.node.as_str()))
+        self.members
+            .iter()
+            .filter_map(|member| member.node.as_deref())
+            .chain(self.others.iter().map(|other| other.node.as_str()))
     }
 
     /// Returns the address of a node's ssh server, if known.
-    #[must_use]
     pub fn ssh(&self, node: &str) -> Option<SocketAddr> {
-        let mut members = self.members.iter();
-        let member = members.find(|member| member.node.as_deref() == Some(node));
-        let mut others = self.others.iter();
-        let other = others.find(|other| other.node == node);
+        let member = self
+            .members
+            .iter()
+            .find(|member| member.node.as_deref() == Some(node));
+        let other = self.others.iter().find(|other| other.node == node);
         member
             .and_then(|member| member.ssh)
             .or_else(|| other.and_then(|other| other.ssh))
@@ -94,11 +95,14 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
             })
         })
         .collect::<Result<_, EndpointError>>()?;
-    let others = recipe.nodes.iter().filter(|node| node.member().is_none());
-    let others = others.map(|node| OtherAddress {
-        node: node.name.to_string(),
-        ssh: Some(SocketAddr::new(node.address, SSH_PORT)),
-    });
+    let others = recipe
+        .nodes
+        .iter()
+        .filter(|node| node.member().is_none())
+        .map(|node| OtherAddress {
+            node: node.name.to_string(),
+            ssh: Some(SocketAddr::new(node.address, SSH_PORT)),
+        });
     Ok(Addresses {
         members,
         others: others.collect(),
@@ -141,8 +145,10 @@ impl LocalCluster {
             let node = address.node.as_deref().unwrap_or_default();
             line(node, &address.endpoint.to_string(), address.ssh)
         });
-        let others = addresses.others.iter();
-        let others = others.map(|other| line(&other.node, NO_ENDPOINT, other.ssh));
+        let others = addresses
+            .others
+            .iter()
+            .map(|other| line(&other.node, NO_ENDPOINT, other.ssh));
         let lines = members.chain(others);
         file.write_all(lines.collect::<String>().as_bytes())?;
         Ok(Some(Self {
@@ -152,7 +158,6 @@ impl LocalCluster {
     }
 
     /// Returns the addresses of the cluster built into `out`, if it is running.
-    #[must_use]
     pub fn find(out: &Path) -> Option<Addresses> {
         let file = fs_err::File::open(out.join(FILE)).ok()?;
         if file.file().try_lock_shared().is_ok() {

@@ -1,6 +1,6 @@
 //! Derives problems and their remedies from a cluster's state.
 
-use crate::api::{AlarmKind, MemberId, STRANGER, is_untrusted_certificate};
+use crate::api::{AlarmKind, MemberId, WRONG_CLUSTER_HINT, is_untrusted_certificate};
 use crate::node::NodeState;
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::{ByteSize, Epoch};
@@ -43,7 +43,6 @@ pub struct ExpectedCluster<'a> {
 }
 
 /// Returns all problems with their remedies, most urgent first.
-#[must_use]
 pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = Vec::new();
     quorum(survey, &mut all);
@@ -54,14 +53,13 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
                 finding: format!("{} does not respond: {reason}", member.name),
-                remedy: match is_untrusted_certificate(reason) {
-                    true => format!(
-                        "{STRANGER} (`imgbuild secret fingerprint {}`)",
+                remedy: if is_untrusted_certificate(reason) {
+                    format!(
+                        "{WRONG_CLUSTER_HINT} (`imgbuild secret fingerprint {}`)",
                         expected.recipe
-                    ),
-                    false => {
-                        "check its console, or its log over ssh: journalctl -u etcd".to_owned()
-                    }
+                    )
+                } else {
+                    "check its console, or its log over ssh: journalctl -u etcd".to_owned()
                 },
             }),
         }
@@ -235,8 +233,12 @@ fn about(
 }
 
 fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
-    let answers = survey.members.iter().flat_map(|member| &member.answer);
-    let versions: BTreeSet<&str> = answers.map(|answer| &*answer.status.version).collect();
+    let versions: BTreeSet<&str> = survey
+        .members
+        .iter()
+        .flat_map(|member| &member.answer)
+        .map(|answer| &*answer.status.version)
+        .collect();
     if versions.len() > 1 {
         let versions: Vec<&str> = versions.into_iter().collect();
         all.push(Advice {
@@ -319,8 +321,11 @@ mod tests {
         };
         let all = advice(&survey, expected);
         let about = |name: &str| {
-            let mut all = all.iter().filter(|one| one.finding.starts_with(name));
-            all.next().unwrap().remedy.clone()
+            all.iter()
+                .find(|one| one.finding.starts_with(name))
+                .unwrap()
+                .remedy
+                .clone()
         };
         assert!(about("a ").contains("secret fingerprint home"), "{all:?}");
         assert!(about("b ").contains("journalctl"), "{all:?}");

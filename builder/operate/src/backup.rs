@@ -35,8 +35,10 @@ pub(crate) fn save(
 fn unused(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number: u32| dir.join(format!("{name}-{number}.db")));
     let first = dir.join(format!("{name}.db"));
-    let mut all = std::iter::once(first.clone()).chain(numbered);
-    all.find(|file| !file.exists()).unwrap_or(first)
+    std::iter::once(first.clone())
+        .chain(numbered)
+        .find(|file| !file.exists())
+        .unwrap_or(first)
 }
 
 #[cfg(test)]

@@ -157,8 +157,9 @@ fn disarm_if(
     let Some(at) = leader.and_then(|leader| leader.endpoint.as_ref()) else {
         return Ok(Vec::new());
     };
-    let over = survey.alarms.iter();
-    let over: Vec<Alarm> = over
+    let over: Vec<Alarm> = survey
+        .alarms
+        .iter()
         .copied()
         .filter(|alarm| is_over(&survey, *alarm))
         .collect();

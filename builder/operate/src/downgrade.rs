@@ -28,11 +28,14 @@ pub(crate) fn prepare(
         .members
         .iter()
         .find(|member| member.role() == Some(MemberRole::Leader));
-    let leader = leader.and_then(|leader| leader.endpoint.as_ref());
-    let leader = leader.filter(|_| survey.spare().is_some()).ok_or_else(|| {
-        let error = Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");
-        error.hint("restart the members that are down first")
-    })?;
+    let leader = leader
+        .and_then(|leader| leader.endpoint.as_ref())
+        .filter(|_| survey.spare().is_some())
+        .ok_or_else(|| {
+            let error =
+                Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");
+            error.hint("restart the members that are down first")
+        })?;
     // An interrupted run may have started the downgrade already, and etcd rejects a second request.
     match client.status(leader)?.0.downgrades_to {
         None => retry_until_settled(|| client.downgrade(leader, &minor))?,

@@ -1,4 +1,4 @@
-//! Security flaws that released versions left on nodes, and that a deploy removes.
+//! Security flaws that earlier releases left on nodes and that a deploy fixes.
 
 use crate::advice::{Advice, Urgency};
 use crate::node::Protection;
@@ -6,10 +6,11 @@ use imgbuild_cluster::layout::withheld_files;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{API_SERVER, ClientAccess, Node};
 
-/// The flaws that a running node still has. `NAME` stands for the recipe.
+/// Returns advice for each flaw that a running node still has. `NAME` is a placeholder for the
+/// recipe name.
 pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     const CLOSE: &str = "`imgbuild deploy NAME`";
-    // What could be copied stays valid until the CA is replaced.
+    // Keys that may have been copied stay valid until the CA is replaced.
     const REVOKE: &str =
         "`imgbuild deploy NAME`, then replace all keys: `imgbuild renew NAME --ca`";
     let name = &node.name;
@@ -26,7 +27,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
             let finding = format!("{name} accepts every client certificate on its peer port");
             flaws.push((finding, CLOSE));
         }
-        // Without users, the node's other certificate has full access too.
+        // Without etcd users, the node's other certificate has full access anyway.
         if let Some([certificate, _]) = withheld_files(node)
             && recipe.rights.is_some()
             && matches!(recipe.access_of(API_SERVER), ClientAccess::All)
@@ -51,7 +52,7 @@ mod tests {
     use crate::node::NodeState;
 
     #[test]
-    fn reports_each_flaw_until_it_is_repaired() {
+    fn reports_each_flaw_until_fixed() {
         let text = "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[[etcd.user]]\nname = \"app\"\n\
                     [network]\nsubnet = \"10.0.0.0/24\"\n[[node]]\nname = \"a\"\naddress = \"10.0.0.10\"\n\
                     [[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\nmember = false\n";

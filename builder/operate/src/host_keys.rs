@@ -1,13 +1,14 @@
 //! Revokes replaced ssh host keys.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{RemoteNode, FIRST_BOOT_TIMEOUT, SshKeys};
+use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode, SshKeys};
 use imgbuild_base::AnyError;
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_engine::project::request::Request;
 
-/// Returns the host keys to accept from now on: only the current ones, unless that would lock a node out. The agents
-/// of released versions copy a new key, but do not make the ssh server load it.
+/// Returns the host key generations to accept from now on: only the current one, unless that would
+/// lock out a node. Agents from released versions copy a new key but do not make the ssh server
+/// load it.
 pub(crate) fn revoke_old(request: &Request) -> Result<HostKeyGenerations, AnyError> {
     let accepted = request.lock.keys().ssh;
     let current = accepted.current_only();

@@ -15,13 +15,11 @@ pub struct InterruptedRestore(PathBuf);
 
 impl InterruptedRestore {
     /// Returns the marker for the cluster with this output directory.
-    #[must_use]
     pub fn of(out: &Path) -> Self {
         Self(out.join(".restoring"))
     }
 
     /// Returns the snapshot of a recently interrupted restore.
-    #[must_use]
     pub fn snapshot(&self) -> Option<PathBuf> {
         let age = fs_err::metadata(&self.0).ok()?.modified().ok()?.elapsed();
         let file = PathBuf::from(fs_err::read_to_string(&self.0).ok()?);
@@ -30,9 +28,10 @@ impl InterruptedRestore {
 
     pub(crate) fn begin(&self, file: &Path) -> io::Result<()> {
         let file = fs_err::canonicalize(file)?;
-        match self.0.parent().is_some_and(Path::is_dir) {
-            true => fs_err::write(&self.0, file.display().to_string()),
-            false => Ok(()),
+        if self.0.parent().is_some_and(Path::is_dir) {
+            fs_err::write(&self.0, file.display().to_string())
+        } else {
+            Ok(())
         }
     }
 

@@ -29,9 +29,12 @@ pub(crate) fn move_leader(
         let text = format!("{name} is the leader and did not transfer its leadership");
         Failure::Cluster.error(text)
     };
-    let mut members = survey.members.iter();
-    let follower = members.find(|member| member.role() == Some(MemberRole::Follower));
-    let to = follower.and_then(|member| member.id()).ok_or_else(still)?;
+    let to = survey
+        .members
+        .iter()
+        .find(|member| member.role() == Some(MemberRole::Follower))
+        .and_then(|member| member.id())
+        .ok_or_else(still)?;
     match client.move_leader(at, to) {
         // etcd's authentication may deny this. The others then elect a leader once this one stops.
         Err(error) if error.is_denial() => return Ok(()),
@@ -50,10 +53,7 @@ pub(crate) fn retry_until_settled<T, E>(ask: impl Fn() -> Result<T, E>) -> Resul
 }
 
 /// Retries for up to `patience`, and returns the last error on timeout.
-pub(crate) fn retry_for<T, E>(
-    patience: Duration,
-    ask: impl Fn() -> Result<T, E>,
-) -> Result<T, E> {
+pub(crate) fn retry_for<T, E>(patience: Duration, ask: impl Fn() -> Result<T, E>) -> Result<T, E> {
     let deadline = Instant::now() + patience;
     loop {
         match ask() {

@@ -3,7 +3,7 @@
 use crate::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::membership::{JoiningNode, Membership};
-use crate::node::{RemoteNode, FIRST_BOOT_TIMEOUT};
+use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
 use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;

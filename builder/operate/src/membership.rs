@@ -49,9 +49,11 @@ impl Membership<'_> {
         nodes: impl IntoIterator<Item = &'n resolved::Node>,
     ) -> Result<BTreeSet<NodeName>, AnyError> {
         let listed = self.client.members(&self.leader_endpoint()?)?;
-        let nodes = nodes.into_iter();
-        let members = nodes.filter(|node| find(&listed, node).is_some());
-        Ok(members.map(|node| node.name.clone()).collect())
+        Ok(nodes
+            .into_iter()
+            .filter(|node| find(&listed, node).is_some())
+            .map(|node| node.name.clone())
+            .collect())
     }
 
     /// Removes a node's member from the cluster. Refuses to remove a healthy one unless `may_serve`
@@ -128,8 +130,7 @@ impl Membership<'_> {
         let dirs: Vec<&TreePath> = directories(node.etcd).collect();
         reached.start_restored_etcd(now.seconds_u32(), &dirs)?;
         let listed = self.client.members(&at)?;
-        let learner = find(&listed, &node);
-        let learner = learner.ok_or_else(|| no_member(&node.name))?;
+        let learner = find(&listed, &node).ok_or_else(|| no_member(&node.name))?;
         self.promote(&at, &node, learner.id, events)?;
         // Remove the temporary layer that carried the join configuration.
         let numbers: Vec<u32> = state.generations.keys().copied().collect();
@@ -166,8 +167,10 @@ impl Membership<'_> {
     }
 
     fn answers(&self, node: &str, member: MemberId) -> bool {
-        let mut addresses = self.addresses.iter();
-        let address = addresses.find(|address| address.node.as_deref() == Some(node));
+        let address = self
+            .addresses
+            .iter()
+            .find(|address| address.node.as_deref() == Some(node));
         let status = address.map(|address| self.client.status(&address.endpoint));
         matches!(status, Some(Ok((status, _))) if status.id() == member)
     }
@@ -175,11 +178,9 @@ impl Membership<'_> {
     /// Returns the leader's endpoint, provided that the cluster has a quorum.
     fn leader_endpoint(&self) -> Result<Endpoint, AnyError> {
         let survey = Survey::take(self.client, self.addresses);
-        let members = survey.members.iter();
-        let leader = members
+        survey.members.iter()
             .filter(|member| member.role() == Some(MemberRole::Leader))
-            .find_map(|member| member.endpoint.clone());
-        leader
+            .find_map(|member| member.endpoint.clone())
             .filter(|_| survey.spare().is_some())
             .ok_or_else(|| {
                 let text = "the cluster has no quorum, which is needed to change its members";
@@ -211,11 +212,15 @@ fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Resul
     let what = format!("sending to {}", reached.name);
     let task = events.start(what, Some(bytes.len() as u64), Unit::Bytes);
     reached.upload(&path, bytes, &task)?;
-    let changed = system.own.iter().filter(|(path, entry)| {
-        let before = newcomer.founding.get(path).map(|before| &before.kind);
-        matches!(entry.kind, Kind::File(_)) && before != Some(&entry.kind)
-    });
-    let changed: Vec<String> = changed.map(|(path, _)| path.to_string()).collect();
+    let changed: Vec<String> = system
+        .own
+        .iter()
+        .filter(|(path, entry)| {
+            let before = newcomer.founding.get(path).map(|before| &before.kind);
+            matches!(entry.kind, Kind::File(_)) && before != Some(&entry.kind)
+        })
+        .map(|(path, _)| path.to_string())
+        .collect();
     reached.apply(running, &path, &changed)?;
     task.done();
     Ok(())

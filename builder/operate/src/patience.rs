@@ -27,7 +27,7 @@ pub(crate) fn wait_for<T, E>(
     look: impl Fn() -> Waited<T, E>,
 ) -> Result<T, E> {
     let deadline = Instant::now() + patience;
-    told(what, events, || {
+    with_progress(what, events, || {
         loop {
             match look() {
                 Waited::Done(found) => return Ok(found),
@@ -39,7 +39,7 @@ pub(crate) fn wait_for<T, E>(
 }
 
 /// Runs `act`, and shows `what` as progress if it takes more than a few seconds.
-pub(crate) fn told<T>(what: &str, events: &Events, act: impl FnOnce() -> T) -> T {
+pub(crate) fn with_progress<T>(what: &str, events: &Events, act: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (end, ended) = channel::<()>();
         scope.spawn(move || {
@@ -64,17 +64,17 @@ mod tests {
 
     #[test]
     fn only_long_waits_show_progress() {
-        let said = Arc::new(Mutex::new(Vec::new()));
-        let heard = Arc::clone(&said);
+        let message = Arc::new(Mutex::new(Vec::new()));
+        let heard = Arc::clone(&message);
         let events = Events::new(move |event| {
             if let Event::Started { what, .. } = event {
                 heard.lock().unwrap().push(what);
             }
         });
-        assert_eq!(told("short", &events, || 1), 1);
+        assert_eq!(with_progress("short", &events, || 1), 1);
         let look = || Waited::<(), _>::NotYet("off");
         let waited = wait_for("long", PROGRESS_DELAY + POLL_INTERVAL, &events, look);
         assert_eq!(waited, Err("off"));
-        assert_eq!(*said.lock().unwrap(), ["long"]);
+        assert_eq!(*message.lock().unwrap(), ["long"]);
     }
 }

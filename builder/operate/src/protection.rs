@@ -7,7 +7,7 @@ use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, Node};
 
-/// Signs only the firmware of cards, unlike Microsoft's certificate of 2011.
+/// Subject of the CA that signs only option ROMs, unlike Microsoft's 2011 certificate.
 const OPTION_ROM_CA: &str = "CN=Microsoft Option ROM UEFI CA 2023";
 
 fn rewrite_disk(node: &str) -> String {
@@ -39,7 +39,6 @@ pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), An
 
 /// Reports where a node has less protection than its recipe requires. Remedies use `NAME` as a
 /// placeholder for the recipe.
-#[must_use]
 pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     let name = node.name.as_str();
     let mut all = Vec::new();

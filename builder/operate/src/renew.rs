@@ -54,7 +54,8 @@ pub fn run(
     let mut lock = project.matching_lock()?.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
     let begun = keys.exchange();
-    // Members show their certificates to anyone, so a leaked key would work with its new one.
+    // Members present their certificates to anyone who connects, so a leaked key would remain
+    // usable with its reissued certificate.
     let begins_new_ca = options.ca.is_some() && begun == Exchange::Settled;
     if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();

@@ -10,7 +10,7 @@ use crate::cluster_access::ClusterAccess;
 use crate::defrag::disarm_restored;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::settles;
-use crate::node::{NodeError, RemoteNode, RestoreSpec, FIRST_BOOT_TIMEOUT};
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, RestoreSpec};
 use crate::snapshot::{self, OpenSnapshot};
 use crate::stage::Report;
 use crate::survey::Survey;
@@ -180,10 +180,10 @@ fn restore(
 fn command(recipe: &Recipe, node: MemberNode<'_>, mark: u32) -> String {
     let data = node.etcd.data_dir.absolute();
     let restored = format!("{data}/restored-{mark}");
-    let members = recipe.members();
-    let members =
-        members.flat_map(|node| peer_urls(node).map(move |url| format!("{}={url}", node.name)));
-    let members: Vec<String> = members.collect();
+    let members: Vec<String> = recipe
+        .members()
+        .flat_map(|node| peer_urls(node).map(move |url| format!("{}={url}", node.name)))
+        .collect();
     let own: Vec<String> = peer_urls(node).collect();
     let mut words = vec![
         format!("{}/etcdutl", node.etcd.bin_dir.absolute()),
@@ -201,11 +201,11 @@ fn command(recipe: &Recipe, node: MemberNode<'_>, mark: u32) -> String {
     // The WAL may be in any of the member's directories.
     let dirs = directories(node.etcd).map(TreePath::absolute);
     let log = log_dir(node.etcd).and_then(|log| {
-        let mut addresses = dirs.filter_map(|dir| {
+        dirs.filter_map(|dir| {
             let inside = log.strip_prefix(&dir)?.strip_prefix('/')?;
             Some(format!("--wal-dir={dir}/restored-{mark}/{inside}"))
-        });
-        addresses.next()
+        })
+        .next()
     });
     words.extend(log);
     words.join(" ")

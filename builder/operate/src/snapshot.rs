@@ -73,8 +73,9 @@ pub fn save(
         }
         // Verify while streaming, so that no plaintext reaches the disk.
         Some(recipients) => {
-            let sealed = recipients.seal(&mut written);
-            let sealed = sealed.map_err(|error| Failure::Storage.error(with_causes(&error)))?;
+            let sealed = recipients
+                .seal(&mut written)
+                .map_err(|error| Failure::Storage.error(with_causes(&error)))?;
             let mut checking = VerifyingReader::new(sealed);
             receive(client, at, &mut checking, events, &broken)?;
             let (sealing, checked) = checking.finish();
@@ -113,18 +114,24 @@ fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
         // A learner may be far behind.
         MemberRole::Learner => 3,
     };
-    let answering = survey.members.iter().filter_map(|member| {
-        let place = (member.name.as_str(), member.endpoint.as_ref()?);
-        let index = member.answer.as_ref().ok()?.status.index;
-        Some(((rank(member.role()?), Reverse(index)), place))
-    });
-    let best = answering.min_by_key(|(rank, _)| *rank);
+    let best = survey
+        .members
+        .iter()
+        .filter_map(|member| {
+            let place = (member.name.as_str(), member.endpoint.as_ref()?);
+            let index = member.answer.as_ref().ok()?.status.index;
+            Some(((rank(member.role()?), Reverse(index)), place))
+        })
+        .min_by_key(|(rank, _)| *rank);
     best.map(|(_, place)| place).ok_or_else(|| {
-        let reasons = survey.members.iter().filter_map(|member| {
-            let reason = member.answer.as_ref().err()?;
-            Some(format!("{}: {reason}", member.name))
-        });
-        let reasons: Vec<String> = reasons.collect();
+        let reasons: Vec<String> = survey
+            .members
+            .iter()
+            .filter_map(|member| {
+                let reason = member.answer.as_ref().err()?;
+                Some(format!("{}: {reason}", member.name))
+            })
+            .collect();
         Failure::Cluster.error(format!("no member responds: {}", reasons.join("; ")))
     })
 }
@@ -229,32 +236,30 @@ impl OpenSnapshot {
         let mut start = [0; 64];
         let read = file.read(&mut start)?;
         file.rewind()?;
-        let content = match is_sealed(&start[..read]) {
-            false => file.into_parts().0,
-            true => {
-                let sealed = |error: OpenSecretError| {
-                    let text = format!("the snapshot {}: {}", path.display(), with_causes(&error));
-                    let is_locked = matches!(
-                        error,
-                        OpenSecretError::NoIdentity | OpenSecretError::NotForThese
-                    );
-                    let error = Failure::Usage.error(text);
-                    match is_locked {
-                        true => {
-                            error.hint("pass the private key that decrypts it with --identity FILE")
-                        }
-                        false => error,
-                    }
-                };
-                let plain =
-                    imgbuild_pki::open(BufReader::new(file), "the snapshot", identities, ask);
-                let mut plain = plain.map_err(sealed)?;
-                let beside = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-                let mut content = tempfile::tempfile_in(beside.unwrap_or(Path::new(".")))?;
-                io::copy(&mut plain, &mut content).map_err(|_| sealed(OpenSecretError::Damaged))?;
-                content.rewind()?;
-                content
-            }
+        let content = if is_sealed(&start[..read]) {
+            let sealed = |error: OpenSecretError| {
+                let text = format!("the snapshot {}: {}", path.display(), with_causes(&error));
+                let is_locked = matches!(
+                    error,
+                    OpenSecretError::NoIdentity | OpenSecretError::NotForThese
+                );
+                let error = Failure::Usage.error(text);
+                if is_locked {
+                    error.hint("pass the private key that decrypts it with --identity FILE")
+                } else {
+                    error
+                }
+            };
+            let mut plain =
+                imgbuild_pki::open(BufReader::new(file), "the snapshot", identities, ask)
+                    .map_err(sealed)?;
+            let beside = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+            let mut content = tempfile::tempfile_in(beside.unwrap_or(Path::new(".")))?;
+            io::copy(&mut plain, &mut content).map_err(|_| sealed(OpenSecretError::Damaged))?;
+            content.rewind()?;
+            content
+        } else {
+            file.into_parts().0
         };
         Ok(Self {
             path: path.to_owned(),

@@ -43,7 +43,8 @@ pub struct DeployReport {
 pub struct NodeReport {
     pub node: String,
     pub effect: Effect,
-    /// `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`), and paths of the node's own files.
+    /// The changed items: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`),
+    /// and paths of files in the node layer.
     pub changes: Vec<String>,
     /// Bytes to upload.
     pub size: ByteSize,

@@ -50,7 +50,6 @@ pub enum MemberRole {
 }
 
 impl MemberRole {
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Leader => "leader",
@@ -62,7 +61,6 @@ impl MemberRole {
 }
 
 impl MemberStatus {
-    #[must_use]
     pub fn role(&self) -> MemberRole {
         match self.status.leader() {
             None => MemberRole::Lost,
@@ -75,35 +73,35 @@ impl MemberStatus {
 
 impl SurveyedMember {
     /// Whether the member currently counts towards the quorum.
-    #[must_use]
     pub fn serves(&self) -> bool {
         self.role()
             .is_some_and(|role| matches!(role, MemberRole::Leader | MemberRole::Follower))
     }
 
     /// Returns the member's role, if it responded.
-    #[must_use]
     pub fn role(&self) -> Option<MemberRole> {
         self.answer.as_ref().ok().map(MemberStatus::role)
     }
 
     /// Returns the member's ID, if known.
-    #[must_use]
     pub fn id(&self) -> Option<MemberId> {
-        let answered = self.answer.as_ref().ok().map(|answer| answer.status.id());
-        answered.or_else(|| self.listed.as_ref().map(|listed| listed.id))
+        self.answer
+            .as_ref()
+            .ok()
+            .map(|answer| answer.status.id())
+            .or_else(|| self.listed.as_ref().map(|listed| listed.id))
     }
 }
 
 impl Survey {
     /// Queries the members at `addresses` in parallel.
-    #[must_use]
     pub fn take(client: &EtcdClient, addresses: &[MemberAddress]) -> Self {
         let answers: Vec<_> = std::thread::scope(|scope| {
             let ask = |address| scope.spawn(move || ask(client, address));
             let asked: Vec<_> = addresses.iter().map(ask).collect();
-            let answers = asked.into_iter().map(|one| one.join());
-            answers
+            asked
+                .into_iter()
+                .map(|one| one.join())
                 .map(|answer| answer.unwrap_or_else(|_| Err("the query failed".to_owned())))
                 .collect()
         });
@@ -126,13 +124,11 @@ impl Survey {
     }
 
     /// Finds a member by ID.
-    #[must_use]
     pub fn member(&self, id: MemberId) -> Option<&SurveyedMember> {
         self.members.iter().find(|member| member.id() == Some(id))
     }
 
     /// Returns the name of the member with this ID, or the ID itself if there is none.
-    #[must_use]
     pub fn name_of(&self, id: MemberId) -> String {
         match self.member(id) {
             Some(member) => member.name.clone(),
@@ -152,7 +148,6 @@ impl Survey {
 
     /// Returns how many more members can fail without losing the quorum, or `None` if it is already
     /// lost.
-    #[must_use]
     pub fn spare(&self) -> Option<usize> {
         let quorum = Quorum::of(self.voters().count()).majority();
         let serving = self.voters().filter(|member| member.serves()).count();
@@ -173,8 +168,10 @@ fn ask(client: &EtcdClient, address: &MemberAddress) -> Result<MemberStatus, Str
 
 /// The leader of the latest term that any member reports.
 fn leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<MemberId> {
-    let known = answers.filter_map(|answer| Some((answer.status.term, answer.status.leader()?)));
-    known.max().map(|(_, leader)| leader)
+    answers
+        .filter_map(|answer| Some((answer.status.term, answer.status.leader()?)))
+        .max()
+        .map(|(_, leader)| leader)
 }
 
 /// Picks the member to query for the member list: the leader, or else any that responds.
@@ -183,14 +180,14 @@ fn preferred_endpoint<'a>(
     answers: &[Result<MemberStatus, String>],
     leader: Option<MemberId>,
 ) -> Option<&'a Endpoint> {
-    let answered = addresses
+    let best = addresses
         .iter()
         .zip(answers)
         .filter_map(|(address, answer)| {
             let id = answer.as_ref().ok()?.status.id();
             Some((Some(id) == leader, &address.endpoint))
-        });
-    let best = answered.max_by_key(|(leads, _)| *leads);
+        })
+        .max_by_key(|(leads, _)| *leads);
     best.map(|(_, endpoint)| endpoint)
 }
 
@@ -210,8 +207,10 @@ fn merge(
             }
         };
         let listed = list.iter().position(is_it).map(|at| list.remove(at));
-        let known = listed.as_ref().map(|listed| listed.name.clone());
-        let name = known.filter(|name| !name.is_empty());
+        let name = listed
+            .as_ref()
+            .map(|listed| listed.name.clone())
+            .filter(|name| !name.is_empty());
         members.push(SurveyedMember {
             name: name
                 .or_else(|| address.node.clone())

@@ -66,7 +66,6 @@ pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
 
 /// Aborts the operation in progress, if any, and describes the state that it leaves. The process
 /// must exit afterwards.
-#[must_use]
 pub fn end() -> Option<String> {
     let left = with(Option::take)?;
     if let Some(release) = left.release {
@@ -84,9 +83,10 @@ pub fn end() -> Option<String> {
         some => Some(format!("{} are done", some.join(", "))),
     };
     let parts: Vec<String> = [done, left.now].into_iter().flatten().collect();
-    Some(match parts.is_empty() {
-        true => "nothing has changed".to_owned(),
-        false => parts.join("; "),
+    Some(if parts.is_empty() {
+        "nothing has changed".to_owned()
+    } else {
+        parts.join("; ")
     })
 }
 

@@ -34,8 +34,8 @@ pub struct UpdateReport {
 }
 
 impl UpdateReport {
-    /// Whether the node runs the update script of 1830d8f, which cannot read today's releases and
-    /// does not report a remedy.
+    /// Whether the node runs the update script from commit 1830d8f, which cannot read current
+    /// releases and does not suggest a fix.
     pub fn needs_deploy(&self) -> bool {
         self.what
             .starts_with("no update: the release has none for ")
@@ -91,16 +91,16 @@ mod tests {
 
     #[test]
     fn parses_the_update_keys() {
-        let said = [
+        let message = [
             ("hold", "holidays"),
             ("turn", "e1"),
             ("bad/0123", "e2"),
             ("node/e1", "1700000000 restarts with release 4567"),
             ("node/e2", "strange"),
             ("newer/x", "y"),
-        ];
-        let said = said.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let updates = read(said.into());
+        ]
+        .map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let updates = read(message.into());
         assert_eq!(updates.held.as_deref(), Some("holidays"));
         assert_eq!(updates.turn.as_deref(), Some("e1"));
         assert_eq!(updates.bad["0123"], "e2");

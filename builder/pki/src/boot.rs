@@ -112,7 +112,7 @@ impl BootKeys {
     }
 
     /// Like [`Self::derive`], but with a user-supplied signing key. Both arguments are PEM.
-    pub fn bring(
+    pub fn with_external_key(
         secret: &ClusterSecret,
         cluster: &ClusterName,
         certificate: &str,
@@ -143,8 +143,10 @@ impl BootKeys {
             )
             .hint("`imgbuild secret boot-key NAME --out FILE` writes such a file"));
         };
-        let blocks = pem::parse_many(text).map_err(unusable)?.into_iter();
-        let signatures = blocks.filter(|block| block.tag() == SIGNATURE_TAG);
+        let signatures = pem::parse_many(text)
+            .map_err(unusable)?
+            .into_iter()
+            .filter(|block| block.tag() == SIGNATURE_TAG);
         Ok(Self {
             platform: BootKey::new(platform, None)?,
             signing: BootKey::new(signing, text.contains("PRIVATE KEY").then_some(text))?,

@@ -59,7 +59,6 @@ impl Certificate {
     }
 
     /// Whether `bytes` is a DER-encoded certificate.
-    #[must_use]
     pub fn is_der(bytes: &[u8]) -> bool {
         read(bytes).is_ok()
     }
@@ -94,41 +93,34 @@ impl Certificate {
     }
 
     /// Returns the certificate as one PEM block with LF line endings.
-    #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
     }
 
-    #[must_use]
     pub fn der(&self) -> &[u8] {
         &self.der
     }
 
     /// Returns the subject's distinguished name in human-readable form.
-    #[must_use]
     pub fn subject(&self) -> &str {
         &self.subject
     }
 
     /// Returns the SHA-256 of the public key (SubjectPublicKeyInfo, RFC 5280 4.1).
-    #[must_use]
     pub const fn key(&self) -> Digest {
         self.key
     }
 
-    #[must_use]
     pub const fn validity(&self) -> Validity {
         self.validity
     }
 
     /// Whether the certificate is self-issued (RFC 5280 3.2).
-    #[must_use]
     pub fn is_self_issued(&self) -> bool {
         read(&self.der).is_ok_and(|read| read.subject().as_raw() == read.issuer().as_raw())
     }
 
     /// Returns the SHA-256 of the DER encoding, formatted like `openssl x509 -fingerprint -sha256`.
-    #[must_use]
     pub fn fingerprint(&self) -> String {
         let digest = Digest::of(&self.der);
         let bytes: Vec<String> = digest
@@ -141,7 +133,6 @@ impl Certificate {
 
     /// Whether `other` has the same subject but a different key of the same type, as the CAs of two
     /// different clusters do.
-    #[must_use]
     pub fn is_namesake_of(&self, other: &Self) -> bool {
         let (Ok(one), Ok(two)) = (read(&self.der), read(&other.der)) else {
             return false;

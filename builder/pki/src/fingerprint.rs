@@ -27,7 +27,6 @@ impl SecretFingerprint {
 
 impl ClusterSecret {
     /// The secret's public identifier.
-    #[must_use]
     pub fn fingerprint(&self) -> SecretFingerprint {
         SecretFingerprint(self.derive_bytes(&KeyLabel::new(["fingerprint"])))
     }
@@ -56,8 +55,10 @@ impl FromStr for SecretFingerprint {
             .map(|&[high, low]| u8::try_from(digit(high)? * 16 + digit(low)?).ok())
             .collect();
         let bytes = bytes.filter(|_| rest.is_empty());
-        let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
-        bytes.map(Self).ok_or(FingerprintError)
+        bytes
+            .and_then(|bytes| bytes.try_into().ok())
+            .map(Self)
+            .ok_or(FingerprintError)
     }
 }
 

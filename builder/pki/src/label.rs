@@ -9,13 +9,11 @@ pub struct KeyLabel(Vec<String>);
 
 impl KeyLabel {
     /// Creates a label from its parts, outermost first.
-    #[must_use]
     pub fn new<P: Into<String>>(parts: impl IntoIterator<Item = P>) -> Self {
         Self(parts.into_iter().map(Into::into).collect())
     }
 
     /// Appends a part.
-    #[must_use]
     pub fn with(mut self, part: impl Into<String>) -> Self {
         self.0.push(part.into());
         self

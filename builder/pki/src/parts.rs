@@ -59,14 +59,19 @@ pub enum PartError {
 impl SecretPart {
     /// Parses a part file, ignoring blank lines and lines that start with `#`.
     pub fn parse(text: &str) -> Result<Self, PartError> {
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-        let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut lines = text
+            .trim_start_matches('\u{feff}')
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !line.starts_with('#'));
         let (Some(line), None) = (lines.next(), lines.next()) else {
             return Err(PartError::Format);
         };
         let encoded = line.strip_prefix(TAG).ok_or(PartError::Format)?;
-        let bytes = STANDARD.decode(encoded.trim()).map(Zeroizing::new);
-        let bytes = bytes.map_err(|_| PartError::Format)?;
+        let bytes = STANDARD
+            .decode(encoded.trim())
+            .map(Zeroizing::new)
+            .map_err(|_| PartError::Format)?;
         Self::from_bytes(&bytes).ok_or(PartError::Format)
     }
 
@@ -85,7 +90,6 @@ impl SecretPart {
     }
 
     /// Returns the content of the part's file.
-    #[must_use]
     pub fn to_text(&self) -> PrivateText {
         let mut bytes = Zeroizing::new(Vec::with_capacity(HEAD + 36));
         bytes.extend([self.needed, self.place]);
@@ -102,7 +106,6 @@ impl SecretPart {
     }
 
     /// Returns the fingerprint of the secret that this part belongs to.
-    #[must_use]
     pub const fn fingerprint(&self) -> SecretFingerprint {
         self.of
     }
@@ -157,9 +160,8 @@ impl ClusterSecret {
         }
         let mut used: Vec<&SecretPart> = Vec::new();
         for part in parts {
-            match used.iter().any(|other| other.place == part.place) {
-                true => {}
-                false => used.push(part),
+            if !(used.iter().any(|other| other.place == part.place)) {
+                used.push(part);
             }
         }
         if used.len() < usize::from(first.needed) {
@@ -178,17 +180,18 @@ impl ClusterSecret {
             weight.zeroize();
         }
         let secret = Self::from_bytes(*secret);
-        match secret.fingerprint() == first.of {
-            true => Ok(secret),
-            false => Err(PartError::Mixed),
+        if secret.fingerprint() == first.of {
+            Ok(secret)
+        } else {
+            Err(PartError::Mixed)
         }
     }
 }
 
 /// Evaluates the Lagrange basis polynomial for `place` at 0.
 fn at_zero(place: u8, all: &[&SecretPart]) -> u8 {
-    let others = all.iter().map(|part| part.place);
-    others
+    all.iter()
+        .map(|part| part.place)
         .filter(|other| *other != place)
         .fold(1, |value, other| {
             multiply(value, multiply(other, inverse(other ^ place)))
@@ -218,8 +221,9 @@ mod tests {
     use std::process::Command;
 
     fn parts(texts: &[&SecretPart]) -> Vec<SecretPart> {
-        let texts = texts.iter().map(|part| part.to_text());
         texts
+            .iter()
+            .map(|part| part.to_text())
             .map(|text| SecretPart::parse(text.expose()).unwrap())
             .collect()
     }

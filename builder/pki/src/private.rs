@@ -14,7 +14,6 @@ impl PrivateText {
     }
 
     /// Returns the secret text. Write it only to its intended destination.
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }

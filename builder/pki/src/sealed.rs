@@ -25,7 +25,6 @@ const MAX_WORK_FACTOR: u8 = 22;
 pub type AskPassphrase = fn(&str) -> Option<Zeroizing<String>>;
 
 /// Whether a secret file is encrypted.
-#[must_use]
 pub fn is_sealed(file: &[u8]) -> bool {
     let start = file.trim_ascii_start();
     start.starts_with(ARMOUR) || start.starts_with(BINARY)
@@ -68,14 +67,14 @@ impl Recipients {
                 return Err(RecipientError::Unknown(number));
             }
         }
-        match found.is_empty() {
-            true => Err(RecipientError::None),
-            false => Ok(Self(found)),
+        if found.is_empty() {
+            Err(RecipientError::None)
+        } else {
+            Ok(Self(found))
         }
     }
 
     /// Creates a passphrase recipient.
-    #[must_use]
     pub fn passphrase(text: &Zeroizing<String>) -> Self {
         let text = SecretString::from(text.as_str());
         Self(vec![Box::new(scrypt::Recipient::new(text))])
@@ -88,11 +87,12 @@ impl Recipients {
     pub fn seal<W: io::Write>(&self, out: W) -> Result<Sealing<W>, SealError> {
         let each = self.0.iter().map(|one| &**one as &dyn age::Recipient);
         let encryptor = Encryptor::with_recipients(each).map_err(io::Error::other);
-        let stream = encryptor.and_then(|encryptor| encryptor.wrap_output(out));
-        stream.map(Sealing).map_err(SealError)
+        encryptor
+            .and_then(|encryptor| encryptor.wrap_output(out))
+            .map(Sealing)
+            .map_err(SealError)
     }
 
-    #[must_use]
     pub fn and(mut self, others: Self) -> Self {
         self.0.extend(others.0);
         self
@@ -133,9 +133,10 @@ impl PrivateText {
         let armour = ArmoredWriter::wrap_output(Vec::new(), Format::AsciiArmor);
         let mut out = recipients.seal(armour.map_err(SealError)?)?;
         let written = out.write_all(self.expose().as_bytes());
-        let sealed = written.and_then(|()| out.finish()?.finish());
-        let text = sealed.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
-        text.map_err(SealError)
+        written
+            .and_then(|()| out.finish()?.finish())
+            .and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other))
+            .map_err(SealError)
     }
 
     /// Decrypts a secret file with `identities` or a passphrase.
@@ -171,8 +172,10 @@ pub fn open<R: BufRead>(
     } else if identities.is_empty() {
         return Err(OpenSecretError::NoIdentity);
     } else {
-        let read = identities.iter().map(|file| file.keys(ask, &unanswered));
-        let read: Vec<Vec<_>> = read.collect::<Result<_, _>>()?;
+        let read: Vec<Vec<_>> = identities
+            .iter()
+            .map(|file| file.keys(ask, &unanswered))
+            .collect::<Result<_, _>>()?;
         read.into_iter().flatten().collect()
     };
     let is_passphrase = decryptor.is_scrypt();
@@ -237,7 +240,6 @@ pub struct IdentityFile {
 }
 
 impl IdentityFile {
-    #[must_use]
     pub fn new(name: String, content: Zeroizing<Vec<u8>>) -> Self {
         Self { name, content }
     }
@@ -262,7 +264,8 @@ impl IdentityFile {
         if is_sealed(content) {
             let content = io::Cursor::new(content.to_vec());
             let input = ArmoredReader::new(BufReader::new(content));
-            let key = age::encrypted::Identity::from_buffer(input, None, asking, Some(MAX_WORK_FACTOR))?;
+            let key =
+                age::encrypted::Identity::from_buffer(input, None, asking, Some(MAX_WORK_FACTOR))?;
             let key = key.ok_or_else(|| failed(IdentityError::Unknown))?;
             return Ok(vec![Box::new(key)]);
         }
@@ -276,12 +279,13 @@ impl IdentityFile {
         if content.starts_with(b"ssh-") || content.starts_with(b"age1") {
             return Err(failed(IdentityError::Public));
         }
-        let keys = age::IdentityFile::from_buffer(content);
-        let keys = keys.map_err(|_| failed(IdentityError::Unknown))?;
+        let keys =
+            age::IdentityFile::from_buffer(content).map_err(|_| failed(IdentityError::Unknown))?;
         let keys = keys.into_identities()?;
-        match keys.is_empty() {
-            true => Err(failed(IdentityError::Unknown)),
-            false => Ok(keys),
+        if keys.is_empty() {
+            Err(failed(IdentityError::Unknown))
+        } else {
+            Ok(keys)
         }
     }
 }

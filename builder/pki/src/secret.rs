@@ -51,7 +51,6 @@ pub enum SecretError {
 impl ClusterSecret {
     /// Creates a secret from raw bytes, for tests and externally stored secrets. The bytes must
     /// come from a random source.
-    #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(Zeroizing::new(bytes))
     }
@@ -110,7 +109,6 @@ impl ClusterSecret {
     }
 
     /// Serialises the secret in the format that [`ClusterSecret::parse`] reads.
-    #[must_use]
     pub fn to_text(&self) -> PrivateText {
         let mut bytes = Zeroizing::new(self.0.to_vec());
         bytes.extend(checksum(TAG, self.0.as_slice()));
@@ -144,7 +142,6 @@ impl ClusterSecret {
 
     /// Derives pseudorandom bytes for `label`, for uses such as machine IDs and tokens. They are
     /// deterministic and reveal nothing about the secret.
-    #[must_use]
     pub fn derive_bytes<const N: usize>(&self, label: &KeyLabel) -> [u8; N] {
         let bytes = self.expand("bytes", label);
         *bytes
@@ -153,7 +150,6 @@ impl ClusterSecret {
     /// Returns the HMAC-SHA256 (RFC 2104) of `bytes` under a key derived for `label`. Unlike a
     /// plain digest, it cannot be used to confirm a guess without the secret, so it is safe to
     /// record for data that depends on private keys.
-    #[must_use]
     pub fn keyed_digest(&self, label: &KeyLabel, bytes: &[u8]) -> Digest {
         let mut key = self.expand::<32>("digest", label);
         let mut mac =

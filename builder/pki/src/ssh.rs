@@ -34,14 +34,12 @@ impl HostKey {
     }
 
     /// Returns the content of `ssh_host_ed25519_key`, in OpenSSH format.
-    #[must_use]
     pub const fn private(&self) -> &PrivateText {
         &self.private
     }
 
     /// Returns the line for `ssh_host_ed25519_key.pub` (type, base64 and comment), without a
     /// trailing newline.
-    #[must_use]
     pub fn public(&self) -> &str {
         &self.public
     }
@@ -49,14 +47,14 @@ impl HostKey {
     pub(crate) fn signer(&self) -> Result<SigningKey, PrivateKeyError> {
         let fail = |error: ssh_key::Error| PrivateKeyError::Encoding(error.to_string());
         let key = PrivateKey::from_openssh(self.private.expose()).map_err(fail)?;
-        let pair = key.key_data().ed25519();
-        let pair =
-            pair.ok_or_else(|| PrivateKeyError::Encoding("not an ed25519 key".to_owned()))?;
+        let pair = key
+            .key_data()
+            .ed25519()
+            .ok_or_else(|| PrivateKeyError::Encoding("not an ed25519 key".to_owned()))?;
         Ok(SigningKey::from_bytes(&pair.private.to_bytes()))
     }
 
     /// Returns a newline-terminated `known_hosts` line (sshd(8)) for all of `hosts`.
-    #[must_use]
     pub fn known_hosts_line<H: AsRef<str>>(&self, hosts: &[H]) -> String {
         let names: Vec<&str> = hosts.iter().map(AsRef::as_ref).collect();
         let mut line = names.join(",");

@@ -29,7 +29,6 @@ impl SshAgent {
     }
 
     /// Returns the response to `message`. Neither includes the length prefix.
-    #[must_use]
     pub fn answer(&self, message: &[u8]) -> Vec<u8> {
         let answer = match message.split_first() {
             Some((&REQUEST_IDENTITIES, _)) => Some(self.identities()),

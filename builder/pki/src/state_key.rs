@@ -10,7 +10,6 @@ const LETTERS: &[u8; 16] = b"cbdefghijklnrtuv";
 
 /// Derives a 160-bit key, formatted as eight groups of five letters. This text, including the
 /// dashes, is the LUKS passphrase.
-#[must_use]
 pub fn state_key(secret: &ClusterSecret, node: &NodeName) -> PrivateText {
     let bytes = secret.expand::<40>("state", &KeyLabel::new([node.as_str()]));
     let mut text = Zeroizing::new(String::with_capacity(47));

@@ -43,7 +43,6 @@ impl Validity {
     }
 
     /// Clamps the start to that of `authority`, since a certificate cannot be valid before its CA.
-    #[must_use]
     pub fn not_before_that_of(self, authority: Self) -> Self {
         Self {
             not_before: self.not_before.max(authority.not_before),
@@ -59,19 +58,16 @@ impl Validity {
         }
     }
 
-    #[must_use]
     pub const fn not_before(self) -> Epoch {
         self.not_before
     }
 
-    #[must_use]
     pub const fn not_after(self) -> Epoch {
         self.not_after
     }
 }
 
 /// Formats a timestamp as an ISO 8601 date in UTC.
-#[must_use]
 pub fn day(epoch: Epoch) -> String {
     date(epoch).date().to_string()
 }

@@ -110,14 +110,16 @@ impl RecipeErrors {
                 ..
             } = mistake;
             let also = also.as_mut().map(|(_, text)| text);
-            for said in [message, label].into_iter().chain(help).chain(also) {
-                *said = Untrusted(&*said).lines();
+            for output in [message, label].into_iter().chain(help).chain(also) {
+                *output = Untrusted(&*output).lines();
             }
         }
         mistakes.sort_by_key(|mistake| (mistake.span.start, mistake.span.end));
         mistakes.dedup();
-        let sources = chain.files().map(|file| (file.start(), source(file)));
-        let sources: Vec<_> = sources.collect();
+        let sources: Vec<_> = chain
+            .files()
+            .map(|file| (file.start(), source(file)))
+            .collect();
         for mistake in &mut mistakes {
             localize_spans(mistake, &sources);
         }
@@ -129,13 +131,11 @@ impl RecipeErrors {
     }
 
     /// Returns the errors in source order.
-    #[must_use]
     pub fn mistakes(&self) -> &[Mistake] {
         &self.mistakes
     }
 
     /// Returns the file name as originally given.
-    #[must_use]
     pub fn file_name(&self) -> &str {
         self.source.name()
     }

@@ -54,7 +54,7 @@ pub use error::{Mistake, RecipeErrors, RelatedLocation};
 pub use extend::source_files::SourceLocation;
 pub use find::relations::bases;
 pub use find::source::{RecipeOrigin, RecipeSource};
-pub use find::{FindRecipeError, builtin, doubt, find, foreign, list, same_cluster};
+pub use find::{FindRecipeError, ambiguity_warning, builtin, find, foreign, list, same_cluster};
 pub use keys::RECIPE;
 pub use language::schema::{reference, schema};
 pub use load::{LoadedRecipe, load};

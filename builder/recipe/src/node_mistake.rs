@@ -21,7 +21,6 @@ pub struct NodeMistake {
 impl RecipeSource {
     /// Maps errors to the recipe sections that define their files. Returns `None` if no section
     /// defines any of them.
-    #[must_use]
     pub fn underline(&self, name: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
         let (checker, chain) = (Checker::default(), ExtendsChain::default());
         let file_name = self.file_name();
@@ -42,11 +41,10 @@ impl RecipeSource {
         let files = sections(&node::FILE, &keys::FILE).ok()?;
         let units = sections(&node::UNIT, &keys::UNIT).ok()?;
         for one in found {
-            let of_file = files.iter().find_map(|table| file_at(table, &one.path));
-            let place = of_file.or_else(|| {
-                let mut units = units.iter();
-                units.find_map(|table| unit_at(table, &one.path))
-            });
+            let place = files
+                .iter()
+                .find_map(|table| file_at(table, &one.path))
+                .or_else(|| units.iter().find_map(|table| unit_at(table, &one.path)));
             let Some((span, key)) = place else { continue };
             let message = format!("`{key}`: {}", one.problem);
             let wrong = mistake(span, message).label("would not work on the node");
@@ -61,8 +59,8 @@ type LabelledSpan = (Range<usize>, String);
 
 /// Returns the span and dotted name of the first of `keys` that is set.
 fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<LabelledSpan> {
-    let mut keys = keys.iter();
-    keys.find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
+    keys.iter()
+        .find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
 }
 
 fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {

@@ -16,10 +16,11 @@ use std::time::Instant;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let paths: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
-    let archives = paths.iter().map(fs_err::read);
-    let archives: Vec<Vec<u8>> = archives.collect::<Result<_, _>>()?;
-    let packages = archives.par_iter().map(|deb| unpack(deb, &|_| true));
-    let packages: Vec<_> = packages.collect::<Result<_, _>>()?;
+    let archives: Vec<Vec<u8>> = paths.iter().map(fs_err::read).collect::<Result<_, _>>()?;
+    let packages: Vec<_> = archives
+        .par_iter()
+        .map(|deb| unpack(deb, &|_| true))
+        .collect::<Result<_, _>>()?;
     let started = Instant::now();
     let installed = install(&InstallRequest {
         packages: &packages,

@@ -21,13 +21,11 @@ impl CommandStatus {
     pub const NOT_FOUND: Self = Self(127);
 
     /// Whether the status is zero.
-    #[must_use]
     pub const fn success(self) -> bool {
         self.0 == 0
     }
 
     /// Returns 0 if `good` is true, and 1 otherwise.
-    #[must_use]
     pub const fn of(good: bool) -> Self {
         if good { Self::SUCCESS } else { Self::FAILURE }
     }
@@ -146,7 +144,6 @@ impl Invocation<'_> {
     }
 
     /// Returns the script line that invoked the command.
-    #[must_use]
     pub const fn at(&self) -> &ScriptLine {
         &self.process.at
     }
@@ -162,7 +159,6 @@ impl Invocation<'_> {
     }
 
     /// Returns an error that marks this invocation as uninterpretable for `reason`.
-    #[must_use]
     pub fn uninterpretable(&self, reason: RefusalReason) -> InterpretError {
         let mut command = self.name.to_owned();
         for argument in self.arguments {
@@ -178,7 +174,6 @@ impl Invocation<'_> {
     }
 
     /// Returns an error for an option or argument that the built-in command does not support.
-    #[must_use]
     pub fn unknown_argument(&self, argument: &str) -> InterpretError {
         self.uninterpretable(RefusalReason::Argument {
             command: self.name.to_owned(),
@@ -187,7 +182,6 @@ impl Invocation<'_> {
     }
 
     /// Returns an error for an operation that is impossible at image build time.
-    #[must_use]
     pub fn impossible(&self, why: impl Into<String>) -> InterpretError {
         self.uninterpretable(RefusalReason::Impossible(why.into()))
     }
@@ -230,13 +224,11 @@ impl Registry {
     }
 
     /// Looks up a command by name or absolute path.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<Command> {
         self.commands.get(name).copied()
     }
 
     /// Returns the function that runs instead of sourcing `path`, if any.
-    #[must_use]
     pub fn sourced(&self, path: &str) -> Option<CommandFn> {
         self.sourced.get(path).copied()
     }

@@ -34,7 +34,6 @@ pub struct Budget {
 }
 
 impl Budget {
-    #[must_use]
     pub const fn new(limits: ScriptLimits) -> Self {
         Self {
             limits,
@@ -86,7 +85,6 @@ impl Budget {
         self.depth = self.depth.saturating_sub(1);
     }
 
-    #[must_use]
     pub const fn limits(&self) -> ScriptLimits {
         self.limits
     }

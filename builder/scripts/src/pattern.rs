@@ -168,9 +168,10 @@ impl Pattern {
     /// Returns the byte length of the shortest or longest matching prefix of `text`.
     pub(crate) fn prefix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
-        let mut ends: Box<dyn Iterator<Item = usize>> = match longest {
-            true => Box::new((0..=chars.len()).rev()),
-            false => Box::new(0..=chars.len()),
+        let mut ends: Box<dyn Iterator<Item = usize>> = if longest {
+            Box::new((0..=chars.len()).rev())
+        } else {
+            Box::new(0..=chars.len())
         };
         let end = ends.find(|end| self.matches_chars(&chars[..*end]))?;
         Some(chars[..end].iter().map(|char| char.len_utf8()).sum())
@@ -179,9 +180,10 @@ impl Pattern {
     /// Returns the byte length of the shortest or longest matching suffix of `text`.
     pub(crate) fn suffix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
-        let mut starts: Box<dyn Iterator<Item = usize>> = match longest {
-            true => Box::new(0..=chars.len()),
-            false => Box::new((0..=chars.len()).rev()),
+        let mut starts: Box<dyn Iterator<Item = usize>> = if longest {
+            Box::new(0..=chars.len())
+        } else {
+            Box::new((0..=chars.len()).rev())
         };
         let start = starts.find(|start| self.matches_chars(&chars[*start..]))?;
         Some(chars[start..].iter().map(|char| char.len_utf8()).sum())
@@ -189,11 +191,13 @@ impl Pattern {
 
     /// Returns the byte range of the leftmost-longest match in `text`.
     pub(crate) fn find(&self, text: &str) -> Option<(usize, usize)> {
-        let mut starts = text.char_indices().map(|(at, _)| at).chain([text.len()]);
-        starts.find_map(|start| {
-            let length = self.prefix(&text[start..], true)?;
-            (length > 0).then_some((start, start + length))
-        })
+        text.char_indices()
+            .map(|(at, _)| at)
+            .chain([text.len()])
+            .find_map(|start| {
+                let length = self.prefix(&text[start..], true)?;
+                (length > 0).then_some((start, start + length))
+            })
     }
 }
 

@@ -19,13 +19,11 @@ pub struct Variables {
 
 impl Variables {
     /// Returns a variable's value, if it is set.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.by_name.get(name)?.value.as_deref()
     }
 
     /// Returns a variable along with its attributes.
-    #[must_use]
     pub fn variable(&self, name: &str) -> Option<&Variable> {
         self.by_name.get(name)
     }
@@ -81,22 +79,21 @@ impl Variables {
     }
 
     /// Returns the variables that a child command inherits.
-    #[must_use]
     pub fn exported(&self) -> Self {
         let by_name = self
             .by_name
             .iter()
-            .filter(|(_, variable)| variable.exported && variable.value.is_some());
-        let by_name = by_name.map(|(name, variable)| {
-            let readonly = false;
-            (
-                name.clone(),
-                Variable {
-                    readonly,
-                    ..variable.clone()
-                },
-            )
-        });
+            .filter(|(_, variable)| variable.exported && variable.value.is_some())
+            .map(|(name, variable)| {
+                let readonly = false;
+                (
+                    name.clone(),
+                    Variable {
+                        readonly,
+                        ..variable.clone()
+                    },
+                )
+            });
         Self {
             by_name: by_name.collect(),
         }
@@ -121,7 +118,6 @@ pub struct Process {
 impl Process {
     /// Creates a process in `/` with umask 022 and the base environment that dpkg gives scripts,
     /// including PATH. The caller must add the deb-postinst(5) variables.
-    #[must_use]
     pub fn new(at: ScriptLine, streams: Streams) -> Self {
         let mut variables = Variables::default();
         for (name, value) in [
@@ -145,7 +141,6 @@ impl Process {
     }
 
     /// Returns the initial state of a child script, which inherits only exported variables.
-    #[must_use]
     pub fn child(&self) -> Self {
         Self {
             variables: self.variables.exported(),
@@ -154,7 +149,6 @@ impl Process {
     }
 
     /// Makes `path` absolute by resolving it against the working directory.
-    #[must_use]
     pub fn absolute(&self, path: &str) -> String {
         if path.starts_with('/') {
             path.to_owned()

@@ -38,26 +38,22 @@ impl Stream {
     }
 
     /// Creates a stream that reads as empty and discards writes.
-    #[must_use]
     pub fn null() -> Self {
         Self::of(OpenStream::Null)
     }
 
     /// Creates a stream that reads from `data`.
-    #[must_use]
     pub fn reader(data: impl Into<Bytes>) -> Self {
         let data = data.into();
         Self::of(OpenStream::Reader { data, position: 0 })
     }
 
     /// Creates a stream that buffers writes for [`Stream::take`].
-    #[must_use]
     pub fn sink() -> Self {
         Self::of(OpenStream::Sink(Vec::new()))
     }
 
     /// Creates a stream that writes to a file in the tree.
-    #[must_use]
     pub fn file(path: TreePath, append: bool, readable: bool) -> Self {
         Self::of(OpenStream::File {
             path,
@@ -69,13 +65,11 @@ impl Stream {
 
     /// Creates a stream for an endless device such as `/dev/zero`. Reading from it aborts the
     /// script.
-    #[must_use]
     pub fn endless(device: &'static str) -> Self {
         Self::of(OpenStream::Endless(device))
     }
 
     /// Drains and returns the contents of a sink.
-    #[must_use]
     pub fn take(&self) -> Vec<u8> {
         match &mut *self.0.borrow_mut() {
             OpenStream::Sink(data) => std::mem::take(data),
@@ -84,13 +78,11 @@ impl Stream {
     }
 
     /// Whether this is the null stream.
-    #[must_use]
     pub fn is_null(&self) -> bool {
         matches!(&*self.0.borrow(), OpenStream::Null)
     }
 
     /// Returns the device path if this stream is an endless device.
-    #[must_use]
     pub fn endless_device(&self) -> Option<&'static str> {
         match &*self.0.borrow() {
             OpenStream::Endless(device) => Some(device),
@@ -186,7 +178,6 @@ pub struct Streams {
 }
 
 impl Streams {
-    #[must_use]
     pub fn new(input: Stream, output: Stream, errors: Stream) -> Self {
         Self {
             table: BTreeMap::from([(0, input), (1, output), (2, errors)]),
@@ -194,7 +185,6 @@ impl Streams {
     }
 
     /// Returns the stream for a descriptor.
-    #[must_use]
     pub fn get(&self, descriptor: FileDescriptor) -> Option<&Stream> {
         self.table.get(&descriptor)
     }

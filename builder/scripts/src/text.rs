@@ -9,7 +9,6 @@ use std::borrow::Cow;
 const FIRST: u32 = 0x10_F700;
 
 /// Decodes `bytes` as UTF-8, escaping invalid bytes.
-#[must_use]
 pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes)
         && !text.chars().any(|char| escaped_byte(char).is_some())
@@ -32,7 +31,6 @@ pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
 }
 
 /// Converts text back to bytes. This is the inverse of [`decode`].
-#[must_use]
 pub fn encode(text: &str) -> Cow<'_, [u8]> {
     if !text.chars().any(|char| escaped_byte(char).is_some()) {
         return Cow::Borrowed(text.as_bytes());

@@ -18,7 +18,6 @@ pub struct World {
 
 impl World {
     /// Creates a world from `tree`, with the clock fixed at `now`.
-    #[must_use]
     pub fn new(tree: Tree, now: Epoch, arch: Arch) -> Self {
         Self {
             files: FileSystem::new(tree, now),

@@ -98,8 +98,9 @@ impl Inventory {
         let mut results = BTreeMap::new();
         for (key, path) in store.result_files()? {
             let Some(found) = found(path)? else { continue };
-            let result = fs_err::read(&found.path).ok();
-            let result = result.and_then(|text| StepResult::of_file(&text));
+            let result = fs_err::read(&found.path)
+                .ok()
+                .and_then(|text| StepResult::of_file(&text));
             results.insert(key, (found, result));
         }
         let mut partials = Vec::new();
@@ -266,8 +267,10 @@ fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenc
     let whole = |result: &Option<StepResult>| {
         result.as_ref().is_some_and(|result| {
             let there = |digest| all.objects.get(digest).map(|found| found.len);
-            let mut outputs = result.outputs.values();
-            outputs.all(|output| there(&output.digest) == Some(output.len))
+            result
+                .outputs
+                .values()
+                .all(|output| there(&output.digest) == Some(output.len))
         })
     };
     for (key, (found, result)) in &all.results {

@@ -38,31 +38,26 @@ impl VerifiedObject {
         })
     }
 
-    #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
     }
 
     /// Returns the object's path, for external programs. Reads through it are not verified. Never
     /// write to it.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns the length in bytes.
-    #[must_use]
     pub fn len(&self) -> u64 {
         self.bytes.len() as u64
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
     /// Returns the memory-mapped content.
-    #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         &self.bytes
     }

@@ -39,13 +39,11 @@ impl StepKind {
     ///
     /// # Panics
     /// Panics if the name is invalid.
-    #[must_use]
     pub const fn known(name: &'static str) -> Self {
         assert!(is_kind(name.as_bytes()), "not a kind of step");
         Self(Cow::Borrowed(name))
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -76,18 +74,15 @@ pub struct StepKey {
 
 impl StepKey {
     /// Creates a key from a kind and the digest of a step's canonical encoding.
-    #[must_use]
     pub const fn new(kind: StepKind, digest: Digest) -> Self {
         Self { kind, digest }
     }
 
-    #[must_use]
     pub const fn kind(&self) -> &StepKind {
         &self.kind
     }
 
     /// Returns the digest of the step's description, not of its result.
-    #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
     }
@@ -158,7 +153,9 @@ impl StepResult {
     pub(crate) fn to_file(&self) -> serde_json::Result<Vec<u8>> {
         let mut sealed = self.clone();
         let seal = Digest::of(&serde_json::to_vec(self)?);
-        sealed.inputs.insert(CHECKSUM_INPUT.to_owned(), seal.to_string());
+        sealed
+            .inputs
+            .insert(CHECKSUM_INPUT.to_owned(), seal.to_string());
         let mut text = serde_json::to_vec_pretty(&sealed)?;
         text.push(b'\n');
         Ok(text)
@@ -184,7 +181,6 @@ pub enum Realised {
 
 impl Realised {
     /// Returns the result, whether it was cached or built.
-    #[must_use]
     pub fn into_result(self) -> StepResult {
         match self {
             Self::Cached(result) | Self::Built(result) => result,

@@ -146,8 +146,11 @@ impl RootFile {
         let root: Root = serde_json::from_str(&text).map_err(|error| wrong(error.to_string()))?;
         let mut content = RootContent::default();
         for entry in root.whole.into_iter().chain(root.part) {
-            let steps = entry.steps.iter().map(|step| step.parse());
-            let steps = steps.collect::<Result<Vec<StepKey>, KindError>>();
+            let steps = entry
+                .steps
+                .iter()
+                .map(|step| step.parse())
+                .collect::<Result<Vec<StepKey>, KindError>>();
             content
                 .steps
                 .extend(steps.map_err(|error| wrong(error.to_string()))?);
@@ -226,8 +229,8 @@ impl Roots {
 }
 
 fn read_all(layout: &StoreLayout) -> Result<Vec<RootFile>, StoreError> {
-    let files = entries(&layout.roots())?.into_iter();
-    files
+    entries(&layout.roots())?
+        .into_iter()
         .map(|(name, path)| RootFile::read(name, path))
         .collect()
 }
@@ -285,13 +288,14 @@ impl Store {
             Err(error) => return Err(StoreError::io("reading", &path, error)),
         };
         // Replace an unreadable root, since that only affects this owner.
-        let known = old
+        let mut root: Root = old
             .as_deref()
-            .and_then(|text| serde_json::from_slice(text).ok());
-        let mut root: Root = known.unwrap_or_else(|| Root::new(owner));
+            .and_then(|text| serde_json::from_slice(text).ok())
+            .unwrap_or_else(|| Root::new(owner));
         root.add(state, coverage, content);
-        let text = serde_json::to_vec_pretty(&root).map_err(io::Error::from);
-        let mut text = text.map_err(StoreError::at("encoding", &path))?;
+        let mut text = serde_json::to_vec_pretty(&root)
+            .map_err(io::Error::from)
+            .map_err(StoreError::at("encoding", &path))?;
         text.push(b'\n');
         if old.as_deref() != Some(&text[..]) {
             directory.replace(

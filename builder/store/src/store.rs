@@ -19,12 +19,10 @@ pub struct Store {
 }
 
 impl Store {
-    #[must_use]
     pub fn path(&self) -> &Path {
         self.directory.layout.root()
     }
 
-    #[must_use]
     pub fn is_read_only(&self) -> bool {
         self.directory.work.is_none()
     }
@@ -197,8 +195,10 @@ impl Store {
             }
         }
         let path = self.directory.layout.result(key);
-        let text = result.to_file().map_err(io::Error::from);
-        let text = text.map_err(StoreError::at("encoding", &path))?;
+        let text = result
+            .to_file()
+            .map_err(io::Error::from)
+            .map_err(StoreError::at("encoding", &path))?;
         // No sync is needed, since a file truncated by a power cut is detected when it is read.
         let write = |path: &Path, text: &[u8]| fs_err::write(path, text);
         self.directory
@@ -238,8 +238,10 @@ impl Store {
     /// Fails if the store cannot be written to.
     pub fn revoke(&self, signer: &str) -> Result<usize, StoreError> {
         self.directory.writable("forgetting results")?;
-        let results = self.results()?.into_iter();
-        let by_signer = results.filter(|(_, result)| result.signer.as_deref() == Some(signer));
+        let by_signer = self
+            .results()?
+            .into_iter()
+            .filter(|(_, result)| result.signer.as_deref() == Some(signer));
         let mut forgotten = 0;
         for (key, _) in by_signer {
             let path = self.directory.layout.result(&key);
@@ -312,7 +314,6 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }

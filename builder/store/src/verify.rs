@@ -39,7 +39,6 @@ pub struct VerifyReport {
 
 impl VerifyReport {
     /// Whether no problems were found.
-    #[must_use]
     pub const fn is_sound(&self) -> bool {
         self.corrupt.is_empty() && self.broken.is_empty() && self.strays.is_empty()
     }

@@ -95,19 +95,16 @@ impl ObjectWriter {
     }
 
     /// Returns the number of bytes written, including those from an earlier run.
-    #[must_use]
     pub const fn len(&self) -> u64 {
         self.len
     }
 
     /// Whether nothing has been written yet.
-    #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
     /// Returns the digest of the bytes written so far.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         self.hasher.0.clone().finish()
     }

@@ -44,10 +44,15 @@ pub fn with_accounts(tree: &Tree, lines: &str) -> Result<Tree, String> {
         let (name, id) = (words.next(), words.next().unwrap_or("-"));
         if let ("u" | "g", Some(name), "-") = (kind, name, id) {
             let digest = Digest::of(name.as_bytes());
-            let start = digest.as_bytes().iter().take(2);
-            let start = start.fold(0, |sum, byte| sum * 256 + u32::from(*byte));
-            let ids = (0..COUNT).map(|next| FIRST + (start + next) % COUNT);
-            let id = ids.into_iter().find(|id| !taken.contains(id));
+            let start = digest
+                .as_bytes()
+                .iter()
+                .take(2)
+                .fold(0, |sum, byte| sum * 256 + u32::from(*byte));
+            let id = (0..COUNT)
+                .map(|next| FIRST + (start + next) % COUNT)
+                .into_iter()
+                .find(|id| !taken.contains(id));
             if let Some(id) = id {
                 taken.push(id);
                 let _ = writeln!(numbered, "g {name} {id}");

@@ -11,7 +11,6 @@ const NAMING: [&str; 2] = ["etc/tmpfiles.d", "usr/lib/tmpfiles.d"];
 
 /// Returns a copy of a base layer in which all files are empty except those that define users and
 /// units. A node layer is built and checked against this outline instead of the large base layer.
-#[must_use]
 pub fn outline(tree: &Tree) -> Tree {
     let mut outline = Tree::new();
     for (path, entry) in tree.iter() {

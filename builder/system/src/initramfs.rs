@@ -118,7 +118,7 @@ pub fn build(
         }
         commands.extend(*more);
     }
-    // Over Wi-Fi, a Pi 4 can do without the drivers that the 32-bit kernel lacks.
+    // A Pi 4 on Wi-Fi does not need the drivers that the 32-bit kernel lacks.
     if arch == Arch::Armhf && !base.features.contains(&Feature::Wifi) {
         let boards = overlays.bytes("pi/unsupported-armhf.txt")?;
         put("unsupported-boards", plain, boards.clone());
@@ -174,8 +174,9 @@ fn with_libraries(
     let mut files = BTreeMap::new();
     let mut open = vec![program.to_owned()];
     while let Some(path) = open.pop() {
-        let bytes = resolve(system, &path).and_then(|real| system.file(real.as_str()));
-        let bytes = bytes.ok_or_else(|| InitramfsError::Missing(format!("/{path}")))?;
+        let bytes = resolve(system, &path)
+            .and_then(|real| system.file(real.as_str()))
+            .ok_or_else(|| InitramfsError::Missing(format!("/{path}")))?;
         if files.insert(path, bytes.clone()).is_some() {
             continue;
         }

@@ -59,8 +59,10 @@ fn matching<'a>(tree: &'a Tree, pattern: &str) -> Vec<&'a TreePath> {
     let Ok(glob) = glob.map(|glob| glob.compile_matcher()) else {
         return Vec::new();
     };
-    let paths = tree.iter().map(|(path, _)| path);
-    paths.filter(|path| glob.is_match(path.as_str())).collect()
+    tree.iter()
+        .map(|(path, _)| path)
+        .filter(|path| glob.is_match(path.as_str()))
+        .collect()
 }
 
 /// Builds `ld.so.cache` for the libraries in a root file system.
@@ -247,8 +249,10 @@ mod tests {
             .arg("-p")
             .arg("-C")
             .arg(cache));
-        let lines = text.lines().filter(|line| line.contains("=>"));
-        lines.map(str::to_owned).collect()
+        text.lines()
+            .filter(|line| line.contains("=>"))
+            .map(str::to_owned)
+            .collect()
     }
 
     #[test]

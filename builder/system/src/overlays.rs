@@ -101,7 +101,6 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
 
 impl Overlays {
     /// Returns the compiled-in files.
-    #[must_use]
     pub fn builtin() -> Self {
         let files = COMPILED_IN
             .iter()
@@ -124,7 +123,6 @@ impl Overlays {
 
     /// Returns a digest of all files, for use in step keys. It covers each path and its content in
     /// path order, encoded with [`Hasher::field`].
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
         for (path, bytes) in &self.files {
@@ -151,8 +149,10 @@ impl Overlays {
     /// Returns the trimmed lines of a list file with their line numbers, skipping comments and
     /// empty lines.
     pub(crate) fn list(&self, path: &str) -> Result<Vec<(usize, &str)>, OverlayError> {
-        let lines = self.text(path)?.lines().zip(1..);
-        Ok(lines
+        Ok(self
+            .text(path)?
+            .lines()
+            .zip(1..)
             .map(|(line, number)| (number, line.split('#').next().unwrap_or("").trim()))
             .filter(|(_, line)| !line.is_empty())
             .collect())
@@ -160,12 +160,11 @@ impl Overlays {
 
     /// Returns the files under `base/etc` and `base/usr`, to be overlaid on the packages. They are
     /// owned by root, with mode 0755 if they start with `#!` and 0644 otherwise.
-    #[must_use]
     pub fn base(&self, epoch: Epoch) -> Tree {
         self.system_files("base/", epoch)
     }
 
-    /// The files that only the base layers of Raspberry Pis have.
+    /// Returns the base layer files that are specific to the Raspberry Pi.
     pub(crate) fn raspberry_pi(&self, epoch: Epoch) -> Tree {
         self.system_files("pi/", epoch)
     }

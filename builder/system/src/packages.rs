@@ -48,7 +48,6 @@ impl Feature {
     ];
 
     /// Returns the feature's name as used in overlay files.
-    #[must_use]
     pub const fn key(self) -> &'static str {
         match self {
             Self::Ssh => "ssh",
@@ -84,8 +83,12 @@ pub struct PackageSelection {
 impl PackageSelection {
     /// Whether the recipe requests an alternative to `root`.
     pub fn is_replaced(&self, root: &str, named: impl Fn(&str) -> bool) -> bool {
-        let others = self.replaceable.get(root).into_iter().flatten();
-        others.into_iter().any(|other| named(other))
+        self.replaceable
+            .get(root)
+            .into_iter()
+            .flatten()
+            .into_iter()
+            .any(|other| named(other))
     }
 }
 
@@ -153,8 +156,10 @@ pub fn select(
         KernelPackage::Generic => file.kernel.generic.get(&arch).ok_or_else(missing)?.clone(),
         KernelPackage::Named(package) => package.to_string(),
     };
-    let wished = machine.features.iter();
-    let wished = wished.filter_map(|feature| file.feature.get(feature.key()));
+    let wished = machine
+        .features
+        .iter()
+        .filter_map(|feature| file.feature.get(feature.key()));
     let mut selection = PackageSelection {
         roots: BTreeSet::from([kernel]),
         exclude: BTreeSet::new(),

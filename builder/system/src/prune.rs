@@ -19,7 +19,8 @@ pub struct PruneOptions {
     /// Whether to keep all kernel modules, because the recipe may request ones that are normally
     /// pruned. Unused modules are dropped when the image is composed.
     pub modules: bool,
-    /// All of the Raspberry Pi's firmware is kept, because the recipe's lines of config.txt may load any of it.
+    /// Whether to keep all Raspberry Pi firmware, because the recipe's config.txt lines may load
+    /// any of it.
     pub firmware: bool,
 }
 
@@ -129,7 +130,6 @@ impl Keep {
     }
 
     /// Returns a digest of the rules, for use in step keys.
-    #[must_use]
     pub const fn digest(&self) -> Digest {
         self.digest
     }
@@ -156,13 +156,11 @@ impl FileFilter {
     }
 
     /// Whether the file, at its merged-`/usr` path, is unpacked.
-    #[must_use]
     pub fn is_unpacked(&self, path: &TreePath) -> bool {
         self.verdict(path) != FilterAction::Drop
     }
 
     /// Whether the file ends up in the image.
-    #[must_use]
     pub fn stays(&self, path: &TreePath) -> bool {
         self.verdict(path) == FilterAction::Keep
     }

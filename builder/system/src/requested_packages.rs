@@ -25,9 +25,13 @@ impl<'a> RequestedPackages<'a> {
     pub(crate) fn of(all: &[UnpackedDeb], packages: &'a BTreeSet<String>) -> Self {
         let translated = LOCALES.iter().any(|name| packages.contains(*name));
         let is_named = |deb: &&UnpackedDeb| packages.contains(deb.name());
-        let paths = all.iter().filter(is_named).flat_map(UnpackedDeb::paths);
-        let paths = paths.filter(|path| translated || !path.is_within(TRANSLATIONS));
-        let paths = paths.cloned().collect();
+        let paths = all
+            .iter()
+            .filter(is_named)
+            .flat_map(UnpackedDeb::paths)
+            .filter(|path| translated || !path.is_within(TRANSLATIONS))
+            .cloned()
+            .collect();
         Self { packages, paths }
     }
 

@@ -54,7 +54,6 @@ pub(crate) fn settings(tree: &Tree, unit: &str) -> Option<UnitFile> {
     }
 }
 
-#[must_use]
 pub fn is_masked(tree: &Tree, unit: &str) -> bool {
     find(&UnitsOf(tree), unit) == Ok(Some(Definition::Masked))
 }

@@ -59,7 +59,6 @@ pub struct CalendarSpec {
 
 impl CalendarSpec {
     /// Parses a specification, or returns `None` if systemd would reject it.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let (text, zone) = match text.rsplit_once(' ') {
@@ -71,7 +70,10 @@ impl CalendarSpec {
             zone,
             ..Self::default()
         };
-        if SHORTHANDS.iter().any(|word| word.eq_ignore_ascii_case(text)) {
+        if SHORTHANDS
+            .iter()
+            .any(|word| word.eq_ignore_ascii_case(text))
+        {
             return Some(calendar);
         }
         if let Some(instant) = text.strip_prefix('@') {
@@ -93,13 +95,11 @@ impl CalendarSpec {
 
     /// Returns the time zone unless it is UTC. Any other zone requires the tzdata package on the
     /// node.
-    #[must_use]
     pub fn zone(&self) -> Option<&str> {
         self.zone.as_deref()
     }
 
     /// Whether the specification matches any future day.
-    #[must_use]
     pub fn comes(&self) -> bool {
         /// Start of the current year, in Unix seconds.
         const BEGAN: u64 = 1_767_225_600;
@@ -108,10 +108,11 @@ impl CalendarSpec {
         }
         let every_weekday = !self.weekdays.contains(&true);
         let days = (FIRST_YEAR..=LAST_YEAR).flat_map(|year| {
-            let months = (1..=12).map(move |month| (year, month, length(year, month)));
-            months.flat_map(|(year, month, length)| {
-                (1..=length).map(move |day| (year, month, day, length))
-            })
+            (1..=12)
+                .map(move |month| (year, month, length(year, month)))
+                .flat_map(|(year, month, length)| {
+                    (1..=length).map(move |day| (year, month, day, length))
+                })
         });
         let mut weekday = 3; // 1 January 2026 was a Thursday.
         for (year, month, day, length) in days {
@@ -202,8 +203,9 @@ impl CalendarSpec {
 
 /// Parses a date separator and returns whether it means counting from the end of the month.
 fn separator(text: &str) -> Option<(bool, &str)> {
-    let from_end = text.strip_prefix('~').map(|rest| (true, rest));
-    from_end.or_else(|| Some((false, text.strip_prefix('-')?)))
+    text.strip_prefix('~')
+        .map(|rest| (true, rest))
+        .or_else(|| Some((false, text.strip_prefix('-')?)))
 }
 
 fn time(text: &str) -> Option<()> {
@@ -276,9 +278,10 @@ fn is_valid(chain: &ComponentValues, from: u32, to: u32, from_end: bool) -> bool
         let range = from..=to;
         let step = part.step.or(part.stop.map(|_| 1)).unwrap_or(0);
         let stop = part.stop.unwrap_or(if from_end { from } else { to });
-        let reaches = match from_end {
-            true => part.start >= stop + step,
-            false => part.start + step <= stop,
+        let reaches = if from_end {
+            part.start >= stop + step
+        } else {
+            part.start + step <= stop
         };
         range.contains(&part.start) && range.contains(&stop) && step <= to - from && reaches
     })
@@ -288,9 +291,10 @@ fn has(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
     chain.is_empty()
         || chain.iter().any(|part| {
             let step = part.step.or(part.stop.map(|_| 1));
-            let (behind, stop) = match from_end {
-                true => (part.start.checked_sub(value), part.stop.unwrap_or(1)),
-                false => (value.checked_sub(part.start), part.stop.unwrap_or(u32::MAX)),
+            let (behind, stop) = if from_end {
+                (part.start.checked_sub(value), part.stop.unwrap_or(1))
+            } else {
+                (value.checked_sub(part.start), part.stop.unwrap_or(u32::MAX))
             };
             let within = if from_end {
                 value >= stop

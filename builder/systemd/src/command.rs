@@ -78,11 +78,10 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
             {
                 return Some((
                     format!("{text:?} is for shells, and systemd runs {program:?} without one"),
-                    match is_shell {
-                        true => {
-                            "put all that the shell is to run into one pair of quotes".to_owned()
-                        }
-                        false => in_shell(),
+                    if is_shell {
+                        "put all that the shell is to run into one pair of quotes".to_owned()
+                    } else {
+                        in_shell()
                     },
                 ));
             }
@@ -116,7 +115,6 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
 }
 
 /// Returns the program that a command line runs, or `None` if it depends on the unit's instance.
-#[must_use]
 pub fn program(line: &str) -> Option<String> {
     let words = words(line)?;
     let program = words

@@ -77,10 +77,11 @@ pub fn links(
     install: &Install,
 ) -> Result<Vec<EnableLink>, EnableError> {
     match find(files, unit)? {
-        Some(Definition::Unit { name, path, .. }) => {
-            let links = install.links(&name)?.into_iter();
-            Ok(links.map(|link| to_file(&link, &path)).collect())
-        }
+        Some(Definition::Unit { name, path, .. }) => Ok(install
+            .links(&name)?
+            .into_iter()
+            .map(|link| to_file(&link, &path))
+            .collect()),
         Some(Definition::Masked) => Err(EnableError::Masked(unit.to_owned())),
         None => Err(EnableError::Missing(unit.to_owned())),
     }

@@ -29,8 +29,10 @@ impl UnitFiles for BTreeMap<String, UnitEntry> {
 
     fn names(&self, dir: &str) -> Vec<String> {
         let inside = |path: &String| Some(path.strip_prefix(dir)?.strip_prefix('/')?.to_owned());
-        let below = self.keys().filter_map(inside);
-        below.filter(|name| !name.contains('/')).collect()
+        self.keys()
+            .filter_map(inside)
+            .filter(|name| !name.contains('/'))
+            .collect()
     }
 }
 
@@ -93,8 +95,9 @@ enum UnitLookup {
 
 fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
     let parts = NameParts::of(unit);
-    let template = parts.filter(NameParts::is_instance);
-    let template = template.and_then(|parts| parts.template());
+    let template = parts
+        .filter(NameParts::is_instance)
+        .and_then(|parts| parts.template());
     for name in std::iter::once(unit).chain(template.as_deref()) {
         for dir in UNIT_DIRS {
             let path = format!("{dir}/{name}");
@@ -138,9 +141,10 @@ fn as_instance(unit: &str, target: &str) -> String {
 
 /// Resolves the target of a link in `dir` to a path relative to the root.
 fn from_root(dir: &str, target: &str) -> String {
-    let mut parts: Vec<&str> = match target.starts_with('/') {
-        true => Vec::new(),
-        false => dir.split('/').collect(),
+    let mut parts: Vec<&str> = if target.starts_with('/') {
+        Vec::new()
+    } else {
+        dir.split('/').collect()
     };
     for part in target.split('/') {
         match part {

@@ -34,16 +34,16 @@ pub struct Install {
 const DEPENDENCY_DIR_SUFFIXES: [&str; 3] = [".wants", ".requires", ".upholds"];
 
 /// Whether units linked in this directory are started with the unit that it is named after.
-#[must_use]
 pub fn is_starting_dir(name: &str) -> bool {
-    DEPENDENCY_DIR_SUFFIXES.iter().any(|end| name.ends_with(end))
+    DEPENDENCY_DIR_SUFFIXES
+        .iter()
+        .any(|end| name.ends_with(end))
 }
 
 const SECTION: &str = "Install";
 
 impl Install {
     /// Parses a unit's `[Install]` section, or returns `None` if it is missing or empty.
-    #[must_use]
     pub fn of(file: &UnitFile) -> Option<Self> {
         let words = |key: &str| file.words(SECTION, key);
         file.has(SECTION).then(|| Self {
@@ -61,7 +61,6 @@ impl Install {
     }
 
     /// Creates a section with only `WantedBy=`.
-    #[must_use]
     pub fn wanted_by<'a>(by: impl IntoIterator<Item = &'a UnitName>) -> Self {
         Self {
             wanted_by: by.into_iter().map(ToString::to_string).collect(),
@@ -70,7 +69,6 @@ impl Install {
     }
 
     /// Whether a template can be enabled by its bare name.
-    #[must_use]
     pub fn has_default_instance(&self) -> bool {
         self.default_instance.is_some()
     }
@@ -78,8 +76,7 @@ impl Install {
     /// Returns the units that are enabled along with `unit`.
     pub fn also(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let specifiers = Specifiers { unit };
-        let names = self.also.iter().map(|text| specifiers.name(text));
-        names.collect()
+        self.also.iter().map(|text| specifiers.name(text)).collect()
     }
 
     /// Returns the links to the unit's file that `systemctl enable` would create, relative to
@@ -125,12 +122,13 @@ fn check_alias(unit: &str, alias: &str) -> Result<(), InstallSectionError> {
         }
         _ => false,
     };
-    match fits {
-        true => Ok(()),
-        false => Err(InstallSectionError::Alias {
+    if fits {
+        Ok(())
+    } else {
+        Err(InstallSectionError::Alias {
             unit: unit.to_owned(),
             alias: alias.to_owned(),
-        }),
+        })
     }
 }
 

@@ -33,7 +33,6 @@ const SOCKETS: [&str; 8] = [
 
 /// Returns the reason that systemd would refuse to load a unit, if any. `unit` must include its
 /// drop-ins.
-#[must_use]
 pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
     let parts = NameParts::of(name)?;
     let lacks = |section: &str, all: &[&str]| {
@@ -67,7 +66,6 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
 }
 
 /// Escapes a path into a unit name without the type suffix, like systemd-escape(1) with `--path`.
-#[must_use]
 pub fn escaped(path: &str) -> String {
     let parts: Vec<&str> = path
         .split('/')

@@ -26,7 +26,6 @@ pub struct NameParts<'a> {
 
 impl<'a> NameParts<'a> {
     /// Splits a name without validating it. Returns `None` if it has no type suffix.
-    #[must_use]
     pub fn of(name: &'a str) -> Option<Self> {
         let (stem, kind) = name.rsplit_once('.')?;
         let (prefix, instance) = match stem.split_once('@') {
@@ -40,26 +39,22 @@ impl<'a> NameParts<'a> {
         })
     }
 
-    #[must_use]
     pub fn is_template(&self) -> bool {
         self.instance == Some("")
     }
 
     /// Whether this is an instance of a template.
-    #[must_use]
     pub fn is_instance(&self) -> bool {
         self.instance.is_some_and(|instance| !instance.is_empty())
     }
 
     /// Returns the template name of an instance or a template.
-    #[must_use]
     pub fn template(&self) -> Option<String> {
         self.instance?;
         Some(format!("{}@.{}", self.prefix, self.kind))
     }
 
     /// Returns the name with `instance` substituted.
-    #[must_use]
     pub fn with_instance(&self, instance: &str) -> String {
         format!("{}@{instance}.{}", self.prefix, self.kind)
     }
@@ -80,18 +75,15 @@ impl UnitName {
         "device",
     ];
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Returns the unit type, such as `service`.
-    #[must_use]
     pub fn kind(&self) -> &str {
         self.0.rsplit('.').next().unwrap_or_default()
     }
 
-    #[must_use]
     pub fn is_template(&self) -> bool {
         NameParts::of(&self.0).is_some_and(|parts| parts.is_template())
     }

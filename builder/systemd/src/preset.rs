@@ -28,15 +28,16 @@ impl Presets {
         for (name, text) in files {
             by_name.entry(name).or_insert(text);
         }
-        let lines = by_name.into_values().flat_map(str::lines);
-        let lines = lines.filter(|line| !line.trim_start().starts_with(['#', ';']));
+        let lines = by_name
+            .into_values()
+            .flat_map(str::lines)
+            .filter(|line| !line.trim_start().starts_with(['#', ';']));
         Self {
             rules: lines.filter_map(rule).collect(),
         }
     }
 
     /// Returns the action of the first matching rule. Units are enabled by default.
-    #[must_use]
     pub fn of(&self, unit: &str) -> Preset {
         let rule = self
             .rules

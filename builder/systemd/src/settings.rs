@@ -32,8 +32,11 @@ static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| 
 
 /// Returns the sections allowed in a file type.
 pub(crate) fn sections(file: &str) -> BTreeSet<&'static str> {
-    let all = KNOWN.keys().filter(|(of, _)| *of == file);
-    all.map(|(_, section)| *section).collect()
+    KNOWN
+        .keys()
+        .filter(|(of, _)| *of == file)
+        .map(|(_, section)| *section)
+        .collect()
 }
 
 /// Returns a setting's value format, or `None` if the section has no such setting.
@@ -48,16 +51,16 @@ pub(crate) fn meant(file: &str, section: &str, name: &str, others: &[&str]) -> O
         return Some(format!("{name}= belongs in the section [{other}]"));
     }
     let names = |section: &str| {
-        let known = KNOWN.iter();
-        let of = known.filter(move |((of, own), _)| *of == file && *own == section);
-        let names = of.flat_map(|(_, settings)| settings.keys().copied());
-        names.collect::<Vec<_>>()
+        KNOWN
+            .iter()
+            .filter(move |((of, own), _)| *of == file && *own == section)
+            .flat_map(|(_, settings)| settings.keys().copied())
+            .collect::<Vec<_>>()
     };
     if let Some(near) = nearest(name, names(section)) {
         return Some(format!("did you mean {near}=?"));
     }
-    let mut others = others.iter();
-    others.find_map(|other| {
+    others.iter().find_map(|other| {
         let near = nearest(name, names(other))?;
         Some(format!("did you mean {near}= in the section [{other}]?"))
     })

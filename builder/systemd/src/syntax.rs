@@ -93,7 +93,6 @@ pub struct UnitFile {
 }
 
 impl UnitFile {
-    #[must_use]
     pub fn parse(text: &str) -> Self {
         let mut file = Self::default();
         file.add(text);
@@ -119,13 +118,11 @@ impl UnitFile {
     }
 
     /// Whether a section has any settings.
-    #[must_use]
     pub fn has(&self, section: &str) -> bool {
         self.settings.iter().any(|one| one.section == section)
     }
 
     /// Returns the values of a list setting. An empty assignment resets the list.
-    #[must_use]
     pub fn values(&self, section: &str, key: &str) -> Vec<&str> {
         let all: Vec<&str> = self.assigned(section, key).collect();
         let reset = all.iter().rposition(|value| value.is_empty());
@@ -134,10 +131,11 @@ impl UnitFile {
     }
 
     /// Returns the values of a list setting, split into words.
-    #[must_use]
     pub fn words(&self, section: &str, key: &str) -> Vec<String> {
-        let values = self.values(section, key);
-        values.into_iter().flat_map(split_words).collect()
+        self.values(section, key)
+            .into_iter()
+            .flat_map(split_words)
+            .collect()
     }
 
     /// Iterates over every value assigned to a key, without applying resets.
@@ -149,14 +147,12 @@ impl UnitFile {
     }
 
     /// Returns the last value of a single-valued setting, or `None` if it is unset or empty.
-    #[must_use]
     pub fn value(&self, section: &str, key: &str) -> Option<&str> {
         let last = self.assigned(section, key).last();
         last.filter(|value| !value.is_empty())
     }
 
     /// Whether the last value of a boolean setting is true (systemd.syntax(7)).
-    #[must_use]
     pub fn is_true(&self, section: &str, key: &str) -> bool {
         self.value(section, key).is_some_and(|value| {
             let value = value.to_ascii_lowercase();

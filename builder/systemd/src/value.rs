@@ -85,15 +85,16 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
     if !known.is_empty() {
         let lower = value.to_ascii_lowercase();
         let is_flag = known.contains(&"yes") && FLAGS.contains(&lower.as_str());
-        return match known.contains(&value) || is_flag {
-            true => None,
-            false => match settings::nearest(value, known.iter().copied()) {
+        return if known.contains(&value) || is_flag {
+            None
+        } else {
+            match settings::nearest(value, known.iter().copied()) {
                 Some(near) => Some((
                     format!("{name}={value}"),
                     format!("did you mean {name}={near}?"),
                 )),
                 None => wrong(&format!("one of {}", known.join(", "))),
-            },
+            }
         };
     }
     let path = value.strip_prefix('-').unwrap_or(value);
@@ -124,11 +125,9 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
         "percent" => value.strip_suffix('%').is_some_and(is_number),
         "memory" | "tasks" => value == "infinity" || is_size(value) || is_percent(value),
         "size" => is_size(value),
-        "limit" => {
-            let mut parts = value.splitn(2, ':');
-            parts
-                .all(|part| part == "infinity" || is_size(part) || is_span(part) || is_signed(part))
-        }
+        "limit" => value
+            .splitn(2, ':')
+            .all(|part| part == "infinity" || is_size(part) || is_span(part) || is_signed(part)),
         "path" | "file" => path.starts_with('/'),
         "directory" => path.starts_with('/') || path == "~",
         "output" => is_stream(value, &["file:/", "append:/", "truncate:/"]),
@@ -294,9 +293,10 @@ mod tests {
     /// A format without a check would silently accept invalid values.
     #[test]
     fn every_format_in_the_table_is_checked() {
-        let table = include_str!("settings.txt").lines();
-        let table = table.filter(|line| !line.starts_with(['#', '[']));
-        let forms = table.flat_map(str::split_whitespace);
+        let forms = include_str!("settings.txt")
+            .lines()
+            .filter(|line| !line.starts_with(['#', '[']))
+            .flat_map(str::split_whitespace);
         for (_, form) in forms.filter_map(|word| word.split_once(':')) {
             assert!(problem("K", form, "\u{1}?'").is_some(), "{form}");
         }

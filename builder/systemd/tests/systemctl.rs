@@ -17,9 +17,10 @@ const VENDOR: &str = "usr/lib/systemd/system";
 fn units(all: &[(&str, &str)]) -> Units {
     all.iter()
         .map(|(name, text)| {
-            let path = match name.contains('/') {
-                true => (*name).to_owned(),
-                false => format!("{VENDOR}/{name}"),
+            let path = if name.contains('/') {
+                (*name).to_owned()
+            } else {
+                format!("{VENDOR}/{name}")
             };
             let entry = match text.strip_prefix("-> ") {
                 Some(target) => UnitEntry::Link(target.to_owned()),
@@ -194,9 +195,9 @@ fn analyze_unit(name: &str, text: &str) -> (bool, String) {
         .arg(&path)
         .output()
         .expect("systemd-analyze of Debian's package systemd");
-    let said = String::from_utf8_lossy(&ran.stderr).into_owned();
-    let ignored = said.to_ascii_lowercase().contains("ignor");
-    (!ignored && ran.status.success(), said)
+    let output = String::from_utf8_lossy(&ran.stderr).into_owned();
+    let ignored = output.to_ascii_lowercase().contains("ignor");
+    (!ignored && ran.status.success(), output)
 }
 
 #[test]
@@ -221,8 +222,8 @@ fn rejects_the_lines_that_systemd_ignores() {
         (format!("[Service]\r\n{start}").replace('\n', "\r\n"), true),
     ] {
         assert_eq!(check(&name, &text, true).is_ok(), good, "{text}");
-        let (quiet, said) = analyze(&text);
-        assert_eq!(quiet, good, "{text}\n{said}");
+        let (quiet, output) = analyze(&text);
+        assert_eq!(quiet, good, "{text}\n{output}");
     }
 }
 
@@ -245,9 +246,13 @@ fn service_load_errors_match_systemd() {
         format!("Type=dbus\nBusName=org.example.A\n{start}"),
     ] {
         let text = format!("[Service]\n{text}");
-        let (_, said) = analyze(&text);
+        let (_, output) = analyze(&text);
         let found = refusal("a.service", &UnitFile::parse(&text));
-        assert_eq!(found.is_some(), said.contains("Refusing"), "{text}\n{said}");
+        assert_eq!(
+            found.is_some(),
+            output.contains("Refusing"),
+            "{text}\n{output}"
+        );
     }
 }
 
@@ -298,10 +303,10 @@ fn setting_validation_matches_systemd() {
         let name: UnitName = "a.service".parse().unwrap();
         let found = check(&name, &text, true);
         assert_eq!(found.is_ok(), good, "{setting}: {found:?}");
-        let (_, said) = analyze(&text);
+        let (_, output) = analyze(&text);
         let complaints = ["ignor", "bad unit", "Failed to parse", "Unknown"];
-        let quiet = !complaints.iter().any(|word| said.contains(word));
-        assert_eq!(quiet, good, "{setting}\n{said}");
+        let quiet = !complaints.iter().any(|word| output.contains(word));
+        assert_eq!(quiet, good, "{setting}\n{output}");
     }
 }
 
@@ -322,12 +327,12 @@ fn other_unit_load_errors_match_systemd() {
             "[Mount]\nWhat=/dev/x\nWhere=/srv/my-disk\n",
         ),
     ] {
-        let (_, said) = analyze_unit(name, text);
+        let (_, output) = analyze_unit(name, text);
         let found = refusal(name, &UnitFile::parse(text));
         assert_eq!(
             found.is_some(),
-            said.contains("Refusing"),
-            "{name} {text}\n{said}"
+            output.contains("Refusing"),
+            "{name} {text}\n{output}"
         );
     }
 }
@@ -338,11 +343,12 @@ fn calendar_parsing_matches_systemd() {
         let (_, text) = line.split_once(' ').unwrap();
         let ran = Command::new("systemd-analyze")
             .args(["calendar", "--", text])
-            .output();
-        let ran = ran.expect("systemd-analyze of Debian's package systemd");
-        let expected = match ran.status.success() {
-            false => None,
-            true => Some(!String::from_utf8_lossy(&ran.stdout).contains("Next elapse: never")),
+            .output()
+            .expect("systemd-analyze of Debian's package systemd");
+        let expected = if ran.status.success() {
+            Some(!String::from_utf8_lossy(&ran.stdout).contains("Next elapse: never"))
+        } else {
+            None
         };
         let found = CalendarSpec::parse(text).map(|calendar| calendar.comes());
         assert_eq!(found, expected, "{text:?}");
@@ -354,8 +360,8 @@ fn path_escaping_matches_systemd() {
     for path in ["/", "/srv/data", "/srv/my-disk", "/.a b", "/srv//x/"] {
         let ran = Command::new("systemd-escape")
             .args(["--path", path])
-            .output();
-        let ran = ran.expect("systemd-escape of Debian's package systemd");
+            .output()
+            .expect("systemd-escape of Debian's package systemd");
         assert_eq!(
             format!("{}\n", escaped(path)).as_bytes(),
             ran.stdout,
@@ -367,8 +373,9 @@ fn path_escaping_matches_systemd() {
 /// The table must cover every setting of the installed systemd. Older versions have fewer.
 #[test]
 fn table_covers_every_systemd_setting() {
-    let systemd = ["/usr/lib/systemd/systemd", "/lib/systemd/systemd"];
-    let systemd = systemd.into_iter().find(|path| Path::new(path).exists());
+    let systemd = ["/usr/lib/systemd/systemd", "/lib/systemd/systemd"]
+        .into_iter()
+        .find(|path| Path::new(path).exists());
     let ran = Command::new(systemd.expect("Debian's package systemd"))
         .arg("--dump-configuration-items")
         .output()

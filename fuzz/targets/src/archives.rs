@@ -109,7 +109,6 @@ pub fn deb_data(data: &[u8]) {
 }
 
 /// Encodes a member of an `ar` archive (deb(5)).
-#[must_use]
 pub fn ar_member(name: &str, bytes: &[u8]) -> Vec<u8> {
     let mut member = format!(
         "{name:<16}{:<12}{:<6}{:<6}{:<8}{:<10}`\n",

@@ -108,11 +108,13 @@ pub fn fat(data: &[u8]) {
     let written = DiskImage::new(written.size, written.extents).expect("a volume is a disk");
     let again = fat::list(&written).expect("it was just written");
     let sizes = |listing: &BTreeMap<TreePath, fat::Listed>| {
-        let sizes = listing.iter().map(|(path, entry)| match &entry.kind {
-            ListedKind::Directory => (path.clone(), None),
-            ListedKind::File(content) => (path.clone(), Some(content.size())),
-        });
-        sizes.collect::<Vec<_>>()
+        listing
+            .iter()
+            .map(|(path, entry)| match &entry.kind {
+                ListedKind::Directory => (path.clone(), None),
+                ListedKind::File(content) => (path.clone(), Some(content.size())),
+            })
+            .collect::<Vec<_>>()
     };
     assert_eq!(sizes(&again), sizes(&listing), "of {info:?}");
 }

@@ -48,8 +48,9 @@ pub fn dsse(data: &[u8]) {
     let key = PublicKey::read(crate::keys::PUBLIC_KEY).expect("a public key");
     outcome::note(&Envelope::open(data, Some(&key)));
     let Ok(payload) = opened else { return };
-    let line = Envelope::seal(&payload, None).to_line();
-    let line = line.expect("all of it is text");
+    let line = Envelope::seal(&payload, None)
+        .to_line()
+        .expect("all of it is text");
     let again = Envelope::open(line.as_bytes(), None).expect("it was just sealed");
     assert_eq!(again, payload);
 }

@@ -32,7 +32,6 @@ pub struct Target {
     pub run: fn(&[u8]),
 }
 
-#[must_use]
 pub fn find(name: &str) -> Option<&'static Target> {
     TARGETS.iter().find(|target| target.name == name)
 }
@@ -98,9 +97,10 @@ mod tests {
             .map(|target| target.name.to_owned())
             .collect();
         let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let files = fs_err::read_dir(fuzz.join("fuzz_targets")).unwrap();
-        let files = files.map(|file| file.unwrap().path());
-        let files = files.map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned());
+        let files = fs_err::read_dir(fuzz.join("fuzz_targets"))
+            .unwrap()
+            .map(|file| file.unwrap().path())
+            .map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned());
         assert_eq!(files.collect::<BTreeSet<_>>(), names);
         let manifest = fs_err::read_to_string(fuzz.join("Cargo.toml")).unwrap();
         for name in names {

@@ -11,7 +11,6 @@ pub const LIMIT: usize = 512 << 20;
 static ALLOCATOR: Cap<System> = Cap::new(System, LIMIT);
 
 /// Returns the number of bytes currently allocated.
-#[must_use]
 pub fn allocated() -> usize {
     ALLOCATOR.allocated()
 }

@@ -29,8 +29,8 @@ pub fn note<T>(answer: &Result<T, impl Display>) {
 /// Reduces an error message to its unquoted letters, so that numbers and quoted input do not create
 /// new kinds.
 fn kind(text: &str) -> String {
-    let outside_quotes = text.split('"').step_by(2);
-    outside_quotes
+    text.split('"')
+        .step_by(2)
         .flat_map(str::chars)
         .filter(|letter| letter.is_ascii_alphabetic())
         .take(60)

@@ -23,7 +23,6 @@ pub struct SparseDisk {
 
 impl SparseDisk {
     /// Decodes an input, dropping sectors past the end of the disk.
-    #[must_use]
     pub fn decode(input: &[u8]) -> Self {
         let (sectors, records) = number(input);
         let mut written = BTreeMap::new();
@@ -57,7 +56,6 @@ impl SparseDisk {
     }
 
     /// Returns the number of sectors.
-    #[must_use]
     pub const fn sectors(&self) -> u32 {
         self.sectors
     }

@@ -14,7 +14,6 @@ use std::path::{Component, Path};
 use std::str::{FromStr, from_utf8};
 
 /// Splits `data` at the first `mark`. If there is none, the second half is empty.
-#[must_use]
 pub fn split(data: &[u8], mark: u8) -> (&[u8], &[u8]) {
     match data.iter().position(|byte| *byte == mark) {
         Some(at) => (&data[..at], &data[at + 1..]),
@@ -100,8 +99,9 @@ pub fn locations(data: &[u8]) {
             };
             let (base, joined) = (path(&base), path(&joined));
             let below = joined.strip_prefix(base.trim_end_matches('/'));
-            let below = below.and_then(|below| below.strip_prefix('/'));
-            let below = below.expect("below its base");
+            let below = below
+                .and_then(|below| below.strip_prefix('/'))
+                .expect("below its base");
             assert!(
                 below
                     .split('/')

@@ -27,9 +27,10 @@ fn pages() -> BTreeSet<PathBuf> {
 
 /// Returns a document's link targets as written, excluding external URLs.
 fn targets(text: &str) -> impl Iterator<Item = &str> {
-    let links = text.split("](").skip(1);
-    let links = links.filter_map(|it| it.split(')').next());
-    links.filter(|target| !target.contains("://"))
+    text.split("](")
+        .skip(1)
+        .filter_map(|it| it.split(')').next())
+        .filter(|target| !target.contains("://"))
 }
 
 /// Resolves a link in `from` to a path without `..` components.
@@ -47,9 +48,9 @@ fn resolved(from: &Path, path: &str) -> PathBuf {
 /// Returns the pages that a document links to, including duplicates.
 fn linked(document: &str) -> Vec<PathBuf> {
     let text = committed(document);
-    let files = targets(&text).map(|target| target.split('#').next().unwrap());
-    let files = files.filter(|path| path.ends_with(".md"));
-    files
+    targets(&text)
+        .map(|target| target.split('#').next().unwrap())
+        .filter(|path| path.ends_with(".md"))
         .map(|path| resolved(Path::new(document), path))
         .collect()
 }
@@ -141,14 +142,17 @@ fn crate_diagram_matches_the_manifest() {
         .lines()
         .filter_map(|line| line.strip_prefix("#   "));
     let names = |row: &str| -> Vec<String> {
-        let names = row.split(',').map(|name| name.trim().to_owned());
-        names.filter(|name| !name.is_empty()).collect()
+        row.split(',')
+            .map(|name| name.trim().to_owned())
+            .filter(|name| !name.is_empty())
+            .collect()
     };
     let order: Vec<Vec<String>> = head.collect::<String>().split("─►").map(names).collect();
     assert!(order.len() > 5, "{order:?}");
     let page = committed("docs/contributing/architecture.md");
-    let rows = page.lines().filter_map(|line| line.strip_prefix(" │ "));
-    let drawn: Vec<Vec<String>> = rows
+    let drawn: Vec<Vec<String>> = page
+        .lines()
+        .filter_map(|line| line.strip_prefix(" │ "))
         .map(|row| names(row.split("  ").next().unwrap()))
         .collect();
     assert_eq!(drawn, order);
@@ -179,9 +183,11 @@ fn sources() -> String {
 fn troubleshooting_page_quotes_real_messages() {
     let sources = sources();
     let page = committed("docs/troubleshooting.md");
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| "));
-    let first = rows.filter_map(|row| row.split(" | ").next());
-    let quoted = first.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+    let quoted = page
+        .lines()
+        .filter_map(|line| line.strip_prefix("| "))
+        .filter_map(|row| row.split(" | ").next())
+        .flat_map(|cell| cell.split('`').skip(1).step_by(2));
     let mut found = 0;
     for message in quoted {
         for part in message.split('…').map(str::trim) {
@@ -204,9 +210,9 @@ fn recording_is_up_to_date_and_has_no_host_details() {
         drawn == committed("docs/recording/tour.svg"),
         "the drawing is another one: packaging/record --draw {cast} > docs/recording/tour.svg"
     );
-    let said = committed(cast);
-    assert!(said.contains("built in"), "{said}");
+    let output = committed(cast);
+    assert!(output.contains("built in"), "{output}");
     for private in ["://", "/home/", "/root/", "/tmp/"] {
-        assert!(!said.contains(private), "{cast} has {private}");
+        assert!(!output.contains(private), "{cast} has {private}");
     }
 }

@@ -13,11 +13,12 @@ const TESTS: [&str; 2] = [
 #[test]
 fn every_machine_is_documented() {
     let page = committed(PAGE);
-    let rows = page
+    let rows: Vec<&str> = page
         .lines()
-        .skip_while(|line| !line.starts_with("| `--machine` |"));
-    let rows = rows.skip(2).take_while(|line| !line.is_empty());
-    let rows: Vec<&str> = rows.collect();
+        .skip_while(|line| !line.starts_with("| `--machine` |"))
+        .skip(2)
+        .take_while(|line| !line.is_empty())
+        .collect();
     let expected: Vec<String> = PROFILES
         .iter()
         .map(|one| format!("| `{}` | {} | {} |", one.name, one.platform, one.summary()))
@@ -48,8 +49,10 @@ fn vendor_commands_only_use_files_built_on_the_same_page() {
             .flat_map(|formats| formats.split(','))
             .collect();
         for rest in page.split("images/vm-3node/etcd-0.").skip(1) {
-            let format = rest.split(|c: char| !c.is_ascii_alphanumeric()).next();
-            let format = format.unwrap();
+            let format = rest
+                .split(|c: char| !c.is_ascii_alphanumeric())
+                .next()
+                .unwrap();
             assert!(built.contains(&format), "{path} never builds .{format}");
         }
     }

@@ -36,8 +36,8 @@ fn rotates_the_ca_with_clocks_at_1970_and_2099() {
     };
     // Ignore the exit code, which is non-zero when the cluster needs attention.
     let status = || {
-        let said = run(&mut operate("status", &["--json"])).stdout;
-        String::from_utf8(said).unwrap()
+        let output = run(&mut operate("status", &["--json"])).stdout;
+        String::from_utf8(output).unwrap()
     };
 
     let mut cluster = start("1970-01-01T00:00:00", &NODES);

@@ -1,4 +1,4 @@
-//! A deploy brings the device trees of its kernel.
+//! Checks that a deploy installs the device trees that match its kernel.
 
 use crate::support::fixtures::inputs::files_below;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
@@ -8,7 +8,7 @@ use crate::support::{extract_boot, imgbuild, must, repository, scratch};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Replaces the kernel in a lock with the newer one of another lock.
+/// Replaces the kernel in a lock file with the newer one from a different lock file.
 fn update_kernel(lock: &Path) {
     let read =
         |path: &Path| -> toml::Table { fs_err::read_to_string(path).unwrap().parse().unwrap() };
@@ -28,25 +28,28 @@ fn update_kernel(lock: &Path) {
     fs_err::write(lock, table.to_string()).unwrap();
 }
 
-/// The `os_prefix` of a card, and the device trees that the firmware finds with it.
+/// Returns a card's `os_prefix` and the device trees that the firmware finds under it.
 fn selected_trees(disk: &Path) -> (String, BTreeMap<String, Vec<u8>>) {
     let boot = scratch();
     extract_boot(disk, boot.path());
     let config = fs_err::read_to_string(boot.path().join("config.txt")).unwrap();
     let prefix = config
         .lines()
-        .find_map(|line| line.strip_prefix("os_prefix="));
-    let prefix = prefix.unwrap_or_default().to_owned();
-    let trees = files_below(boot.path()).into_iter().filter_map(|file| {
-        let name = file
-            .strip_prefix(boot.path())
-            .ok()?
-            .to_str()?
-            .strip_prefix(&prefix)?;
-        (name.starts_with("bcm") && name.ends_with(".dtb"))
-            .then(|| (name.to_owned(), fs_err::read(&file).unwrap()))
-    });
-    let trees = trees.collect();
+        .find_map(|line| line.strip_prefix("os_prefix="))
+        .unwrap_or_default()
+        .to_owned();
+    let trees = files_below(boot.path())
+        .into_iter()
+        .filter_map(|file| {
+            let name = file
+                .strip_prefix(boot.path())
+                .ok()?
+                .to_str()?
+                .strip_prefix(&prefix)?;
+            (name.starts_with("bcm") && name.ends_with(".dtb"))
+                .then(|| (name.to_owned(), fs_err::read(&file).unwrap()))
+        })
+        .collect();
     (prefix, trees)
 }
 

@@ -1,4 +1,5 @@
-//! A Raspberry Pi's card with hardware that `imgbuild run` does not offer: a disk that appears late, and a radio.
+//! Boots a Raspberry Pi card with hardware that `imgbuild run` does not provide: a disk that
+//! appears late, and a Wi-Fi radio.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
@@ -9,7 +10,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-/// QEMU's generic board with a card, and a blank drive `ssd` that is not attached.
+/// QEMU's generic board with a card, and a blank drive `ssd` that is initially detached.
 struct Board {
     qemu: Child,
     console: BufReader<ChildStdout>,
@@ -52,7 +53,7 @@ impl Board {
         }
     }
 
-    /// Reads the console up to the line with `text`.
+    /// Reads the console up to the first line that contains `text`.
     #[track_caller]
     fn read_until(&mut self, text: &str) -> String {
         let mut printed = String::new();
@@ -66,14 +67,14 @@ impl Board {
 
 impl Drop for Board {
     fn drop(&mut self) {
-        // `timeout` passes SIGTERM on to QEMU.
+        // `timeout` forwards SIGTERM to QEMU.
         tool("kill", &[&self.qemu.id().to_string()]);
         let _ = self.qemu.wait();
     }
 }
 
 #[test]
-fn the_initramfs_waits_for_the_state_disk() {
+fn initramfs_waits_for_the_state_disk() {
     let _slot = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_without_etcd(dir.path(), "pi-2node", &[""]);
@@ -84,8 +85,8 @@ fn the_initramfs_waits_for_the_state_disk() {
     board.read_until("creating the file system for /var on /dev/sda");
 }
 
-/// A simulated radio, and a unit that prints what the test asks. It switches power saving on first, which is the
-/// default of the real radio.
+/// A simulated radio, and a unit that prints the values under test. The unit first enables power
+/// saving, which is the default on real hardware.
 const PROBE: &str = r#"
 [network.wifi]
 country = "DE"
@@ -130,7 +131,7 @@ WantedBy=multi-user.target
 "#;
 
 #[test]
-fn a_node_switches_power_saving_off_trims_var_and_relaxes_the_watchdog() {
+fn node_disables_power_saving_trims_var_and_relaxes_the_watchdog() {
     let _slot = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_without_etcd(dir.path(), "pi-2node", &[PROBE]);

@@ -1,4 +1,5 @@
-//! Raspberry Pis that update themselves refuse a release with a new kernel, so their lock keeps the old one.
+//! Self-updating Raspberry Pis reject a release with a new kernel, so their lock file keeps the old
+//! one.
 
 use crate::support::fixtures::inputs::{
     assert_says, isolated_build, link, mirror, package, packages, scratch_beside_store,
@@ -39,11 +40,12 @@ fn boot_packages(lock: &Path) -> Vec<String> {
     packages.into_iter().map(|package| package.sha256).collect()
 }
 
-/// Mirrors delete a replaced kernel, and snapshots from after that do not have it either.
+/// Checks that the build falls back to the earlier snapshot: mirrors delete a superseded kernel,
+/// and later snapshots do not have it either.
 fn builds_from_the_earlier_snapshot(recipe: &Path) {
     let dir = scratch_beside_store();
     let lock = recipe.with_extension("lock");
-    // Locking has not fetched etcd's packages.
+    // Locking does not fetch the etcd packages.
     build(recipe.to_str().unwrap(), &dir.path().join("first"));
     let mirror = mirror(&dir.path().join("mirror"), &lock);
     let path = package(&lock, "linux-image-armmp").path;
@@ -66,7 +68,7 @@ fn builds_from_the_earlier_snapshot(recipe: &Path) {
     );
 }
 
-/// Debian has replaced the kernel of the released lock.
+/// Debian has since replaced the kernel in the released lock file.
 #[test]
 fn lock_updates_the_kernel_of_self_updating_pis_only_on_request() {
     let dir = scratch();

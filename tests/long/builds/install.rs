@@ -1,4 +1,4 @@
-//! The README's `cargo install` line, run against this repository's last commit.
+//! Runs the README's `cargo install` command against this repository's latest commit.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference, sums};
 use crate::support::{must, repository, scratch, shared_store};
@@ -6,14 +6,14 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn cargo_install_delivers_an_optimised_program() {
+fn cargo_install_produces_an_optimised_binary() {
     let readme = fs_err::read_to_string(repository().join("README.md")).unwrap();
     let line = readme
         .lines()
         .find(|line| line.starts_with("cargo install "));
     let url = format!("file://{}", repository().display());
     let args = line.unwrap().split(' ').skip(1);
-    // Kept between runs, because the compilation takes many minutes.
+    // Reused between runs, because compiling takes many minutes.
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("install");
     let output = Command::new(env!("CARGO"))
         .args(args.map(|arg| if arg == "URL" { url.as_str() } else { arg }))

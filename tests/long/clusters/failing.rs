@@ -1,5 +1,5 @@
 //! `run --until healthy` on a cluster that never becomes healthy. The node's own failure report is
-//! covered by `machines::deploy`, which deploys a broken etcd.
+//! covered by `tests/more/boots/deploy.rs`, which deploys a broken etcd.
 
 use crate::support::vm::boot_slots;
 use crate::support::{any_image, build, imgbuild, must, must_fail, scratch, variant};
@@ -20,14 +20,17 @@ fn stops_waiting_when_etcd_cannot_start() {
     run.arg("run")
         .arg(recipe)
         .args(["--until", "healthy", "--out"]);
-    let said = must_fail(run.arg(out.path()).stdin(Stdio::null()), 9);
-    assert!(said.contains("etcd does not start on etcd-0"), "{said}");
-    assert!(said.contains("unrecognized option '--nonsense'"), "{said}");
+    let output = must_fail(run.arg(out.path()).stdin(Stdio::null()), 9);
+    assert!(output.contains("etcd does not start on etcd-0"), "{output}");
+    assert!(
+        output.contains("unrecognized option '--nonsense'"),
+        "{output}"
+    );
     assert!(out.path().join("consoles/etcd-0.log").exists());
 }
 
 #[test]
-fn a_node_that_cannot_start_ends_the_wait() {
+fn node_boot_failure_ends_the_wait() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = variant(dir.path(), "vm-1node", "full", |text| {
@@ -44,9 +47,10 @@ fn a_node_that_cannot_start_ends_the_wait() {
     );
 }
 
-/// The boundary of `images::size` in the engine: `run` adds no space, and etcd still starts.
+/// Tests the boundary case of the engine's `images::size`: `run` adds no space, and etcd still
+/// starts.
 #[test]
-fn the_smallest_image_that_builds_becomes_healthy() {
+fn smallest_buildable_image_becomes_healthy() {
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = |keys: &str| {
@@ -61,7 +65,7 @@ fn the_smallest_image_that_builds_becomes_healthy() {
             out.path(),
         )))
     };
-    // The reserve fills the default size until 80 MiB are left.
+    // Choose a reserve that leaves 80 MiB of the default size free.
     let reserve = 200 + 384 - 80 - built("size = \"fit\"\nboot_reserve = \"200M\"");
     let reserve = (reserve - 2..=reserve)
         .rfind(|reserve| built(&format!("boot_reserve = \"{reserve}M\"")) == 384)

@@ -55,8 +55,13 @@ fn ipv6_cluster_forms_with_the_firewall_enabled() {
     assert_says(&full, &["fd00:7::11"]);
     let dropped = |console: &mut Console| {
         let rules = console.run("nft list table inet imgbuild");
-        let line = rules.lines().find(|line| line.contains("dropped"));
-        let count = line.unwrap().split_whitespace().nth(2).unwrap();
+        let count = rules
+            .lines()
+            .find(|line| line.contains("dropped"))
+            .unwrap()
+            .split_whitespace()
+            .nth(2)
+            .unwrap();
         count.parse::<u32>().unwrap()
     };
     let before = dropped(&mut console);

@@ -14,12 +14,13 @@ fn client_node_backs_up_the_cluster() {
     reference();
     let (dir, out) = (scratch(), scratch());
     let recipe = variant(dir.path(), "backup-4node", "backup", |text| {
-        let others = ["1", "2"]
-            .map(|at| format!("[[node]]\nname = \"etcd-{at}\"\naddress = \"10.40.0.1{at}\"\n\n"));
-        let text = others.iter().fold(text.to_owned(), |text, other| {
-            assert!(text.contains(other), "{text}");
-            text.replacen(other, "", 1)
-        });
+        let text = ["1", "2"]
+            .map(|at| format!("[[node]]\nname = \"etcd-{at}\"\naddress = \"10.40.0.1{at}\"\n\n"))
+            .iter()
+            .fold(text.to_owned(), |text, other| {
+                assert!(text.contains(other), "{text}");
+                text.replacen(other, "", 1)
+            });
         text.replace("etcd-0 etcd-1 etcd-2", "etcd-0")
             .replace("OnCalendar=hourly", "OnBootSec=5s")
             .replace("RestartSec=1min", "RestartSec=5s")

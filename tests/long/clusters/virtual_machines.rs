@@ -63,10 +63,10 @@ fn three_vms_form_a_cluster_and_survive_failures() {
         .args(["--silent", "--show-error", "--insecure", "--max-time", "20"])
         .args(["--noproxy", "*"])
         .arg(format!("{endpoint}/health")));
-    let said = String::from_utf8_lossy(&anonymous.stderr);
+    let output = String::from_utf8_lossy(&anonymous.stderr);
     assert!(
-        matches!(anonymous.status.code(), Some(35 | 56)) && said.contains("certificate"),
-        "a member served a stranger, or could not be asked: {said}"
+        matches!(anonymous.status.code(), Some(35 | 56)) && output.contains("certificate"),
+        "a member served a stranger, or could not be asked: {output}"
     );
 
     // Writes continue after a node and its disk are lost. With a new disk from the same image and
@@ -157,8 +157,8 @@ fn node_layer(mut program: Command, recipe: &Path, node: &str, to: &Path) -> Pat
     program.arg("node-layer").arg(recipe).arg(node).arg("--out");
     must(program.arg(to));
     let files = fs_err::read_dir(to).unwrap();
-    let mut files = files.map(|entry| entry.unwrap().path());
     files
+        .map(|entry| entry.unwrap().path())
         .find(|path| path.to_str().unwrap().contains(&format!("/20-{node}-")))
         .unwrap()
 }

@@ -10,11 +10,11 @@ const PACKAGES: [&str; 3] = ["minisign", "ovmf", "qemu-system-x86"];
 fn check_fresh_install(distribution: &Distribution) {
     let machine = NewMachine::install(distribution, &PACKAGES);
     machine.build();
-    let said = machine.work(
+    let output = machine.work(
         "imgbuild release vm-1node --sign-key /key
          imgbuild verify releases/vm-1node --key /key.pub",
     );
-    assert_says(&said, &["files and 1 image"]);
+    assert_says(&output, &["files and 1 image"]);
     let _turn = boot_slots::machine();
     machine.work("imgbuild run vm-1node --until healthy --timeout 900");
 }

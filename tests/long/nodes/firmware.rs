@@ -52,8 +52,10 @@ fn a_changed_kernel_is_refused(cluster: &mut Cluster, image: &Path, dir: &Path) 
     let kernel = fs_err::read(boot.join("vmlinuz")).unwrap();
     let middle = &kernel[kernel.len() / 2..][..512];
     let disk = fs_err::read(image).unwrap();
-    let at = disk.windows(middle.len()).position(|bytes| bytes == middle);
-    let at = at.unwrap() as u64;
+    let at = disk
+        .windows(middle.len())
+        .position(|bytes| bytes == middle)
+        .unwrap() as u64;
     let file = fs_err::OpenOptions::new()
         .write(true)
         .open(cluster.disk(NODE))

@@ -21,12 +21,14 @@ fn listing(archive: &Path) -> String {
             .args(["--list", "--verbose", "--gzip", "--file"])
             .arg(archive),
     );
-    let lines = listed.lines().map(|line| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        assert_eq!(words[1], "root/root", "{line}");
-        format!("{} {}\n", words[0], words[5..].join(" "))
-    });
-    lines.collect()
+    listed
+        .lines()
+        .map(|line| {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            assert_eq!(words[1], "root/root", "{line}");
+            format!("{} {}\n", words[0], words[5..].join(" "))
+        })
+        .collect()
 }
 
 const KUBEADM: &str = "\
@@ -76,8 +78,8 @@ fn archives_contain_etcd_but_no_machine_config() {
         let mut build = isolated_build(&recipe, out, store, None);
         must(build.args(["--format", "overlay"]))
     };
-    let said = build(&out, &store);
-    assert!(said.contains("tar -C / -xpzf"), "{said}");
+    let output = build(&out, &store);
+    assert!(output.contains("tar -C / -xpzf"), "{output}");
     let sums_first = sums(&out);
     for node in ["etcd-0", "etcd-1", "etcd-2"] {
         let name = format!("{node}.overlay.tar.gz");

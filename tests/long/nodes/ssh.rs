@@ -90,8 +90,8 @@ fn arm64_vm_gets_a_dhcp_address_and_accepts_its_ssh_key() {
 
     // The console provides a root shell on this architecture's serial port.
     let mut console = Console::connect(&cluster.console_socket(NODE), 120);
-    let said = console.run("id -un; cat /etc/hostname; tty");
-    assert_eq!(said, "root\netcd-0\n/dev/ttyAMA0");
+    let output = console.run("id -un; cat /etc/hostname; tty");
+    assert_eq!(output, "root\netcd-0\n/dev/ttyAMA0");
     check_network(&mut console);
     drop(console);
     cluster.quit();

@@ -14,9 +14,9 @@ fn sharded_build_matches_a_single_worker() {
     recipes(&small, 7, |at| 1 + at % 3);
     let (alone, together) = (small.join("alone"), small.join("together"));
     let first = run(&mut build(&small, &alone, "1/1"));
-    let said = String::from_utf8_lossy(&first.stderr);
-    assert!(first.status.success(), "{said}");
-    assert_says(&said, &["created a new secret for site-0"]);
+    let output = String::from_utf8_lossy(&first.stderr);
+    assert!(first.status.success(), "{output}");
+    assert_says(&output, &["created a new secret for site-0"]);
     must(&mut check(&small, &alone));
 
     // Pass the shard index through the variables that Slurm, GitLab and Kubernetes set.
@@ -51,8 +51,10 @@ fn sharded_build_matches_a_single_worker() {
     for part in plan["data"]["parts"].as_array().unwrap() {
         assert!((4..=5).contains(&part["nodes"].as_u64().unwrap()), "{plan}");
     }
-    let mut shared = plan["data"]["shared"].as_array().unwrap().iter();
-    let etcd = shared
+    let etcd = plan["data"]["shared"]
+        .as_array()
+        .unwrap()
+        .iter()
         .find(|step| step["step"] == "etcd:release-amd64")
         .unwrap();
     assert_eq!(
@@ -67,11 +69,11 @@ fn sharded_build_matches_a_single_worker() {
         &["-i", "s/10.1.1.10/10.1.1.20/", recipe.to_str().unwrap()],
     );
     must(&mut build(&small, &together, "2/3"));
-    let said = must_fail(&mut check(&small, &together), 6);
-    assert_says(&said, &["different recipes"]);
+    let output = must_fail(&mut check(&small, &together), 6);
+    assert_says(&output, &["different recipes"]);
     fs_err::write(alone.join("site-0/SHA256SUMS"), "x").unwrap();
-    let said = must_fail(&mut check(&small, &alone), 6);
-    assert_says(&said, &["site-0 has changed since its worker wrote it"]);
+    let output = must_fail(&mut check(&small, &alone), 6);
+    assert_says(&output, &["site-0 has changed since its worker wrote it"]);
     let nobody = must_fail(&mut build(&small, &alone, "auto"), 2);
     assert_says(&nobody, &["no scheduler variable is set"]);
 }
@@ -102,8 +104,8 @@ fn make_builds_shards_in_parallel() {
     let settings = like.get_envs();
     make.envs(settings.filter_map(|(name, value)| Some((name, value?))));
     make.env("PATH", format!("{}:{path}", program.display()));
-    let said = must(make.args(["--jobs", "4"]).current_dir(small.path()));
-    assert_says(&said, &["imgbuild fleet build recipes --shard 4/4"]);
+    let output = must(make.args(["--jobs", "4"]).current_dir(small.path()));
+    assert_says(&output, &["imgbuild fleet build recipes --shard 4/4"]);
     assert_eq!(sums(&out).matches(".overlay.tar.gz").count(), 5);
 }
 
@@ -124,8 +126,8 @@ fn cache_only_worker_builds_only_cluster_specific_steps() {
         worker
     };
     fs_err::create_dir(&cache).unwrap();
-    let said = must_fail(&mut worker(), 5);
-    assert_says(&said, &["etcd", "--cache-only", "imgbuild fleet warm"]);
+    let output = must_fail(&mut worker(), 5);
+    assert_says(&output, &["etcd", "--cache-only", "imgbuild fleet warm"]);
     let mut warm = team
         .small
         .imgbuild(&["fleet", "warm", "recipes", "--cache-push"]);

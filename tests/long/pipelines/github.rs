@@ -84,12 +84,12 @@ fn action_installs_imgbuild_from_an_archive() {
         run(&mut repository.push(&["--secret", &secret]))
     };
     let ran = push(sum.split_whitespace().next().unwrap());
-    let said = String::from_utf8_lossy(&ran.stdout).into_owned();
-    assert!(ran.status.success(), "{said}");
+    let output = String::from_utf8_lossy(&ran.stdout).into_owned();
+    assert!(ran.status.success(), "{output}");
     // The action must not use the binary on the host's PATH.
     assert!(
-        !said.contains(program) && said.contains("/bin/imgbuild"),
-        "{said}"
+        !output.contains(program) && output.contains("/bin/imgbuild"),
+        "{output}"
     );
     assert!(!push(&"0".repeat(64)).status.success());
 }
@@ -127,8 +127,8 @@ fn runners_build_a_fleet_together() {
         ],
     );
     let identity = format!("IDENTITY={}", fs_err::read_to_string(key).unwrap());
-    let said = must(&mut repository.push(&["--secret", &identity]));
-    assert_says(&said, &["Check that every cluster is there once"]);
+    let output = must(&mut repository.push(&["--secret", &identity]));
+    assert_says(&output, &["Check that every cluster is there once"]);
     let together = small.join("together");
     let merge = "mkdir \"$2\"; for one in \"$1\"/*; do cp -r \"$one/.\" \"$2\"; done";
     let shared = repository.artifacts();

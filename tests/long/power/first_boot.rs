@@ -240,8 +240,10 @@ fn check_disk(disk: &Path, length: u64, scratch: &Path) {
     must(Command::new("e2fsck").args(["-f", "-n"]).arg(&state));
     let header = must(Command::new("dumpe2fs").arg("-h").arg(&state));
     let field = |name: &str| {
-        let line = header.lines().find_map(|line| line.strip_prefix(name));
-        line.unwrap_or_else(|| panic!("no {name} in {header}"))
+        header
+            .lines()
+            .find_map(|line| line.strip_prefix(name))
+            .unwrap_or_else(|| panic!("no {name} in {header}"))
             .trim()
     };
     assert_eq!(field("Filesystem volume name:"), "state");

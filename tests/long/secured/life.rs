@@ -122,12 +122,12 @@ fn pull(nodes: &SecuredNode, node: &str, key: &Path) {
         "8000:{}",
         url.trim_start_matches("http://").trim_end_matches('/')
     );
-    let said = ssh(
+    let printed = ssh(
         nodes,
         node,
         &["-R", &tunnel, "/usr/local/lib/imgbuild/update look 10"],
     );
-    assert_says(&said, &["restarting into release"]);
+    assert_says(&printed, &["restarting into release"]);
     let deadline = Instant::now() + Duration::from_secs(900);
     let report = format!("imgbuild/updates/node/{node}");
     while !nodes

@@ -1,5 +1,5 @@
-//! A signed and encrypted node that 2e30602 has built. The test compiles that version, so it needs this
-//! repository's history.
+//! Tests a signed and encrypted node built by 2e30602. The test compiles that version, so it needs
+//! this repository's history.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::released_version::Older;
@@ -10,7 +10,7 @@ use crate::support::vm::secured_node::{NODE, SEALING, SecuredNode, secrets_on};
 use crate::support::{must_fail, scratch};
 
 #[test]
-fn a_node_of_2e30602_with_changed_files_is_repaired_by_a_deploy() {
+fn deploy_repairs_tampered_node_built_by_2e30602() {
     let _turn = boot_slots::machine();
     let older = Older::compile("2e30602");
     let dir = scratch();
@@ -21,7 +21,7 @@ fn a_node_of_2e30602_with_changed_files_is_repaired_by_a_deploy() {
     assert_says(&node.status()["to_do"].to_string(), &[changed]);
     assert_says(&must_fail(&mut node.imgbuild("renew"), 3), &["was changed"]);
 
-    // The changelog's remedy for a node that cannot restart yet.
+    // The changelog's workaround for a node that cannot be rebooted yet.
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     let read = "/usr/sbin/chroot --userspec=65534:65534 / cat /boot/node.json";
     console.run(read);

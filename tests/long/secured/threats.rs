@@ -1,4 +1,5 @@
-//! The table of threats in docs/secure-boot.md, row by row. `tests/more/boots/secured.rs` has the other rows.
+//! Tests the threat table in docs/secure-boot.md row by row. `tests/more/boots/secured.rs` covers
+//! the remaining rows.
 
 use crate::support::boot_range;
 use crate::support::fixtures::inputs::assert_says;
@@ -47,8 +48,8 @@ fn refused(node: &mut SecuredNode, expected: &str) -> String {
     console
 }
 
-/// What root leaves in the system and on the boot partition has no effect
-/// after a restart: options of the entry, an addon that another key has signed, `imgbuild.txt`.
+/// Checks that changes made by root to the system and the boot partition have no effect after a
+/// reboot: boot entry options, an addon signed with a different key, and `imgbuild.txt`.
 fn check_root_cannot_persist(node: &mut SecuredNode) {
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     console.run("touch /usr/bin/backdoor; sync");
@@ -130,10 +131,10 @@ fn changed_layers(node: &mut SecuredNode) {
     // Drop a layer from the list, but keep the checksum valid.
     node.edit_file("generations/2", |list| {
         let text = String::from_utf8_lossy(list);
-        let lines = text
+        let body: String = text
             .split_inclusive('\n')
-            .filter(|line| !line.contains("/00-") && !line.starts_with("end"));
-        let body: String = lines.collect();
+            .filter(|line| !line.contains("/00-") && !line.starts_with("end"))
+            .collect();
         *list = format!("{body}end {}\n", Digest::of(body.as_bytes())).into();
     });
     refused(node, MISMATCH);

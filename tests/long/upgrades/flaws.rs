@@ -1,4 +1,5 @@
-//! A running cluster of 2e30602 loses its security flaws, as the changelog describes it.
+//! Fixes the security flaws of a running cluster built by 2e30602, following the steps in the
+//! changelog.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::released_version::Older;
@@ -26,7 +27,7 @@ fn warnings(nodes: &Machines, line: &str) -> String {
     warnings
 }
 
-/// Kills a deploy when it begins to restart the second member.
+/// Kills a deploy as it starts restarting the second member.
 fn interrupt_deploy(nodes: &Machines) {
     let mut deploy = nodes.imgbuild("deploy --json");
     let deploy = deploy.stdout(Stdio::null()).stderr(Stdio::piped());
@@ -41,7 +42,7 @@ fn interrupt_deploy(nodes: &Machines) {
 }
 
 #[test]
-fn a_cluster_of_2e30602_is_repaired_while_it_serves() {
+fn cluster_built_by_2e30602_is_repaired_without_downtime() {
     let older = Older::compile("2e30602");
     let dir = scratch();
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "backup-4node");
@@ -60,9 +61,9 @@ fn a_cluster_of_2e30602_is_repaired_while_it_serves() {
     let nodes = Machines::start_nodes(&recipe, &out, &NODES);
     let client = Holder::of("backup", nodes.admin().join("client.key"));
     let open_ports = || {
-        let members = NODES[..3].iter();
-        members
-            .filter(|(_, address)| client.passes_as_peer(&nodes, address))
+        NODES[..3]
+            .iter()
+            .filter(|(_, address)| client.is_accepted_as_peer(&nodes, address))
             .count()
     };
     let flaws = [
@@ -73,7 +74,8 @@ fn a_cluster_of_2e30602_is_repaired_while_it_serves() {
     assert_eq!(open_ports(), 3);
     assert_says(&must(&mut nodes.imgbuild("status")), &flaws);
 
-    // The old system takes new keys, but not the new host key: imgbuild must not lock itself out.
+    // The old system accepts new keys, but not the new host key, so imgbuild must avoid locking
+    // itself out.
     let keep = "pki.apiserver_client = true";
     assert_says(
         &warnings(&nodes, "renew --ca"),

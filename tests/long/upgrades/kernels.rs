@@ -89,9 +89,9 @@ fn bios_node_rolls_back_a_generation_that_fails_to_boot() {
     cluster.command(&format!("kill {NODE}"));
     cluster.command(&format!("start {NODE}"));
     let ended = deploying.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(9), "{said}");
-    assert_says(&said, &["etcd-0 rolled back to generation 1"]);
+    let output = String::from_utf8_lossy(&ended.stderr);
+    assert_eq!(ended.status.code(), Some(9), "{output}");
+    assert_says(&output, &["etcd-0 rolled back to generation 1"]);
     cluster.wait_healthy(&[NODE], 300);
     assert_says(&words(&cluster), &[" probe=first imgbuild.generation=1"]);
     assert_eq!(

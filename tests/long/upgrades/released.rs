@@ -86,9 +86,9 @@ fn renew_deploy_and_roll_back(commit: &str) {
     assert_eq!(kept.as_deref(), Some("through everything"));
 }
 
-/// The signed command line has a root hash for each shared layer, and that version had one layer less.
+/// The signed command line has one root hash per shared layer, and 2e30602 had one fewer layer.
 #[test]
-fn a_signed_node_of_2e30602_takes_the_modules_layer_and_rolls_back() {
+fn signed_node_from_2e30602_gains_the_modules_layer_and_rolls_back() {
     let _turn = boot_slots::machine();
     let older = Older::compile("2e30602");
     let one_node = |text: String| first_nodes(&text, 1).to_owned();
@@ -115,7 +115,7 @@ fn verifies_a_release_built_by_1830d8f() {
 }
 
 #[test]
-fn a_release_of_2e30602_is_verified() {
+fn verifies_release_built_by_2e30602() {
     verify_release("2e30602");
 }
 
@@ -149,6 +149,6 @@ fn verify_release(commit: &str) {
         verify
     };
     assert_says(&must(&mut verify()), &["signed by the key"]);
-    let said = must_fail(verify().arg("--rebuild"), 6);
-    assert_says(&said, &["its files are as they were published", "0.1.0"]);
+    let output = must_fail(verify().arg("--rebuild"), 6);
+    assert_says(&output, &["its files are as they were published", "0.1.0"]);
 }

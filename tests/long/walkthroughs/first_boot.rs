@@ -1,5 +1,5 @@
 //! Boots only the first node of a recipe from docs/walkthroughs.md, cuts its power twice, and then
-//! runs the walkthrough's checks. Full clusters are covered in `tests/long`.
+//! runs the walkthrough's checks. Full clusters are covered in `clusters.rs`.
 
 use crate::support::fixtures::inputs::reference;
 use crate::support::scratch;

@@ -84,7 +84,7 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     assert_eq!(etcd_started(&cluster, NODE), before);
     assert_eq!(done(&mut deploy())["effect"], "nothing");
 
-    // New keys: the ssh server shows its new one at once.
+    // After a key renewal, the SSH server presents its new host key immediately.
     let old = host_key(&cluster);
     let node = done(year.command("imgbuild renew vm-3node").arg("--keys"));
     assert_eq!(node["effect"], "certificates");
@@ -97,9 +97,9 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     // Send Ctrl-C just as the node gets its new files, then kill -9 a deploy while a second one is
     // attempted.
     let begins = "restarting etcd on etcd-0";
-    let said = Halted::when(deploy().arg("--yes"), begins, 300).end("INT");
+    let output = Halted::when(deploy().arg("--yes"), begins, 300).end("INT");
     assert_says(
-        &said,
+        &output,
         &[
             "interrupted: etcd-0 is running its new generation on trial",
             "To go on: `",

@@ -1,12 +1,14 @@
-//! Checks that an unprivileged user of a booted node cannot read its keys or data.
+//! Checks that an unprivileged user on a booted node cannot read the node's keys or data.
 
 use crate::support::vm::console::Console;
 
 const AS_NOBODY: &str = "/usr/sbin/chroot --userspec=65534:65534 --groups= /";
-/// A private key, a password hash, or the start of a layer. The brackets keep `grep` from finding its own arguments.
+/// Patterns that match a private key, a password hash, or the start of a layer. The brackets keep
+/// `grep` from matching its own arguments.
 const SECRETS: &str = r"-e 'PRIVATE KE[Y]-' -e '[$]6[$][a-z]*[$]' -e '^hsq[s]'";
 
-/// Asserts that root can open every file that matches the patterns, and the user nobody none of them.
+/// Asserts that root can open every file that matches the patterns, and that the `nobody` user
+/// cannot open any of them.
 #[track_caller]
 pub(crate) fn assert_private(console: &mut Console, patterns: &str) {
     let script = r#"'for file; do if (: <$file) 2>/dev/null; then echo $file; fi; done' sh"#;
@@ -18,13 +20,15 @@ pub(crate) fn assert_private(console: &mut Console, patterns: &str) {
     );
 }
 
-/// Searches all that nobody can read. The node needs `grep` and `find`.
+/// Searches everything that the `nobody` user can read for secrets. Requires `grep` and `find` on
+/// the node.
 #[track_caller]
-pub(crate) fn assert_no_way_to_keys(console: &mut Console) {
-    // This remounts the boot partition for writing, and back.
+pub(crate) fn assert_keys_unreadable(console: &mut Console) {
+    // This remounts the boot partition read-write, then read-only again.
     console.run("SSH_ORIGINAL_COMMAND='keep 0' /usr/lib/imgbuild/agent");
     assert_private(console, "/boot/layers/20-* /dev/vda* /dev/loop0 /dev/vcs1");
-    // Each is enough: the first for an older initramfs, the second until systemd has started.
+    // Either mode is sufficient: the first covers an older initramfs, the second the time before
+    // systemd starts.
     assert_eq!(console.run("stat -c %a /run/initramfs /boot/"), "700\n700");
 
     let search = format!("grep -rlsa -D skip {SECRETS}");
@@ -39,7 +43,7 @@ pub(crate) fn assert_no_way_to_keys(console: &mut Console) {
         "{AS_NOBODY} find /dev /var/lib/etcd* '(' -type b -o -path '/var/*' -type f ')' -readable"
     );
     assert_eq!(console.ask(&format!("{readable} 2>/dev/null")).0, "");
-    // Members of the group systemd-journal read this.
+    // Members of the systemd-journal group can read the journal.
     let journal = format!("journalctl --no-pager --all -o export | grep -ac {SECRETS}");
     assert_eq!(console.ask(&journal).0, "0");
 }

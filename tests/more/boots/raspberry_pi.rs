@@ -1,4 +1,4 @@
-//! The initramfs on QEMU's model of the Pi 2, which has no way to restart but the board's watchdog.
+//! Tests the initramfs on QEMU's Pi 2 model, which can only reboot through the board's watchdog.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
@@ -7,9 +7,9 @@ use crate::support::vm::screen::boot_error;
 use crate::support::{any_image, build, extract_boot, run, scratch, tool};
 use std::process::Command;
 
-/// QEMU's Pi 2 poses as a Pi 4, by the `compatible` of its device tree.
+/// Makes QEMU's Pi 2 look like a Pi 4 by changing `compatible` in its device tree.
 #[test]
-fn a_card_in_the_wrong_board_reports_that_and_restarts() {
+fn card_in_the_wrong_board_reports_an_error_and_reboots() {
     let _slot = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_without_etcd(dir.path(), "pi-2node", &[""]);
@@ -20,10 +20,10 @@ fn a_card_in_the_wrong_board_reports_that_and_restarts() {
     let board = ["raspberrypi,4-model-b", "brcm,bcm2836", "brcm,bcm2711"];
     let root = ["-t", "s", tree.to_str().unwrap(), "/", "compatible"];
     tool("fdtput", &[&root[..], &board].concat());
-    // QEMU's SD cards have a size that is a power of two.
+    // QEMU requires the SD card size to be a power of two.
     tool("truncate", &["-s", "1G", disk.to_str().unwrap()]);
 
-    // On trial, the initramfs waits for 30 seconds instead of 120.
+    // During a trial boot, the initramfs waits 30 seconds instead of 120.
     let words = fs_err::read_to_string(boot.join("cmdline.txt")).unwrap();
     let words = format!("{} nr_cpus=1 imgbuild.tried", words.trim());
     let machine = "600 qemu-system-arm -machine raspi2b -accel tcg,thread=single -global bcm2836.enabled-cpus=1 \
@@ -45,7 +45,8 @@ fn a_card_in_the_wrong_board_reports_that_and_restarts() {
             "reboot: Restarting system",
         ],
     );
-    // With -no-reboot, QEMU ends when the board resets. A board that halts runs into the timeout.
+    // With -no-reboot, QEMU exits when the board resets. If the board halts instead, the command
+    // times out.
     assert!(
         output.status.success() && !console.contains("Kernel panic"),
         "{console}"

@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 fn timeout_reports_how_far_each_node_got() {
     let _turn = boot_slots::machine();
     let (out, temporary) = (scratch(), scratch());
-    let said = must_fail(
+    let output = must_fail(
         run_command(out.path(), temporary.path()).args(["--until", "healthy", "--timeout", "5"]),
         9,
     );
-    assert!(said.contains("not healthy after 5 s"), "{said}");
-    assert!(said.contains("etcd-0 is"), "{said}");
-    assert!(said.contains("consoles are in"), "{said}");
+    assert!(output.contains("not healthy after 5 s"), "{output}");
+    assert!(output.contains("etcd-0 is"), "{output}");
+    assert!(output.contains("consoles are in"), "{output}");
     assert!(out.path().join("consoles/etcd-0.log").exists());
     assert_eq!(
         processes_naming(temporary.path().to_str().unwrap()),
@@ -42,12 +42,14 @@ fn web_page_and_attached_terminal_control_the_nodes() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let said = BufReader::new(child.stderr.take().unwrap()).lines();
-    let mut said = said.map_while(Result::ok);
-    let address = said.find_map(|line| Some(line.split_once("control it: ")?.1.to_owned()));
-    let address = address.expect("the page's address is said");
+    let mut output = BufReader::new(child.stderr.take().unwrap())
+        .lines()
+        .map_while(Result::ok);
+    let address = output
+        .find_map(|line| Some(line.split_once("control it: ")?.1.to_owned()))
+        .expect("the page's address is said");
     // Drain the remaining output so that the pipe doesn't fill up.
-    std::thread::spawn(move || said.for_each(drop));
+    std::thread::spawn(move || output.for_each(drop));
 
     let page = Browser::open(&address, profile.path());
     page.await_text("0 of 1 members are healthy", 30);
@@ -196,8 +198,8 @@ fn rejects_firmware_that_cannot_boot_the_image() {
         run.arg("run")
             .arg(&recipe)
             .args(["--quiet", "--firmware", firmware]);
-        let said = must_fail(run.arg("--out").arg(out.path()), 9);
-        assert!(said.contains(why), "{said}");
+        let output = must_fail(run.arg("--out").arg(out.path()), 9);
+        assert!(output.contains(why), "{output}");
     }
     let left = fs_err::read_dir(out.path()).unwrap().count();
     assert_eq!(left, 0, "something was built first");

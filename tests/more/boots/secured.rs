@@ -1,4 +1,5 @@
-//! The recipe `secure-3node`. More attacks, power cuts and a cluster's life are in `tests/long/secured`.
+//! Boot tests for the `secure-3node` recipe. `tests/long/secured` covers more attacks, power cuts
+//! and the cluster lifecycle.
 
 use crate::local_users::assert_private;
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
@@ -46,7 +47,8 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     an_entry_cannot_add_an_initramfs(&mut node);
     the_tpm_needs_secure_boot(&mut node);
 
-    // A new mainboard with another certificate in db. The owner copies the wrong layer at first.
+    // Simulate a new motherboard with an extra certificate in db. The owner first copies the wrong
+    // layer.
     node.replace_tpm();
     node.edit_firmware(&["--add-db", OWNER, "out/secure-boot/KEK.der"]);
     node.shell(
@@ -88,7 +90,8 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     node.cluster.quit();
 }
 
-/// Users cannot read the keys, and not even root gets the state key from the TPM after the initramfs.
+/// Checks that users cannot read the keys, and that not even root can get the state key from the
+/// TPM once the initramfs has finished.
 fn keys_are_out_of_reach(console: &mut Console) {
     assert_private(
         console,
@@ -102,7 +105,8 @@ fn keys_are_out_of_reach(console: &mut Console) {
     assert_ne!(console.ask(&format!("{open} --token-only")).1, 0);
 }
 
-/// `renew` must not copy the swapped files into a list that the state trusts. Ends with the real files in place.
+/// Checks that `renew` does not copy the swapped files into a list that the state trusts. Restores
+/// the original files afterwards.
 fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
     let change_boot = |console: &mut Console, script: &str| {
         console.run(&format!(
@@ -118,7 +122,7 @@ fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
         &["boot partition of etcd-0 was changed", "imgbuild deploy"],
     );
 
-    // Text on the boot partition must not become lines of the agent's answer.
+    // Text on the boot partition must not be able to inject lines into the agent's reply.
     change_boot(
         console,
         r"printf '%s\n' 'options \nrunning 7' >loader/entries/0.conf && cp real/linux.efi EFI/imgbuild/ && cp real/cmdline.txt loader/",
@@ -129,7 +133,8 @@ fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
     change_boot(console, "cp real/0.conf loader/entries/ && rm -r real");
 }
 
-/// Only systemd-stub prevents that: see `NEWEST_STUB`.
+/// Checks that a boot entry cannot add an initramfs. Only systemd-stub prevents this: see
+/// `NEWEST_STUB`.
 fn an_entry_cannot_add_an_initramfs(node: &mut SecuredNode) {
     const ENTRY: &str = "loader/entries/1.conf";
     let mut original = Vec::new();
@@ -155,7 +160,8 @@ fn the_tpm_needs_secure_boot(node: &mut SecuredNode) {
     node.edit_firmware(&["--set-true", "SecureBootEnable"]);
 }
 
-/// Only the list in the state chooses the node's layers, so the node keeps its renewed certificates.
+/// Points the list on the boot partition at the other node's layer. Only the list in the state
+/// selects the node's layers, so the node keeps its renewed certificates.
 fn list_the_other_nodes_layer(node: &SecuredNode) {
     let layer = node.shell("cd other; ls layers/20-*");
     node.edit_file("generations/1", |list| {

@@ -2,7 +2,7 @@
 //! packages and the serial console login. Also checks that node images share every layer that
 //! doesn't differ.
 
-use crate::local_users::assert_no_way_to_keys;
+use crate::local_users::assert_keys_unreadable;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::vm::bit_flips;
 use crate::support::vm::boot_slots;
@@ -39,12 +39,12 @@ fn recipe_settings_apply_to_the_running_node() {
         logs.args(["--attach", "logs", "alone", "etcd-users"]);
         loop {
             // A busy node may not answer in time.
-            let said = String::from_utf8(run(&mut logs).stdout).unwrap();
-            let behind = said.split_once(text);
+            let output = String::from_utf8(run(&mut logs).stdout).unwrap();
+            let behind = output.split_once(text);
             if behind.is_some_and(|(_, behind)| behind.contains("Deactivated successfully")) {
                 return;
             }
-            assert!(Instant::now() < deadline, "{said}");
+            assert!(Instant::now() < deadline, "{output}");
             std::thread::sleep(Duration::from_secs(2));
         }
     };
@@ -166,7 +166,7 @@ fn recipe_settings_apply_to_the_running_node() {
         console.run("systemctl show --no-pager -P NextElapseUSecRealtime etcd-snapshot.timer");
     assert!(timer.contains(" UTC"), "{timer}");
 
-    assert_no_way_to_keys(&mut console);
+    assert_keys_unreadable(&mut console);
 
     // The console session has not affected the system's state.
     assert_eq!(console.run("systemctl is-system-running"), "running");
@@ -180,8 +180,8 @@ fn recipe_settings_apply_to_the_running_node() {
         "base64 -d {at}/damage.b64 >/run/damage.image && \
          {at}/bit_flips.sh /run/damage.image {at}/damage.bits; rm -f /run/damage.image"
     );
-    let said = console.run_within(&command, 900);
-    assert!(said.ends_with(" wrong 0"), "{said}");
+    let output = console.run_within(&command, 900);
+    assert!(output.ends_with(" wrong 0"), "{output}");
     cluster.quit();
 }
 

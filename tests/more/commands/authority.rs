@@ -48,15 +48,15 @@ fn refused(etcd: &Etcd, admin: &Path) -> Vec<String> {
     let mut wrong = Vec::new();
     for (name, command) in [("curl", &mut curl), ("Python", &mut python)] {
         let output = run(command);
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        if !said.contains(r#""health":"true""#) {
-            wrong.push(format!("{name}: {said}"));
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        if !printed.contains(r#""health":"true""#) {
+            wrong.push(format!("{name}: {printed}"));
         }
     }
     let flags = identity(&file("ca.crt"), admin, "client");
-    let (taken, said) = etcd.ctl(&words(&flags), &["put", "k", "v"]);
+    let (taken, printed) = etcd.ctl(&words(&flags), &["put", "k", "v"]);
     if !taken {
-        wrong.push(format!("etcdctl: {said}"));
+        wrong.push(format!("etcdctl: {printed}"));
     }
     wrong
 }

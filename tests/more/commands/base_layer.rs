@@ -214,8 +214,9 @@ fn shipped(lock: &Path, users: &BTreeMap<String, u32>, groups: &BTreeMap<String,
                 (mode, size, target) = (first.mode.clone(), first.size, String::new());
             }
             let id = |names: &BTreeMap<String, u32>, name: &str| {
-                let known = names.get(name).copied();
-                known
+                names
+                    .get(name)
+                    .copied()
                     .or_else(|| name.parse().ok())
                     .unwrap_or_else(|| panic!("nobody is {name}"))
             };
@@ -253,7 +254,7 @@ fn pruned<'a>(paths: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
         eval \"files=($pattern)\"
         for file in \"${files[@]}\"; do printf '%s %s\\n' \"$verb\" \"$file\"; done
         done";
-    let said = must(
+    let output = must(
         Command::new("bash")
             .args(["-O", "globstar", "-O", "dotglob", "-O", "nullglob"])
             .args(["-euc", script, "bash"])
@@ -264,7 +265,7 @@ fn pruned<'a>(paths: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
             .current_dir(names.path()),
     );
     let mut dropped = BTreeSet::new();
-    for line in said.lines() {
+    for line in output.lines() {
         match line.split_once(' ').unwrap() {
             ("drop", path) => drop(dropped.insert(path.to_owned())),
             (_, path) => drop(dropped.remove(path)),
@@ -274,14 +275,16 @@ fn pruned<'a>(paths: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
 }
 
 fn is_any(list: &[(&str, &str)], path: &str) -> bool {
-    list.iter()
-        .any(|(known, _)| match known.ends_with(['/', '-']) {
-            true => path.starts_with(known),
-            false => path == *known,
-        })
+    list.iter().any(|(known, _)| {
+        if known.ends_with(['/', '-']) {
+            path.starts_with(known)
+        } else {
+            path == *known
+        }
+    })
 }
 
-/// The files that come from `overlays/base` and `overlays/pi` in the sources.
+/// Returns the paths of the files in `overlays/base` and `overlays/pi`.
 fn overlay() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     for folder in ["overlays/base", "overlays/pi"] {
@@ -311,7 +314,7 @@ fn compare(recipe: &str) {
     let shipped = shipped(&recipe.with_extension("lock"), &users, &groups);
     let files = shipped
         .iter()
-        .filter(|(_, said)| !said.iter().all(|(_, entry)| entry.is_dir()));
+        .filter(|(_, output)| !output.iter().all(|(_, entry)| entry.is_dir()));
     let pruned = pruned(files.map(|(path, _)| path));
     assert!(
         pruned.len() > 800,
@@ -322,20 +325,23 @@ fn compare(recipe: &str) {
     let mut wrong = Vec::new();
     let mut same = 0;
 
-    for (path, said) in &shipped {
+    for (path, output) in &shipped {
         if path.is_empty() {
             continue;
         }
-        let by = &said[0].0;
-        let dir = said.iter().all(|(_, entry)| entry.is_dir());
+        let by = &output[0].0;
+        let dir = output.iter().all(|(_, entry)| entry.is_dir());
         let module = path.starts_with("usr/lib/modules/");
-        let expected = match dir {
-            _ if is_any(&TAKEN_OUT, path) => false,
+        let expected = if is_any(&TAKEN_OUT, path) {
+            false
+        } else if dir {
             // Directories are kept if they are non-empty or a node needs them.
-            true => layer.contains_key(path),
+            layer.contains_key(path)
+        } else if module {
             // Only the modules listed in modules.txt and their dependencies are kept.
-            false if module => !pruned.contains(path) && layer.contains_key(path),
-            false => !pruned.contains(path),
+            !pruned.contains(path) && layer.contains_key(path)
+        } else {
+            !pruned.contains(path)
         };
         match layer.get(path) {
             None if expected => wrong.push(format!("{path} of {by} is missing")),
@@ -349,12 +355,12 @@ fn compare(recipe: &str) {
                     || OVERRIDDEN.contains(&path.as_str())
                     // depmod's indexes are regenerated for the remaining modules.
                     || (module && path.rsplit('/').next().unwrap().starts_with("modules."));
-                if said.iter().any(fits) {
+                if output.iter().any(fits) {
                     same += 1;
                 } else if !excused {
                     wrong.push(format!(
                         "{path} is {found:?}, but {by} says {:?}",
-                        said[0].1
+                        output[0].1
                     ));
                 }
             }

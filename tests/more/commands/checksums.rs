@@ -1,4 +1,4 @@
-//! Checksums are the same, and right, whichever code computes them.
+//! Checks that all checksum code paths produce the same, correct result.
 
 use crate::support::fixtures::inputs::{recipe_copy, sums};
 use crate::support::{imgbuild, must, scratch};
@@ -10,7 +10,7 @@ fn checksums_do_not_depend_on_sha_instructions_or_on_the_last_build() {
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let build = |out: &str, instructions: &str| {
         let out = dir.path().join(out);
-        // With fewer threads than images, they are hashed side by side.
+        // With fewer threads than images, several images are hashed together.
         must(
             imgbuild()
                 .env("IMGBUILD_SHA_INSTRUCTIONS", instructions)

@@ -27,9 +27,9 @@ fn kubernetes_keeps_working_during_renewal_and_ca_rotation() {
     kubernetes.stores("renewed");
 
     let old = copy(&admin, "old");
-    let said = must(&mut nodes.imgbuild("renew --keys --ca"));
+    let printed = must(&mut nodes.imgbuild("renew --keys --ca"));
     assert_says(
-        &said,
+        &printed,
         &["kubeadm/pki/apiserver-etcd-client.crt", "--ca --switch"],
     );
     let status = must(&mut nodes.imgbuild("status"));

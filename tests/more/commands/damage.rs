@@ -119,8 +119,10 @@ fn built(out: &Path) -> serde_json::Value {
 
 /// Returns the key of a step in the last build.
 fn key(out: &Path, step: &str) -> String {
-    let key = built(out)["steps"][step]["key"].as_str().map(str::to_owned);
-    key.unwrap_or_else(|| panic!("there is no {step}"))
+    built(out)["steps"][step]["key"]
+        .as_str()
+        .map(str::to_owned)
+        .unwrap_or_else(|| panic!("there is no {step}"))
 }
 
 /// Returns the digest of a step's output.
@@ -169,23 +171,26 @@ fn recreates_corrupt_objects_and_builds_identical_images() {
             inflict(path);
         }
         let done = run(&mut case.build());
-        let said = String::from_utf8_lossy(&done.stderr).into_owned();
-        assert!(done.status.success(), "{said}");
-        assert_eq!(sums(&case.out()), good, "{said}");
+        let printed = String::from_utf8_lossy(&done.stderr).into_owned();
+        assert!(done.status.success(), "{printed}");
+        assert_eq!(sums(&case.out()), good, "{printed}");
         for (((step, path), bytes), (damage, _)) in objects.iter().zip(&bytes).zip(damages) {
-            let warned = said.lines().any(|line| {
+            let warned = printed.lines().any(|line| {
                 line.contains(step)
                     && line.contains("damaged")
                     && line.contains("disk may be failing")
             });
-            assert!(warned, "{damage}, {step}: {said}");
+            assert!(warned, "{damage}, {step}: {printed}");
             assert_eq!(&fs_err::read(path).unwrap(), bytes, "{damage}, {step}");
         }
     }
     // After the repair, a build no longer warns.
     let done = run(&mut case.build());
-    let said = String::from_utf8_lossy(&done.stderr).into_owned();
-    assert!(done.status.success() && !said.contains("damaged"), "{said}");
+    let printed = String::from_utf8_lossy(&done.stderr).into_owned();
+    assert!(
+        done.status.success() && !printed.contains("damaged"),
+        "{printed}"
+    );
     assert_eq!(sums(&case.out()), good);
 }
 
@@ -208,12 +213,12 @@ fn corrupt_toolchain_is_reported_before_compiling() {
             .args(["--format", "overlay", "--offline"]);
         build.arg("--out").arg(dir.path().join("out"));
         isolate(&mut build, &store, None);
-        let said = must_fail(&mut build, 5);
+        let printed = must_fail(&mut build, 5);
         assert_says(
-            &said,
+            &printed,
             &["go-toolchain", "damaged", "disk may be failing", "offline"],
         );
-        assert!(!said.contains("compiling"), "{damage}: {said}");
+        assert!(!printed.contains("compiling"), "{damage}: {printed}");
         assert!(
             files_below(&store.join("results")).is_empty(),
             "{damage}: nothing was compiled"

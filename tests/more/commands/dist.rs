@@ -90,8 +90,8 @@ fn archive_is_sufficient_on_a_fresh_machine() {
     let dir = scratch();
     let machine = NewMachine::install(&Distribution::DEBIAN_13, &[]);
     assert_eq!(sha256(&archive(dir.path())), sha256(&machine.archive()));
-    let said = machine.work("ls /usr/local/share/man/man1/imgbuild.1");
-    assert_says(&said, &["imgbuild.1"]);
+    let output = machine.work("ls /usr/local/share/man/man1/imgbuild.1");
+    assert_says(&output, &["imgbuild.1"]);
     machine.build();
 }
 

@@ -113,7 +113,7 @@ fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let (sender, said) = mpsc::channel();
+    let (sender, output) = mpsc::channel();
     let log = BufReader::new(child.stderr.take().unwrap()).lines();
     std::thread::spawn(move || {
         log.map_while(Result::ok)
@@ -121,7 +121,7 @@ fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
     });
     let mut last = String::new();
     let ended = loop {
-        match said.recv_timeout(START_TIMEOUT) {
+        match output.recv_timeout(START_TIMEOUT) {
             Ok(line) => last = line,
             Err(why) => break Some(why),
         }
@@ -141,10 +141,10 @@ fn compare(source: &str, etcd: &Path) {
     let mut refused = 0;
     let mut different = Vec::new();
     for options in CASES {
-        let (starts, said) = etcd_starts(etcd, &flags(options));
+        let (starts, output) = etcd_starts(etcd, &flags(options));
         if recipe_accepts(&format!("source = \"{source}\""), options) != starts {
             different.push(format!(
-                "{options}\n  etcd starts: {starts}; it said: {said}"
+                "{options}\n  etcd starts: {starts}; it said: {output}"
             ));
         }
         refused += usize::from(!starts);

@@ -94,7 +94,7 @@ pub(super) fn start_at(recipe: &Recipe, dir: &Path, ports: (u16, u16, u16)) -> E
     start_program(&etcd_binaries().join("etcd"), recipe, dir, ports)
 }
 
-/// The same with another etcd.
+/// Like `start_at`, but runs the etcd binary at `program`.
 pub(super) fn start_program(
     program: &Path,
     recipe: &Recipe,
@@ -159,14 +159,14 @@ impl Etcd {
             .args([&endpoint, "--dial-timeout=3s", "--command-timeout=5s"])
             .args(identity)
             .args(words));
-        let said = [output.stdout, output.stderr].concat();
-        (output.status.success(), String::from_utf8(said).unwrap())
+        let printed = [output.stdout, output.stderr].concat();
+        (output.status.success(), String::from_utf8(printed).unwrap())
     }
 
     pub(super) fn wait_until_healthy(&mut self, identity: &[&str]) {
         let deadline = Instant::now() + Duration::from_secs(60);
         loop {
-            let (healthy, said) = self.ctl(identity, &["endpoint", "health"]);
+            let (healthy, printed) = self.ctl(identity, &["endpoint", "health"]);
             if healthy {
                 return;
             }
@@ -174,7 +174,7 @@ impl Etcd {
             let ended = self.child.try_wait().unwrap();
             assert!(
                 ended.is_none() && Instant::now() < deadline,
-                "not healthy: {said}\n{log}"
+                "not healthy: {printed}\n{log}"
             );
             std::thread::sleep(Duration::from_millis(200));
         }
@@ -219,34 +219,34 @@ fn etcd_accepts_every_key_type_and_rejects_untrusted_clients() {
         etcd.wait_until_healthy(&words(&good));
         let backup = identity(&ca, &admin, "backup");
         for (flags, verb) in [(&good, ["put", "k", kind]), (&backup, ["put", "j", kind])] {
-            let (taken, said) = etcd.ctl(&words(flags), &verb);
-            assert!(taken, "{kind}: {said}");
+            let (taken, printed) = etcd.ctl(&words(flags), &verb);
+            assert!(taken, "{kind}: {printed}");
         }
 
-        let (taken, said) = etcd.ctl(&[&good[0]], &["get", "k"]);
-        assert!(!taken, "{kind}: without a certificate: {said}");
+        let (taken, printed) = etcd.ctl(&[&good[0]], &["get", "k"]);
+        assert!(!taken, "{kind}: without a certificate: {printed}");
 
         let other = scratch();
         lay_out(&recipe, [8; 32], today(), other.path());
         let stranger = identity(&ca, &other.path().join("admin"), "client");
-        let (taken, said) = etcd.ctl(&words(&stranger), &["get", "k"]);
-        assert!(!taken, "{kind}: of another authority: {said}");
+        let (taken, printed) = etcd.ctl(&words(&stranger), &["get", "k"]);
+        assert!(!taken, "{kind}: of another authority: {printed}");
 
         // Service certificates come from the same CA, but are not valid for clients.
         let service = identity(&ca, &dir.path().join("node/etc/web"), "web");
-        let (taken, said) = etcd.ctl(&words(&service), &["get", "k"]);
-        assert!(!taken, "{kind}: of a service: {said}");
+        let (taken, printed) = etcd.ctl(&words(&service), &["get", "k"]);
+        assert!(!taken, "{kind}: of a service: {printed}");
 
         let past = scratch();
         lay_out(&recipe, [7; 32], today() - 366 * DAY, past.path());
         let ended = identity(&ca, &past.path().join("admin"), "client");
-        let (taken, said) = etcd.ctl(&words(&ended), &["get", "k"]);
-        assert!(!taken, "{kind}: ended: {said}");
+        let (taken, printed) = etcd.ctl(&words(&ended), &["get", "k"]);
+        assert!(!taken, "{kind}: ended: {printed}");
         let log = fs_err::read_to_string(&etcd.log).unwrap();
         assert!(log.contains("expired"), "{kind}: {log}");
 
-        let (taken, said) = etcd.ctl(&words(&good), &["get", "k", "--print-value-only"]);
-        assert!(taken && said.trim() == kind, "{kind}: {said}");
+        let (taken, printed) = etcd.ctl(&words(&good), &["get", "k", "--print-value-only"]);
+        assert!(taken && printed.trim() == kind, "{kind}: {printed}");
     }
 }
 
@@ -341,10 +341,10 @@ fn option_table_matches_etcd_help() {
     for name in known.iter().filter(|name| !named.contains(name)) {
         let output = run(Command::new(etcd_binaries().join("etcd"))
             .args([&format!("--{name}=\u{1}"), "--no-such-option"]));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(
-            !said.contains(&format!("not defined: -{name}")),
-            "{name}: {said}"
+            !printed.contains(&format!("not defined: -{name}")),
+            "{name}: {printed}"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Follows docs/first-year.md on three nodes. `machines::deploy` does the same with one.
+//! Follows docs/first-year.md on three nodes. `tests/more/boots/deploy.rs` does the same with one.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
@@ -57,8 +57,8 @@ fn replace_authority(nodes: &Machines) {
     );
     nodes.switch_on("etcd-2");
     nodes.wait();
-    let said = must(&mut nodes.imgbuild("renew --keys --ca"));
-    assert_says(&said, &["client.crt", "--ca --switch"]);
+    let output = must(&mut nodes.imgbuild("renew --keys --ca"));
+    assert_says(&output, &["client.crt", "--ca --switch"]);
     // No client has the new files yet, and the old ones still work.
     assert!(is_served(&before));
     must(&mut nodes.imgbuild("renew --ca --switch"));

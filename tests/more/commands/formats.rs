@@ -144,14 +144,14 @@ fn bmaptool_copies_each_image_using_its_bmap() {
     ] {
         let name = image.file_name().unwrap().to_str().unwrap();
         let copy = dir.path().join(name);
-        let said = Command::new("bmaptool")
+        let output = Command::new("bmaptool")
             .arg("copy")
             .arg(&image)
             .arg(&copy)
             .output()
             .unwrap();
-        let log = String::from_utf8_lossy(&said.stderr);
-        assert!(said.status.success(), "{log}");
+        let log = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{log}");
         assert!(
             log.contains(&format!("{name}.bmap")),
             "the map is found by itself: {log}"
@@ -479,19 +479,22 @@ fn rejects_invalid_format_options_before_building() {
     let dir = scratch();
     let pi = recipe(dir.path(), "pi-3node");
     let out = dir.path().join("out");
-    let said = must_fail(&mut build(&pi, &out, "os-list"), 1);
-    assert!(said.contains("--base-url"), "{said}");
-    let said = must_fail(&mut build(&pi, &out, "img,qcow2"), 3);
+    let output = must_fail(&mut build(&pi, &out, "os-list"), 1);
+    assert!(output.contains("--base-url"), "{output}");
+    let output = must_fail(&mut build(&pi, &out, "img,qcow2"), 3);
     assert!(
-        said.contains("qcow2 is not for the board raspberry-pi with arm64"),
-        "{said}"
+        output.contains("qcow2 is not for the board raspberry-pi with arm64"),
+        "{output}"
     );
     assert!(
-        said.contains("img.xz"),
-        "the hint names what there is: {said}"
+        output.contains("img.xz"),
+        "the hint names what there is: {output}"
     );
     let mut wrong = build(&pi, &out, "os-list");
-    let said = must_fail(wrong.args(["--base-url", "images/home"]), 2);
-    assert!(said.contains("https://images.example.org/home/"), "{said}");
+    let output = must_fail(wrong.args(["--base-url", "images/home"]), 2);
+    assert!(
+        output.contains("https://images.example.org/home/"),
+        "{output}"
+    );
     assert!(!out.exists(), "nothing was built");
 }

@@ -4,8 +4,8 @@
 
 use crate::support::fixtures::inputs::{
     assert_nothing_written, assert_says, cloned_store, files_below, isolated_build, mirror,
-    packages, recipe_copy, reference, scratch_beside_store, store_with_etcd, sums, what,
-    shell_with_mount_access,
+    packages, recipe_copy, reference, scratch_beside_store, shell_with_mount_access,
+    store_with_etcd, sums, what,
 };
 use crate::support::{imgbuild, must, run, shared_store};
 use serde_json::Value;
@@ -109,7 +109,7 @@ fn assert_nothing_partial(out: &Path) {
 #[test]
 fn full_store_disk_causes_no_corruption() {
     let case = Case::with_etcd();
-    let said = case.script(
+    let printed = case.script(
         r#"store=$1 out=$2; shift 2
         size=$(du -sk "$store" | cut -f1)
         mv "$store" seed && mkdir "$store"
@@ -122,12 +122,12 @@ fn full_store_disk_causes_no_corruption() {
         echo "second: $?""#,
     );
     assert_says(
-        &said,
+        &printed,
         &["first: 7\n", "no space left", "--store", "second: 0\n"],
     );
-    assert!(!said.contains(".partial\n"), "{said}");
-    let between = said.split("first: 7\n").nth(1).unwrap();
-    assert!(!between.starts_with('/'), "images were left: {said}");
+    assert!(!printed.contains(".partial\n"), "{printed}");
+    let between = printed.split("first: 7\n").nth(1).unwrap();
+    assert!(!between.starts_with('/'), "images were left: {printed}");
     assert_eq!(sums(&case.out), reference());
 }
 
@@ -135,7 +135,7 @@ fn full_store_disk_causes_no_corruption() {
 fn full_output_disk_leaves_no_images() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
-    let said = case.script(
+    let printed = case.script(
         r#"store=$1 out=$2; shift 2
         mkdir "$out" && mount -t tmpfs -o size=16m tmpfs "$out"
         code=0; "$@" || code=$?
@@ -148,19 +148,19 @@ fn full_output_disk_leaves_no_images() {
         echo "second: $?"; cat "$out/SHA256SUMS""#,
     );
     assert_says(
-        &said,
+        &printed,
         &["first: 7\nleft: ", "other: 7\n", "second: 0\n", reference()],
     );
     let no_room = format!("not enough space for the images in {}", case.out.display());
-    let told: Vec<&str> = said
+    let told: Vec<&str> = printed
         .lines()
         .filter(|line| line.contains(&no_room))
         .collect();
-    assert_eq!(told.len(), 2, "{said}");
-    assert!(told[0].contains("they need"), "{said}");
+    assert_eq!(told.len(), 2, "{printed}");
+    assert!(told[0].contains("they need"), "{printed}");
     assert!(
         told.iter().all(|line| line.ends_with(" are free")),
-        "{said}"
+        "{printed}"
     );
 }
 
@@ -173,13 +173,13 @@ fn read_only_store_serves_existing_results() {
         mount -o remount,bind,ro "$store"
         code=0; "$@" || code=$?
         echo "ended: $code""#;
-    let said = case.script(read_only);
-    assert_says(&said, &["ended: 0\n"]);
+    let printed = case.script(read_only);
+    assert_says(&printed, &["ended: 0\n"]);
     assert_eq!(sums(&case.out), reference());
 
     let case = Case::with_etcd();
-    let said = case.script(read_only);
-    assert_says(&said, &["ended: 7\n", "is read-only", "--store"]);
+    let printed = case.script(read_only);
+    assert_says(&printed, &["ended: 7\n", "is read-only", "--store"]);
     assert_nothing_written(&case.out);
     case.assert_sound();
 }
@@ -188,7 +188,7 @@ fn read_only_store_serves_existing_results() {
 fn reports_a_read_only_output_directory() {
     let case = Case::new();
     cloned_store(&case.store, |_| false);
-    let said = case.script(
+    let printed = case.script(
         r#"store=$1 out=$2; shift 2
         mkdir "$out"
         mount --bind "$out" "$out"
@@ -196,7 +196,10 @@ fn reports_a_read_only_output_directory() {
         code=0; "$@" || code=$?
         echo "ended: $code""#,
     );
-    assert_says(&said, &["ended: 7\n", "--out", case.out.to_str().unwrap()]);
+    assert_says(
+        &printed,
+        &["ended: 7\n", "--out", case.out.to_str().unwrap()],
+    );
     assert!(files_below(&case.out).is_empty());
     case.assert_sound();
 }
@@ -223,11 +226,11 @@ fn hold(locks: &[PathBuf]) -> Child {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut said = String::new();
+    let mut printed = String::new();
     BufReader::new(holder.stdout.as_mut().unwrap())
-        .read_line(&mut said)
+        .read_line(&mut printed)
         .unwrap();
-    assert_eq!(said, "held\n");
+    assert_eq!(printed, "held\n");
     holder
 }
 
@@ -429,8 +432,10 @@ fn outputs_are_synced_and_renamed_in_order() {
     let trace = fs_err::read_to_string(&trace).unwrap();
     let at = |call: &str, file: &str| {
         let line = |line: &&str| line.contains(call) && line.contains(file);
-        let found = trace.lines().position(|text| line(&text));
-        found.unwrap_or_else(|| panic!("no {call} of {file} in:\n{trace}"))
+        trace
+            .lines()
+            .position(|text| line(&text))
+            .unwrap_or_else(|| panic!("no {call} of {file} in:\n{trace}"))
     };
     for name in ["etcd-0.img", "etcd-0.img.bmap"] {
         let partial = format!("/.{name}.partial>");

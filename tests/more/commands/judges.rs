@@ -238,8 +238,10 @@ fn initramfs(path: &Path) -> String {
     let listing = tool("sh", &["-c", list, text(path)]);
     for file in ["init", "bin", "bin/busybox"] {
         let named = |line: &str| line.split_whitespace().nth(8) == Some(file);
-        let line = listing.lines().find(|line| named(line));
-        let line = line.unwrap_or_else(|| panic!("no {file} in:\n{listing}"));
+        let line = listing
+            .lines()
+            .find(|line| named(line))
+            .unwrap_or_else(|| panic!("no {file} in:\n{listing}"));
         assert_has(line, &["rwxr-xr-x", "root"]);
     }
     assert_has(&listing, &["squashfs.ko", "overlay.ko"]);
@@ -381,14 +383,16 @@ fn linux_reads_every_block_of_a_layer_on_a_loop_device() {
     let device = Loop::of(&image, 512);
     fs_err::create_dir(&place).unwrap();
     tool("mount", &["-r", &device.0, place.to_str().unwrap()]);
-    let read = tree.iter().map(|(path, entry)| {
-        let found = fs_err::read(place.join(path.as_str())).map(|bytes| Digest::of(&bytes));
-        match &entry.kind {
-            Kind::File(body) => found.is_ok_and(|digest| digest == body.digest()),
-            _ => false,
-        }
-    });
-    let read: Vec<bool> = read.collect();
+    let read: Vec<bool> = tree
+        .iter()
+        .map(|(path, entry)| {
+            let found = fs_err::read(place.join(path.as_str())).map(|bytes| Digest::of(&bytes));
+            match &entry.kind {
+                Kind::File(body) => found.is_ok_and(|digest| digest == body.digest()),
+                _ => false,
+            }
+        })
+        .collect();
     tool("umount", &[place.to_str().unwrap()]);
     assert_eq!(read, [true; 10]);
 }

@@ -113,7 +113,7 @@ fn released_agents_accept_an_additional_layer_and_roll_back() {
 pub(crate) fn stages_a_release_that_removes_or_reorders_layers(node: &Node<'_>) {
     let state = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
     let stage = |prefixes: &[&str]| {
-        // Later than any lock: a node refuses older releases.
+        // Use a time later than any lock, because a node rejects older releases.
         let mut list = format!("time {}\n", u32::MAX);
         for prefix in prefixes {
             let prefix = format!("layers/{prefix}");

@@ -18,8 +18,10 @@ fn build(recipe: &Path, out: &Path, words: &[&str]) -> Command {
 /// Verifies the checksums in an output directory and returns the listed file names.
 fn names(out: &Path) -> Vec<String> {
     let sums = sums(out);
-    let names = sums.lines().map(|line| line.split_once("  ").unwrap().1);
-    names.map(str::to_owned).collect()
+    sums.lines()
+        .map(|line| line.split_once("  ").unwrap().1)
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -64,9 +66,9 @@ fn build_follows_the_name_template() {
     flash.args(["--yes", "--offline"]).current_dir(dir.path());
     isolate(&mut flash, &dir.path().join("empty"), None);
     let flashed = flash.output().unwrap();
-    let said = String::from_utf8_lossy(&flashed.stderr);
-    assert!(flashed.status.success(), "{said}");
-    assert_says(&said, &[&files[0], "the store no longer has"]);
+    let output = String::from_utf8_lossy(&flashed.stderr);
+    assert!(flashed.status.success(), "{output}");
+    assert_says(&output, &[&files[0], "the store no longer has"]);
 
     // A new template replaces the old files. Formats that weren't requested are left alone.
     must(
@@ -94,8 +96,8 @@ fn rejects_invalid_templates_before_building() {
         ("{cluster}", &["etcd-0", "etcd-1", "vm-3node", "{node}"]),
         ("a/{node}", &["'/'"]),
     ] {
-        let said = must_fail(&mut build(&recipe, &out, &["--name-template", template]), 2);
-        assert_says(&said, says);
+        let output = must_fail(&mut build(&recipe, &out, &["--name-template", template]), 2);
+        assert_says(&output, says);
     }
     assert!(!out.exists());
 }

@@ -60,8 +60,9 @@ impl Cluster {
             curl.args(["--globoff", &ask]);
             String::from_utf8(run(&mut curl).stdout).unwrap()
         });
-        let mut seen = seen.take_while(|_| Instant::now() < deadline);
-        let all = seen.any(|answer| answer.contains(r#","3"]"#));
+        let all = seen
+            .take_while(|_| Instant::now() < deadline)
+            .any(|answer| answer.contains(r#","3"]"#));
         prometheus.kill().unwrap();
         prometheus.wait().unwrap();
         assert!(all, "Prometheus does not see three members");
@@ -118,14 +119,15 @@ impl Cluster {
     fn assert_lock_works_when_full(&self) {
         let credentials = Credentials::read(&self.dir.path().join("admin")).unwrap();
         let client = EtcdClient::new(&credentials).unwrap();
-        let members = self.members[..3].iter();
-        let places = members.map(|member| MemberAddress {
-            node: Some(member.name.clone()),
-            endpoint: Endpoint::loopback(member.client),
-            http: None,
-            ssh: None,
-        });
-        let places: Vec<MemberAddress> = places.collect();
+        let places: Vec<MemberAddress> = self.members[..3]
+            .iter()
+            .map(|member| MemberAddress {
+                node: Some(member.name.clone()),
+                endpoint: Endpoint::loopback(member.client),
+                http: None,
+                ssh: None,
+            })
+            .collect();
         let take = |who| MaintenanceLock::acquire(&client, &places, who, &Events::none());
         let turn = take("one").unwrap();
         let refused = take("another").unwrap_err();
@@ -176,8 +178,8 @@ impl Cluster {
     fn assert_ansible_reads_inventory(&self) {
         let file = self.dir.path().join("admin/inventory.yml");
         let mut inventory = Command::new("ansible-inventory");
-        let said = must(inventory.arg("-i").arg(file).args(["--host", "etcd-1"]));
-        let host: Value = serde_json::from_str(&said).unwrap();
+        let printed = must(inventory.arg("-i").arg(file).args(["--host", "etcd-1"]));
+        let host: Value = serde_json::from_str(&printed).unwrap();
         assert_eq!(host["ansible_host"], "10.40.0.11");
         let options = host["ansible_ssh_common_args"].as_str().unwrap();
         assert!(options.contains("HostKeyAlias="), "{options}");
@@ -319,10 +321,10 @@ fn monitors_snapshots_and_defragments_a_cluster() {
     assert!(to_do(&status).contains("no quorum"), "{status:#}");
     let last = cluster.dir.path().join("last.db");
     let output = run(&mut cluster.imgbuild(&["snapshot", last.to_str().unwrap()], 4));
-    let said = String::from_utf8(output.stderr).unwrap();
+    let printed = String::from_utf8(output.stderr).unwrap();
     assert!(
-        output.status.success() && said.contains("last writes may be missing"),
-        "{said}"
+        output.status.success() && printed.contains("last writes may be missing"),
+        "{printed}"
     );
     must(&mut utl(&["snapshot", "status"], &last));
 }

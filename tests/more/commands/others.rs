@@ -32,10 +32,10 @@ fn client_node_is_deployed_before_the_members() {
     let more = "\n[[file]]\npath = \"/etc/motd\"\ncontent = \"Hello.\\n\"\n";
     fs_err::write(&recipe, format!("{text}{more}")).unwrap();
     let output = run(nodes.imgbuild("deploy --yes").arg("--json"));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    let at = |node: &str| said.find(&format!("restarting {node}")).unwrap();
-    assert!(at("backup") < at("etcd-0").min(at("etcd-1")), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    let at = |node: &str| printed.find(&format!("restarting {node}")).unwrap();
+    assert!(at("backup") < at("etcd-0").min(at("etcd-1")), "{printed}");
     must(&mut nodes.imgbuild("renew"));
 
     // Turning a member into a non-member would abandon its data and leave its peer waiting for it.

@@ -23,8 +23,9 @@ fn layers(image: &Path, scratch: &Path) -> Vec<String> {
     let to = scratch.join(image.file_stem().unwrap());
     extract_boot(image, &to);
     let files = files_below(&to.join("layers"));
-    let names = files.iter().map(|file| file.file_name().unwrap());
-    names
+    files
+        .iter()
+        .map(|file| file.file_name().unwrap())
         .map(|name| name.to_str().unwrap().to_owned())
         .collect()
 }
@@ -77,8 +78,8 @@ fn node_can_override_its_disk_and_etcd_layer() {
 
     // Thin disks share one backing file without the overrides, and need two with them.
     let shared = |out: &Path| -> Vec<PathBuf> {
-        let files = files_below(out).into_iter();
-        files
+        files_below(out)
+            .into_iter()
             .filter(|file| file.to_string_lossy().contains("/shared_"))
             .collect()
     };
@@ -124,8 +125,8 @@ fn node_can_override_the_etcd_release() {
         let archive = out.join(format!("{node}.overlay.tar.gz"));
         let archive = archive.to_str().unwrap();
         let listing = tool("tar", &["-tzf", archive]);
-        let mut files = listing.lines();
-        let note = files
+        let note = listing
+            .lines()
             .find(|file| file.ends_with("etcd-origin.json"))
             .unwrap();
         tool("tar", &["-xOzf", archive, note])

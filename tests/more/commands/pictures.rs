@@ -64,11 +64,11 @@ fn svg_graph_shows_each_step_kind_with_its_count() {
     .unwrap();
     assert_says(&draw(), &[">83 s</text>", ">250 ms</text>", "last build"]);
 
-    let said = must_fail(
+    let output = must_fail(
         graph(&recipe, &store, &["--format", "pdf"]).arg("--quiet"),
         2,
     );
-    assert_says(&said, &["pdf", "dot", "svg"]);
+    assert_says(&output, &["pdf", "dot", "svg"]);
 }
 
 #[test]

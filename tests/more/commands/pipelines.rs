@@ -19,16 +19,17 @@ fn kinds(output: &Output) -> Vec<String> {
     let schema = output_schema();
     let lines = |bytes: &[u8]| -> Vec<String> {
         let text = String::from_utf8(bytes.to_vec()).unwrap();
-        let lines = text.lines().map(|line| {
-            let line: Value = serde_json::from_str(line).unwrap_or_else(|error| {
-                panic!("not JSON ({error}): {line}");
-            });
-            if let Some(error) = schema.iter_errors(&line).next() {
-                panic!("{error}: {line}");
-            }
-            line["type"].as_str().unwrap().to_owned()
-        });
-        lines.collect()
+        text.lines()
+            .map(|line| {
+                let line: Value = serde_json::from_str(line).unwrap_or_else(|error| {
+                    panic!("not JSON ({error}): {line}");
+                });
+                if let Some(error) = schema.iter_errors(&line).next() {
+                    panic!("{error}: {line}");
+                }
+                line["type"].as_str().unwrap().to_owned()
+            })
+            .collect()
     };
     let events = lines(&output.stderr);
     assert!(events.iter().all(|kind| kind == "event"), "{events:?}");
@@ -59,7 +60,7 @@ fn types() -> BTreeSet<String> {
 }
 
 /// Some message types are covered elsewhere. Commands for running clusters are tested in `operate`
-/// and `machines::deploy`. `node`, `answer` and `healthy` are checked by `support::cluster`, which
+/// and `tests/more/boots/deploy.rs`. `node`, `answer` and `healthy` are checked by `support::cluster`, which
 /// validates every line of `imgbuild run`. `reproduce` is checked by the tests that reproduce a
 /// release.
 #[test]
@@ -227,10 +228,16 @@ fn respects_the_color_option() {
     let wrong_recipe = ["build", "no-such-recipe"];
     let wrong_line = ["no-such-command"];
     for (words, code) in [(&wrong_recipe[..], 3), (&wrong_line[..], 2)] {
-        let said = |more: &[&str]| must_fail(imgbuild().args(words).args(more), code);
-        assert!(!said(&[]).contains('\u{1b}'), "colours without a terminal");
-        assert!(!said(&["--color", "never"]).contains('\u{1b}'));
-        assert!(said(&["--color=always"]).contains("\u{1b}["), "{words:?}");
+        let printed = |more: &[&str]| must_fail(imgbuild().args(words).args(more), code);
+        assert!(
+            !printed(&[]).contains('\u{1b}'),
+            "colours without a terminal"
+        );
+        assert!(!printed(&["--color", "never"]).contains('\u{1b}'));
+        assert!(
+            printed(&["--color=always"]).contains("\u{1b}["),
+            "{words:?}"
+        );
         let output = run(imgbuild().args(words).args(["--color", "always", "--json"]));
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(
@@ -245,13 +252,13 @@ fn respects_the_color_option() {
 fn quiet_keeps_results_and_warnings() {
     let show = |more: &[&str]| run(imgbuild().args(["show", "pi-2node"]).args(more));
     let output = show(&["--quiet"]);
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(said.lines().count(), 1, "{said}");
-    assert!(said.starts_with("warning: 2 members"), "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(printed.lines().count(), 1, "{printed}");
+    assert!(printed.starts_with("warning: 2 members"), "{printed}");
     assert!(!output.stdout.is_empty());
     let output = show(&["--quiet", "--json"]);
     assert_eq!(kinds(&output), ["show"]);
-    let said = String::from_utf8(output.stderr).unwrap();
-    let event: Value = serde_json::from_str(said.trim()).unwrap();
-    assert_eq!(event["data"]["event"], "warning", "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    let event: Value = serde_json::from_str(printed.trim()).unwrap();
+    assert_eq!(event["data"]["event"], "warning", "{printed}");
 }

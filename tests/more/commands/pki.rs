@@ -26,10 +26,10 @@ fn lists_and_issues_certificates() {
             .args(words);
         command
     };
-    let said = must_fail(&mut pki(&[]), 7);
+    let output = must_fail(&mut pki(&[]), 7);
     assert!(
-        said.contains("the first build creates a cluster's secret"),
-        "{said}"
+        output.contains("the first build creates a cluster's secret"),
+        "{output}"
     );
     assert!(!dir.path().join("mine.secret").exists(), "nothing was made");
 
@@ -39,8 +39,10 @@ fn lists_and_issues_certificates() {
     build(name, &out);
     let table = must(pki(&[]).env("SOURCE_DATE_EPOCH", epoch.to_string()));
     let line = |file: &str| {
-        let found = table.lines().find(|line| line.contains(file));
-        found.unwrap_or_else(|| panic!("{file} is not in {table}"))
+        table
+            .lines()
+            .find(|line| line.contains(file))
+            .unwrap_or_else(|| panic!("{file} is not in {table}"))
     };
     assert!(line("backup.crt").ends_with("ended"), "{table}");
     assert!(line("client.crt").contains("324 days") || line("client.crt").contains("325 days"));
@@ -61,10 +63,10 @@ fn lists_and_issues_certificates() {
         "--out",
     ];
     let issue = |out: &Path| must(pki(&words).arg(out));
-    let said = issue(&clients);
+    let output = issue(&clients);
     assert!(
-        said.contains("O=ops, CN=prometheus is valid until"),
-        "{said}"
+        output.contains("O=ops, CN=prometheus is valid until"),
+        "{output}"
     );
     let admin_ca = fs_err::read(out.join("admin/ca.crt")).unwrap();
     assert_eq!(fs_err::read(clients.join("ca.crt")).unwrap(), admin_ca);
@@ -98,8 +100,8 @@ fn lists_and_issues_certificates() {
         "{warning}"
     );
     assert!(!verify(&clients.join("late.crt")));
-    let said = must_fail(&mut pki(&["client", "ca"]), 1);
-    assert!(said.contains("cannot be used as a file name"), "{said}");
+    let output = must_fail(&mut pki(&["client", "ca"]), 1);
+    assert!(output.contains("cannot be used as a file name"), "{output}");
     must_fail(&mut pki(&["client", "x", "--days", "0"]), 2);
 }
 
@@ -173,20 +175,20 @@ fn signs_with_a_custom_ca() {
     // Flags override the recipe, and unusable keys are rejected.
     openssl("genpkey -algorithm ED25519 -out other.key");
     let other = dir.path().join("other.key");
-    let said = must_fail(&mut pki(&["--ca-key", other.to_str().unwrap()]), 3);
-    assert!(said.contains("is not for this private key"), "{said}");
+    let output = must_fail(&mut pki(&["--ca-key", other.to_str().unwrap()]), 3);
+    assert!(output.contains("is not for this private key"), "{output}");
     openssl("pkey -in our.key -aes256 -passout pass:x -out locked.key");
     let locked = dir.path().join("locked.key");
-    let said = must_fail(&mut pki(&["--ca-key", locked.to_str().unwrap()]), 3);
+    let output = must_fail(&mut pki(&["--ca-key", locked.to_str().unwrap()]), 3);
     assert!(
-        said.contains("passphrase") && said.contains("openssl pkey"),
-        "{said}"
+        output.contains("passphrase") && output.contains("openssl pkey"),
+        "{output}"
     );
     let late = (today() + 3100 * DAY).to_string();
-    let said = must_fail(pki(&[]).env("SOURCE_DATE_EPOCH", late), 3);
-    assert!(said.contains("expired on"), "{said}");
+    let output = must_fail(pki(&[]).env("SOURCE_DATE_EPOCH", late), 3);
+    assert!(output.contains("expired on"), "{output}");
     let cert = dir.path().join("our.crt");
-    let said = must_fail(
+    let output = must_fail(
         imgbuild()
             .args(["pki", "vm-1node", "--ca-cert"])
             .arg(&cert)
@@ -194,5 +196,5 @@ fn signs_with_a_custom_ca() {
             .arg(dir.path().join("own.secret")),
         3,
     );
-    assert!(said.contains("--ca-key FILE"), "{said}");
+    assert!(output.contains("--ca-key FILE"), "{output}");
 }

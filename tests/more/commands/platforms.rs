@@ -312,10 +312,13 @@ const RASPBERRY_PI: [(&str, For, &str, &str); 5] = [
 /// Returns the modules that modprobe would load for a device, including dependencies.
 fn loaded(modprobe: &mut Command) -> Vec<String> {
     let output = modprobe.output().unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    let files = said.lines().filter_map(|line| line.split('/').next_back());
-    let names = files.filter_map(|file| file.split('.').next());
-    names.map(|name| name.replace('-', "_")).collect()
+    let printed = String::from_utf8(output.stdout).unwrap();
+    printed
+        .lines()
+        .filter_map(|line| line.split('/').next_back())
+        .filter_map(|file| file.split('.').next())
+        .map(|name| name.replace('-', "_"))
+        .collect()
 }
 
 /// Builds the recipe and unpacks its first node's initramfs and modules next to it.

@@ -55,9 +55,10 @@ impl Case {
 
     fn path(&self, index: usize) -> String {
         let package = &self.missing[index];
-        let archive = match package.suite.ends_with("-security") {
-            true => "debian-security",
-            false => "debian",
+        let archive = if package.suite.ends_with("-security") {
+            "debian-security"
+        } else {
+            "debian"
         };
         format!("{archive}/{}", package.path)
     }
@@ -271,9 +272,12 @@ fn reports_files_missing_from_the_mirror() {
 fn unreachable_mirror_is_reported_once() {
     let case = Case::without(8);
     let dead = "http://127.0.0.1:9";
-    let lines = |said: &str| {
-        let told = said.lines().filter(|line| !line.contains("help: "));
-        told.filter(|line| line.contains(dead)).count()
+    let lines = |printed: &str| {
+        printed
+            .lines()
+            .filter(|line| !line.contains("help: "))
+            .filter(|line| line.contains(dead))
+            .count()
     };
     let mut build = isolated_build(&case.recipe, &case.out, &case.store, None);
     let error = must_fail(build.args(["--mirror", &format!("{dead}/debian")]), 5);
@@ -284,10 +288,10 @@ fn unreachable_mirror_is_reported_once() {
     let mut build = isolated_build(&case.recipe, &case.out, &case.store, None);
     build.args(["--mirror", &format!("{dead}/debian")]);
     let output = run(build.args(["--mirror", &case.server.url("debian")]));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_eq!(lines(&said), 1, "{said}");
-    assert_says(&said, &["warning: ", "was fetched from another server"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_eq!(lines(&printed), 1, "{printed}");
+    assert_says(&printed, &["warning: ", "was fetched from another server"]);
     assert_eq!(sums(&case.out), reference());
 }
 
@@ -393,7 +397,7 @@ fn rejects_files_that_cannot_be_recipes() {
         (&binary, "expected UTF-8 text"),
         (dir.path(), "imgbuild recipes"),
     ] {
-        let said = must_fail(imgbuild().arg("show").arg(path), 3);
-        assert!(said.contains(says), "{said}");
+        let printed = must_fail(imgbuild().arg("show").arg(path), 3);
+        assert!(printed.contains(says), "{printed}");
     }
 }

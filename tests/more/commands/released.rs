@@ -11,8 +11,10 @@ use std::process::Command;
 /// Returns the path of the fixture `what` for each released version that has it.
 pub(crate) fn kept(what: &str) -> Vec<PathBuf> {
     let versions = fs_err::read_dir(repository().join("tests/released")).unwrap();
-    let files = versions.map(|version| version.unwrap().path().join(what));
-    let files: Vec<PathBuf> = files.filter(|file| file.exists()).collect();
+    let files: Vec<PathBuf> = versions
+        .map(|version| version.unwrap().path().join(what))
+        .filter(|file| file.exists())
+        .collect();
     assert!(!files.is_empty(), "no {what} in tests/released");
     files
 }
@@ -50,8 +52,10 @@ impl<'s> Fields<'s> {
         let schema = self.resolved(schema);
         let list = |key: &str| schema[key].as_array().into_iter().flatten();
         let field = self.all.entry(path.to_owned()).or_default();
-        let types = schema["type"].as_str().into_iter();
-        let types = types.chain(list("type").filter_map(Value::as_str));
+        let types = schema["type"]
+            .as_str()
+            .into_iter()
+            .chain(list("type").filter_map(Value::as_str));
         field.types.extend(types.map(str::to_owned));
         let words = schema.get("const").into_iter().chain(list("enum"));
         field.words.extend(words.map(ToString::to_string));
@@ -61,8 +65,10 @@ impl<'s> Fields<'s> {
         for one in list("oneOf") {
             // Variants are distinguished by their constant tag.
             let fields = self.resolved(one)["properties"].as_object();
-            let word = fields.into_iter().flatten();
-            let mut word = word.filter_map(|(_, field)| field["const"].as_str());
+            let mut word = fields
+                .into_iter()
+                .flatten()
+                .filter_map(|(_, field)| field["const"].as_str());
             let word = word.next().map(|word| format!("({word})"));
             self.add(one, &format!("{path}{}", word.unwrap_or_default()));
         }
@@ -130,8 +136,9 @@ fn recipe_schema_is_backward_compatible() {
 #[test]
 fn released_recipes_and_locks_can_be_built() {
     for dir in kept("recipes") {
-        let files = fs_err::read_dir(dir).unwrap();
-        let files = files.map(|file| file.unwrap().path());
+        let files = fs_err::read_dir(dir)
+            .unwrap()
+            .map(|file| file.unwrap().path());
         for recipe in files.filter(|file| file.extension().is_some_and(|end| end == "toml")) {
             let mut show = imgbuild();
             show.args(["show", "--json"]).arg(&recipe);

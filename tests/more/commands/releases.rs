@@ -164,10 +164,10 @@ fn lock_options_control_what_is_updated() {
     assert_eq!(locked(), [newer[0].clone(), old[1].clone()]);
     // Progress is reported while locking.
     let output = run(&mut lock(&recipe, &archive, &["--all", "--json"]));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
     assert_says(
-        &said,
+        &printed,
         &[
             "\"what\":\"resolving packages\"",
             "\"what\":\"unpacking packages\"",
@@ -190,8 +190,7 @@ fn lock_options_control_what_is_updated() {
     assert!(now() - renewed < 600, "{renewed}");
     assert_eq!(time(&text(), "certificates-before"), Some(1_700_000_000));
     let rest = |text: &str| -> String {
-        let lines = text.lines();
-        lines
+        text.lines()
             .filter(|line| !line.starts_with("certificates"))
             .collect()
     };
@@ -246,9 +245,9 @@ fn lock_reports_scripts_that_cannot_be_interpreted() {
     archive.sign(now() - 3600, now() + 86_400);
     let locked = || {
         let output = run(&mut lock(&recipe, &archive, &["--update", "zlib1g"]));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "{said}");
-        said
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{printed}");
+        printed
     };
     let says = [
         "postinst of package zlib1g: line 3",

@@ -142,10 +142,10 @@ fn pair(suite: &str, version: &str) -> (String, String) {
 #[test]
 fn locks_and_builds_third_party_packages() {
     let case = Case::new();
-    let said = run(&mut lock(&case.recipe, &case.archive, &[]));
-    let said = String::from_utf8_lossy(&said.stderr).into_owned();
+    let output = run(&mut lock(&case.recipe, &case.archive, &[]));
+    let output = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_says(
-        &said,
+        &output,
         &[
             "acme-agent, acme-common from the repository acme",
             "store or cache",

@@ -31,10 +31,9 @@ fn section(program: &Path, name: &str) -> usize {
         "readelf",
         &["--section-headers", "--wide", program.to_str().unwrap()],
     );
-    let line = table
+    let mut words = table
         .lines()
-        .find(|line| line.contains(&format!(" {name} ")));
-    let mut words = line
+        .find(|line| line.contains(&format!(" {name} ")))
         .unwrap()
         .split_whitespace()
         .skip_while(|word| *word != name);

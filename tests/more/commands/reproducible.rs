@@ -77,9 +77,12 @@ fn build_makes_no_privileged_system_calls() {
     let trace = fs_err::read_to_string(&trace).unwrap();
     let special: Vec<&str> = trace
         .lines()
-        .filter(|line| match line.contains("clone") {
-            true => line.contains("CLONE_NEW"),
-            false => true,
+        .filter(|line| {
+            if line.contains("clone") {
+                line.contains("CLONE_NEW")
+            } else {
+                true
+            }
         })
         .collect();
     assert_eq!(

@@ -111,17 +111,17 @@ impl Node {
 
     #[track_caller]
     fn assert_allowed(&self, client: &str, does: &[&str]) -> String {
-        let (may, said) = self.may(client, does);
-        assert!(may, "{client} {does:?}: {said}");
-        said
+        let (may, output) = self.may(client, does);
+        assert!(may, "{client} {does:?}: {output}");
+        output
     }
 
     #[track_caller]
     fn assert_denied(&self, client: &str, does: &[&str]) {
-        let (may, said) = self.may(client, does);
+        let (may, output) = self.may(client, does);
         assert!(
-            !may && said.contains("permission denied"),
-            "{client} {does:?}: {said}"
+            !may && output.contains("permission denied"),
+            "{client} {does:?}: {output}"
         );
     }
 
@@ -240,7 +240,10 @@ fn clients_get_the_permissions_in_the_recipe() {
     node.assert_denied("app", &["get", "/config"]);
     node.assert_allowed("prometheus", &["get", "/app/x"]);
     node.assert_denied("backup", &["get", "/app/x"]);
-    assert_eq!(node.assert_allowed("client", &["role", "list"]), "app\nroot\n");
+    assert_eq!(
+        node.assert_allowed("client", &["role", "list"]),
+        "app\nroot\n"
+    );
 
     // Data restored from a snapshot has no marker file, so everything is reconciled again. A
     // permission that etcdctl cannot revoke individually is removed along with its role.

@@ -43,8 +43,8 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
 
     // Without a private key, decryption cannot be verified, so the plain file is kept.
     let mut command = home.imgbuild(&["secret", "encrypt", "home.toml", "--to", recipient.trim()]);
-    let said = must_fail(&mut command, 1);
-    assert_says(&said, &["cannot check that", "--identity", "--out"]);
+    let reported = must_fail(&mut command, 1);
+    assert_says(&reported, &["cannot check that", "--identity", "--out"]);
     assert_eq!(fs_err::read_to_string(&secret).unwrap(), plain);
 
     // The private keys are found because ssh-keygen puts them next to the public ones.
@@ -70,9 +70,9 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
         assert_eq!(decrypted(&secret, key), plain, "{}", key.display());
     }
 
-    let said = must_fail(&mut home.build(), 1);
+    let reported = must_fail(&mut home.build(), 1);
     assert_says(
-        &said,
+        &reported,
         &["encrypted", "--identity FILE", "IMGBUILD_IDENTITY"],
     );
     fs_err::remove_dir_all(home.join("images")).unwrap();
@@ -104,8 +104,8 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
         ("home.toml", "expected a private key of age"),
         ("ecdsa", "only Ed25519 and RSA"),
     ] {
-        let said = must_fail(home.build().args(["--identity", key]), 1);
-        assert_says(&said, &[why, "--identity FILE"]);
+        let reported = must_fail(home.build().args(["--identity", key]), 1);
+        assert_says(&reported, &[why, "--identity FILE"]);
     }
 
     let decrypt = ["secret", "decrypt", "home.toml", "--identity", "me.txt"];
@@ -133,16 +133,16 @@ fn reads_armored_and_binary_age_files() {
         // The key is protected by a passphrase.
         let mut show = home.imgbuild(&["secret", "show-fingerprint", "home.toml"]);
         show.args(["--identity", "key"]);
-        let said = must_fail(&mut show, 1);
-        assert_says(&said, &["IMGBUILD_SECRET_PASSPHRASE"]);
-        let said = must_fail(show.env("IMGBUILD_SECRET_PASSPHRASE", "wrong"), 1);
-        assert_says(&said, &["IMGBUILD_SECRET_PASSPHRASE"]);
+        let reported = must_fail(&mut show, 1);
+        assert_says(&reported, &["IMGBUILD_SECRET_PASSPHRASE"]);
+        let reported = must_fail(show.env("IMGBUILD_SECRET_PASSPHRASE", "wrong"), 1);
+        assert_says(&reported, &["IMGBUILD_SECRET_PASSPHRASE"]);
         show.env("IMGBUILD_SECRET_PASSPHRASE", "a long sentence");
         assert_eq!(must(&mut show).trim(), fingerprint);
         let text = fs_err::read(&secret).unwrap();
         fs_err::write(&secret, &text[..text.len() - 50]).unwrap();
-        let said = must_fail(&mut show, 1);
-        assert_says(&said, &["lost or changed", "backup"]);
+        let reported = must_fail(&mut show, 1);
+        assert_says(&reported, &["lost or changed", "backup"]);
         fs_err::remove_file(&secret).unwrap();
     }
 }
@@ -154,8 +154,8 @@ fn decrypts_with_a_passphrase() {
     let (secret, fingerprint) = (home.join("home.secret"), home.fingerprint());
     let plain = fs_err::read_to_string(&secret).unwrap();
     let mut encrypt = home.imgbuild(&["secret", "encrypt", "home.toml", "--passphrase"]);
-    let said = must_fail(&mut encrypt, 1);
-    assert_says(&said, &["IMGBUILD_SECRET_PASSPHRASE"]);
+    let reported = must_fail(&mut encrypt, 1);
+    assert_says(&reported, &["IMGBUILD_SECRET_PASSPHRASE"]);
     assert_eq!(fs_err::read_to_string(&secret).unwrap(), plain);
     must(encrypt.env("IMGBUILD_SECRET_PASSPHRASE", "correct horse"));
     assert!(
@@ -170,11 +170,11 @@ fn decrypts_with_a_passphrase() {
     let shown = tool("sh", &["-c", &ask]).replace('\r', "");
     assert_says(&shown, &[plain.lines().last().unwrap()]);
 
-    let said = must_fail(&mut home.build(), 1);
-    assert_says(&said, &["passphrase", "IMGBUILD_SECRET_PASSPHRASE"]);
+    let reported = must_fail(&mut home.build(), 1);
+    assert_says(&reported, &["passphrase", "IMGBUILD_SECRET_PASSPHRASE"]);
     let wrong = &mut home.build();
-    let said = must_fail(wrong.env("IMGBUILD_SECRET_PASSPHRASE", "wrong"), 1);
-    assert_says(&said, &["wrong passphrase"]);
+    let reported = must_fail(wrong.env("IMGBUILD_SECRET_PASSPHRASE", "wrong"), 1);
+    assert_says(&reported, &["wrong passphrase"]);
     must(
         home.build()
             .env("IMGBUILD_SECRET_PASSPHRASE", "correct horse"),
@@ -193,10 +193,10 @@ fn nothing_secret_is_printed_or_stored() {
         let mut command = home.imgbuild(args);
         command.env("IMGBUILD_SECRET_PASSPHRASE", "correct horse battery");
         let output = crate::support::run(command.arg("--json"));
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8(said).unwrap();
-        assert!(output.status.success(), "{args:?}: {said}");
-        printed.push_str(&said);
+        let reported = [output.stdout, output.stderr].concat();
+        let reported = String::from_utf8(reported).unwrap();
+        assert!(output.status.success(), "{args:?}: {reported}");
+        printed.push_str(&reported);
     };
     call(&["build", "home.toml", "--format", "overlay"]);
     let mut private = vec![fs_err::read_to_string(home.join("home.secret")).unwrap()];
@@ -224,8 +224,9 @@ fn nothing_secret_is_printed_or_stored() {
         .map(|text| text.lines().last().unwrap().split(' ').next_back().unwrap())
         .collect();
     private.push("correct horse battery");
-    let stored = files_below(&home.join("store")).into_iter();
-    let stored = stored.map(|file| fs_err::read(file).unwrap());
+    let stored = files_below(&home.join("store"))
+        .into_iter()
+        .map(|file| fs_err::read(file).unwrap());
     for text in stored.chain([printed.into_bytes()]) {
         let text = String::from_utf8_lossy(&text);
         for secret in &private {

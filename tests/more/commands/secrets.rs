@@ -221,9 +221,10 @@ fn no_private_key_is_in_the_store() {
     let mut searched = 0;
     let under_way = ["tmp", "partial"].map(|dir| shared_store().join(dir));
     // Skip inputs fetched by hash, since they predate every key.
-    let locks = ["recipes", "tests/recipes"].map(|dir| files_below(&repository().join(dir)));
-    let locks = locks.iter().flatten();
-    let inputs: BTreeSet<PathBuf> = locks
+    let inputs: BTreeSet<PathBuf> = ["recipes", "tests/recipes"]
+        .map(|dir| files_below(&repository().join(dir)))
+        .iter()
+        .flatten()
         .filter(|file| file.extension().is_some_and(|end| end == "lock"))
         .flat_map(|lock| digests(&fs_err::read_to_string(lock).unwrap()))
         .map(|digest| object(&shared_store(), &digest))

@@ -1,4 +1,4 @@
-//! `flash` and `inspect` on the disks of signed and encrypted nodes.
+//! Tests `flash` and `inspect` on the disks of signed and encrypted nodes.
 
 use crate::secure_boot::{project, refused};
 use crate::support::fixtures::inputs::assert_says;
@@ -11,7 +11,7 @@ use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_system::boot::signed;
 
 #[test]
-fn flash_leaves_nothing_of_an_earlier_use_for_an_encrypted_node() {
+fn flash_erases_old_data_for_an_encrypted_node() {
     let dir = project("");
     let dir = dir.path();
     shell_in(
@@ -41,7 +41,8 @@ fn flash_leaves_nothing_of_an_earlier_use_for_an_encrypted_node() {
     );
     drop(device);
 
-    // A deleted layer lies in free clusters of the boot partition; the state stays.
+    // Leave a deleted layer in the boot partition's free clusters. It must be erased, while the
+    // state is kept.
     let state = boot_range(&dir.join("disk")).end.div_ceil(1 << 20);
     shell_in(
         dir,
@@ -96,7 +97,7 @@ fn inspect_verifies_a_disk_only_against_the_clusters_keys() {
         );
     }
 
-    // The loader, the kernel and the layers stay the cluster's.
+    // Replace other boot files, leaving the cluster's loader, kernel and layers intact.
     let copy = || shell_in(dir, "cp --sparse=always out/etcd-0.img disk");
     let assert_reported = |file: &str| {
         let error = refused(dir, "inspect disk --certificates out/secure-boot", 6);
@@ -128,7 +129,7 @@ fn inspect_verifies_a_disk_only_against_the_clusters_keys() {
 }
 
 #[test]
-fn a_stub_that_is_newer_than_the_tested_one_is_not_signed() {
+fn refuses_to_sign_a_stub_newer_than_the_tested_version() {
     let dir = project("");
     let dir = dir.path();
     shell_in(

@@ -1,19 +1,23 @@
-//! An image leaves enough space for its node to start, or is not built.
+//! Checks that the build fails unless the image has enough free space for its node to boot.
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::{any_image, boot_range, build, imgbuild, must_fail, scratch, variant};
 use std::path::{Path, PathBuf};
 
-/// `vm-1node` with these keys in `[image]` instead of its size, and these tables at the end.
+/// Writes a variant of `vm-1node` with `keys` replacing the size in `[image]`, and `tables`
+/// appended.
 fn recipe(dir: &Path, keys: &str, tables: &str) -> PathBuf {
     variant(dir, "vm-1node", "sized", |text| {
-        let lines = text.lines().filter(|line| !line.starts_with("size ="));
-        let text = lines.collect::<Vec<_>>().join("\n");
+        let text = text
+            .lines()
+            .filter(|line| !line.starts_with("size ="))
+            .collect::<Vec<_>>()
+            .join("\n");
         text.replace("[image]\n", &format!("[image]\n{keys}\n")) + "\n" + tables
     })
 }
 
-/// The size of the image, and the end of its boot partition, in MiB.
+/// Builds the image, and returns its size and the end offset of its boot partition, in MiB.
 fn built(dir: &Path, keys: &str, tables: &str) -> (u64, u64) {
     let out = build(
         recipe(dir, keys, tables).to_str().unwrap(),
@@ -25,7 +29,7 @@ fn built(dir: &Path, keys: &str, tables: &str) -> (u64, u64) {
 }
 
 #[test]
-fn the_default_size_follows_the_boot_partition() {
+fn default_size_grows_with_the_boot_partition() {
     let dir = scratch();
     assert_eq!(built(dir.path(), "boot_reserve = \"100M\"", "").0, 384);
     let (size, boot) = built(dir.path(), "boot_reserve = \"290M\"", "");
@@ -34,7 +38,7 @@ fn the_default_size_follows_the_boot_partition() {
 }
 
 #[test]
-fn a_size_that_leaves_no_space_for_var_is_refused_with_the_number() {
+fn rejects_size_without_space_for_var_and_reports_the_minimum() {
     let dir = scratch();
     let mut noise = vec![0; 48 << 20];
     let mut random = fs_err::File::open("/dev/urandom").unwrap();
@@ -60,7 +64,7 @@ fn a_size_that_leaves_no_space_for_var_is_refused_with_the_number() {
         least
     );
 
-    // With /var elsewhere, the image needs no space for it.
+    // With /var on a different disk, the image needs no space for it.
     let elsewhere = format!("{file}[kernel]\nargs = [\"imgbuild.state=other-disk\"]\n");
     let keys = format!("size = \"{}M\"", least - 79);
     assert_eq!(built(dir.path(), &keys, &elsewhere).0, least - 79);

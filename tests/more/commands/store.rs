@@ -60,11 +60,12 @@ impl Case {
         let (recipe, rows) = shown.split_once("# what a build does").unwrap();
         let recipe: toml::Table = recipe.parse().unwrap();
         assert_eq!(recipe["cluster"]["name"].as_str(), Some("vm-1node"));
-        let row = rows.lines().find_map(|line| {
-            let line = line.strip_prefix("# ")?.strip_prefix(kind)?;
-            line.strip_suffix(" steps to run").map(str::trim)
-        });
-        row.unwrap_or_else(|| panic!("no {kind} in {rows}"))
+        rows.lines()
+            .find_map(|line| {
+                let line = line.strip_prefix("# ")?.strip_prefix(kind)?;
+                line.strip_suffix(" steps to run").map(str::trim)
+            })
+            .unwrap_or_else(|| panic!("no {kind} in {rows}"))
             .to_owned()
     }
 
@@ -202,8 +203,8 @@ fn verify_repairs_and_gc_shrinks_the_store() {
         must(&mut case.command(&[&days[..], words].concat()))
     };
     let before = files_below(&case.store);
-    let said = gc(&["--forget", "vm-1node", "--dry-run"]);
-    assert_says(&said, &["would remove", "0 B remain"]);
+    let output = gc(&["--forget", "vm-1node", "--dry-run"]);
+    assert_says(&output, &["would remove", "0 B remain"]);
     assert_eq!(files_below(&case.store), before);
     gc(&[]);
     assert!(object(&case.store, &layer).exists());
@@ -335,8 +336,8 @@ fn maintenance_commands_do_not_create_a_missing_store() {
     for command in ["verify", "du", "gc"] {
         let mut look = imgbuild();
         look.args(["store", command, "--store"]).arg(&store);
-        let said = must_fail(&mut look, 7);
-        assert!(said.contains("there is no store"), "{said}");
+        let output = must_fail(&mut look, 7);
+        assert!(output.contains("there is no store"), "{output}");
     }
     assert!(!store.exists());
 }

@@ -36,8 +36,8 @@ fn closed_pipe_does_not_fail_the_command() {
             "\"$imgbuild\" build ./vm-1node.toml --out {out} {options} 2>&1 | head -n 1 >first; \
              echo \"${{PIPESTATUS[0]}}\""
         );
-        let said = must(&mut script(dir.path(), &line));
-        assert_eq!(said, "0\n", "{options}");
+        let printed = must(&mut script(dir.path(), &line));
+        assert_eq!(printed, "0\n", "{options}");
         assert_eq!(sums(&dir.path().join(out)), reference(), "{options}");
     }
     let shown = "\"$imgbuild\" graph ./vm-1node.toml | head -n 1; echo \"${PIPESTATUS[0]}\"";
@@ -88,9 +88,9 @@ fn falls_back_when_tmpdir_is_missing() {
     let mut inspect = imgbuild();
     inspect.env("TMPDIR", "/nowhere/at all").arg("inspect");
     let output = run(inspect.arg(out.join("etcd-0.img.zst")));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["warning: TMPDIR is /nowhere/at all", "/tmp"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(&printed, &["warning: TMPDIR is /nowhere/at all", "/tmp"]);
 }
 
 /// Runs imgbuild on a pseudo-terminal using script(1) and returns the output.
@@ -169,14 +169,17 @@ fn failed_steps_are_not_reported_as_finished() {
     let mut build = isolated_build(&recipe, &dir.path().join("out"), &store, Some("/nowhere"));
     let output = run(build.arg("--json"));
     assert_eq!(output.status.code(), Some(5));
-    let said = String::from_utf8_lossy(&output.stderr);
-    let events = said
+    let printed = String::from_utf8_lossy(&output.stderr);
+    let events: Vec<Value> = printed
         .lines()
-        .map(|line| serde_json::from_str::<Value>(line).unwrap()["data"].clone());
-    let events: Vec<Value> = events.collect();
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()["data"].clone())
+        .collect();
     let of = |kind: &str| -> Vec<&Value> {
-        let events = events.iter().filter(|event| event["event"] == kind);
-        events.map(|event| &event["id"]).collect()
+        events
+            .iter()
+            .filter(|event| event["event"] == kind)
+            .map(|event| &event["id"])
+            .collect()
     };
     let is_fetch = |event: &&Value| {
         let what = event["what"].as_str().unwrap_or_default();
@@ -187,7 +190,7 @@ fn failed_steps_are_not_reported_as_finished() {
         .filter(is_fetch)
         .map(|event| &event["id"])
         .collect();
-    assert!(!begun.is_empty(), "{said}");
+    assert!(!begun.is_empty(), "{printed}");
     let finished = of("finished");
-    assert!(!begun.iter().any(|id| finished.contains(id)), "{said}");
+    assert!(!begun.iter().any(|id| finished.contains(id)), "{printed}");
 }

@@ -57,9 +57,9 @@ fn recovers_from_interruptions_and_a_full_database() {
     Halted::when(&mut restore(), begins, 0).end("KILL");
     assert_says(&advice(), &["a restore was interrupted", "survivor.db`"]);
     let output = run(&mut restore());
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["going on with the data in", "survivor.db"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(&printed, &["going on with the data in", "survivor.db"]);
     nodes.wait();
     assert_eq!(nodes.get("kept"), "everywhere");
 }

@@ -29,8 +29,11 @@ fn blocks(file: &Path, into: &mut Vec<Block>) {
         let Some(fence) = line.strip_prefix("```") else {
             continue;
         };
-        let inside = lines.by_ref().take_while(|(_, line)| *line != "```");
-        let script: String = inside.flat_map(|(_, line)| [line, "\n"]).collect();
+        let script: String = lines
+            .by_ref()
+            .take_while(|(_, line)| *line != "```")
+            .flat_map(|(_, line)| [line, "\n"])
+            .collect();
         let (language, word) = fence.split_once(' ').unwrap_or((fence, ""));
         let place = format!("{}:{}", file.display(), at + 1);
         let others = ["", "json", "powershell", "ruby", "text", "toml", "yaml"];
@@ -68,24 +71,29 @@ fn documented() -> Vec<Block> {
 /// Returns the identifying word of each command: the subcommand for imgbuild, and the program name
 /// otherwise.
 fn commands(script: &str) -> impl Iterator<Item = &str> {
-    let lines = script.lines().filter(|line| !line.starts_with([' ', '#']));
-    lines.filter_map(|line| {
-        let mut words = line.split_whitespace().filter(|word| *word != "sudo");
-        match words.next()? {
-            "imgbuild" => words.next(),
-            // This only sources a settings file.
-            "." => None,
-            program => Some(program),
-        }
-    })
+    script
+        .lines()
+        .filter(|line| !line.starts_with([' ', '#']))
+        .filter_map(|line| {
+            let mut words = line.split_whitespace().filter(|word| *word != "sudo");
+            match words.next()? {
+                "imgbuild" => words.next(),
+                // This only sources a settings file.
+                "." => None,
+                program => Some(program),
+            }
+        })
 }
 
 /// Each reason must be documented, or point to tests that run the same commands.
 #[test]
 fn skipped_blocks_have_a_valid_reason() {
     let style = fs_err::read_to_string(repository().join(STYLE)).unwrap();
-    let rows = style.lines().filter_map(|line| line.strip_prefix("| `"));
-    let reasons: BTreeSet<&str> = rows.filter_map(|row| row.split('`').next()).collect();
+    let reasons: BTreeSet<&str> = style
+        .lines()
+        .filter_map(|line| line.strip_prefix("| `"))
+        .filter_map(|row| row.split('`').next())
+        .collect();
     assert!(reasons.contains("asks"), "{reasons:?}");
     for block in documented() {
         let (place, Some(word)) = (&block.place, &block.why_not) else {
@@ -97,14 +105,15 @@ fn skipped_blocks_have_a_valid_reason() {
         }
         let path = repository().join(word);
         assert!(path.exists(), "{place}: there is no {word}");
-        let files = match path.is_dir() {
-            true => files_below(&path),
-            false => vec![path],
+        let files = if path.is_dir() {
+            files_below(&path)
+        } else {
+            vec![path]
         };
-        let tests = files
+        let tests: String = files
             .iter()
-            .map(|file| fs_err::read_to_string(file).unwrap());
-        let tests: String = tests.collect();
+            .map(|file| fs_err::read_to_string(file).unwrap())
+            .collect();
         let words: BTreeSet<&str> = tests
             .split(|c: char| !c.is_alphanumeric() && !"-.".contains(c))
             .collect();

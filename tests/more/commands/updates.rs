@@ -1,6 +1,6 @@
 //! Nodes update themselves from a release, one at a time, using the scripts in their images.
 
-use crate::agent::{assert_released_agents_work, assert_rejects_invalid_requests};
+use crate::agent::{assert_rejects_invalid_requests, assert_released_agents_work};
 use crate::layers::stages_a_release_that_removes_or_reorders_layers;
 use crate::page::assert_page_lists_missing_members;
 use crate::released::kept;
@@ -126,9 +126,9 @@ fn run_update_round(nodes: &mut [Node<'_>], off: impl Fn() + Sync) -> (Vec<Strin
                 let off = &off;
                 scope.spawn(move || {
                     for restarts in 0.. {
-                        let said = node.update(&["look", "3"]);
+                        let printed = node.update(&["look", "3"]);
                         if !node.restarts() {
-                            return (said, restarts);
+                            return (printed, restarts);
                         }
                         node.restart(off);
                     }
@@ -137,14 +137,17 @@ fn run_update_round(nodes: &mut [Node<'_>], off: impl Fn() + Sync) -> (Vec<Strin
             })
             .collect();
         let ends = each.into_iter().map(|one| one.join().unwrap());
-        let (said, restarts): (Vec<String>, Vec<usize>) = ends.unzip();
-        (said, restarts.iter().sum())
+        let (printed, restarts): (Vec<String>, Vec<usize>) = ends.unzip();
+        (printed, restarts.iter().sum())
     })
 }
 
 #[track_caller]
-fn assert_all_contain(said: &[String], what: &str) {
-    assert!(said.iter().all(|said| said.contains(what)), "{said:#?}");
+fn assert_all_contain(printed: &[String], what: &str) {
+    assert!(
+        printed.iter().all(|printed| printed.contains(what)),
+        "{printed:#?}"
+    );
 }
 
 /// Asserts that a node uploads its snapshots to object storage that verifies signatures, and prunes
@@ -252,15 +255,15 @@ fn five_nodes_update_themselves_one_at_a_time() {
     let updates = |words: &[&str]| {
         let mut updates = imgbuild();
         updates.arg("updates").arg(&publisher.recipe).args(words);
-        let said = must(&mut site.inside(updates.args(["--json", "--out"]).arg(&images)));
-        message(&said)["data"].clone()
+        let printed = must(&mut site.inside(updates.args(["--json", "--out"]).arg(&images)));
+        message(&printed)["data"].clone()
     };
 
     // The server is down or silent, or its files don't match the signed checksums or are outdated.
     publisher.serve(&good);
     let look = |why: &str| {
-        let said = nodes[0].update(&["look", "1"]);
-        assert!(said.contains(why), "{why:?}: {said}");
+        let printed = nodes[0].update(&["look", "1"]);
+        assert!(printed.contains(why), "{why:?}: {printed}");
         assert!(!nodes[0].restarts());
     };
     look("cannot download SHA256SUMS");
@@ -294,8 +297,8 @@ fn five_nodes_update_themselves_one_at_a_time() {
     updates(&["hold", "--why", "holidays"]);
     look("updates are paused: holidays");
     updates(&["release"]);
-    let (said, restarts) = run_update_round(&mut nodes, || {});
-    assert_all_contain(&said, "up to date");
+    let (printed, restarts) = run_update_round(&mut nodes, || {});
+    assert_all_contain(&printed, "up to date");
     assert_eq!((restarts, site.peak_nodes_down()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("good")));
     for node in &nodes {
@@ -304,8 +307,8 @@ fn five_nodes_update_themselves_one_at_a_time() {
 
     // Only one node tries a bad release, and it rolls back.
     publisher.serve(&broken);
-    let (said, restarts) = run_update_round(&mut nodes, || {});
-    assert_all_contain(&said, "rolled back release");
+    let (printed, restarts) = run_update_round(&mut nodes, || {});
+    assert_all_contain(&printed, "rolled back release");
     assert_eq!(restarts, 1);
     assert!(nodes.iter().all(|node| node.words.contains("good")));
     let now = updates(&[]);
@@ -316,19 +319,23 @@ fn five_nodes_update_themselves_one_at_a_time() {
     // The others keep waiting for a node that stays off after its lock has expired.
     publisher.serve(&better);
     let first = AtomicBool::new(true);
-    let (said, restarts) = run_update_round(&mut nodes, || {
+    let (printed, restarts) = run_update_round(&mut nodes, || {
         if first.swap(false, Ordering::SeqCst) {
             std::thread::sleep(Duration::from_secs(15));
         }
     });
-    assert_all_contain(&said, "up to date");
+    assert_all_contain(&printed, "up to date");
     assert_eq!((restarts, site.peak_nodes_down()), (5, 1));
     assert!(nodes.iter().all(|node| node.words.contains("better")));
-    // Without the lock's time, as in a node layer of 2e30602, the installed release is the limit.
+    // If the lock time is missing, as in node layers built by 2e30602, the installed release sets
+    // the lower bound.
     must_run(&nodes[0], &["rm", "/usr/local/lib/imgbuild/lock-time"]);
     publisher.serve(&older);
-    let said = nodes[0].update(&["look", "1"]);
-    assert!(said.contains("older than the running system"), "{said}");
+    let printed = nodes[0].update(&["look", "1"]);
+    assert!(
+        printed.contains("older than the running system"),
+        "{printed}"
+    );
     copies_its_snapshots(&site, &nodes[0]);
     let now = updates(&[]);
     assert_eq!(now["turn"], Value::Null, "{now}");
@@ -346,6 +353,6 @@ fn node_waits_when_the_cluster_cannot_grant_the_lock() {
         "TRIAL=1 RESTARTS=1 KEYS=k NODE=n\netcdctl() {{ return 1; }}\n\
          acquire_lock() {{\n{function}\n}}\nacquire_lock || echo \"waits: $why\""
     );
-    let said = must(Command::new("dash").args(["-uc", &ask]));
-    assert_eq!(said, "waits: the cluster does not respond\n");
+    let printed = must(Command::new("dash").args(["-uc", &ask]));
+    assert_eq!(printed, "waits: the cluster does not respond\n");
 }

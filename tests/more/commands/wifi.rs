@@ -49,12 +49,12 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
         build
     };
     let passphrase = dir.path().join("wifi.passphrase");
-    let said = must_fail(&mut build(), 3);
-    assert_says(&said, &["wifi.passphrase", "passphrase_file"]);
+    let printed = must_fail(&mut build(), 3);
+    assert_says(&printed, &["wifi.passphrase", "passphrase_file"]);
     fs_err::write(&passphrase, "short\n").unwrap();
-    let said = must_fail(&mut build(), 3);
-    assert_says(&said, &["it has 5 characters: expected 8 to 63"]);
-    assert!(!said.contains("short"), "{said}");
+    let printed = must_fail(&mut build(), 3);
+    assert_says(&printed, &["it has 5 characters: expected 8 to 63"]);
+    assert!(!printed.contains("short"), "{printed}");
 
     // With a valid passphrase, the base has the firmware, regulatory database and wpa_supplicant.
     // The key is in the node layer, readable only by root.
@@ -62,9 +62,9 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
     let shared = std::fs::Permissions::from_mode(0o644);
     fs_err::set_permissions(&passphrase, shared).unwrap();
     let output = run(build().args(["--node", "pi-0"]));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["warning: other users can read", "chmod 600"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(&printed, &["warning: other users can read", "chmod 600"]);
     let files = |layer: &str| {
         let layer = extract_layer(out.path(), layer, dir.path());
         must(Command::new("unsquashfs").arg("-lln").arg(layer))
@@ -100,8 +100,8 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
     // QEMU's generic stand-in for a Pi has no radio, which `run` reports.
     let mut run = imgbuild();
     run.arg("run").arg(&recipe).arg("--out").arg(out.path());
-    let said = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
-    assert_says(&said, &["Wi-Fi, which QEMU does not have"]);
+    let printed = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
+    assert_says(&printed, &["Wi-Fi, which QEMU does not have"]);
 }
 
 /// The packages that Wi-Fi adds to `pi-3node`.

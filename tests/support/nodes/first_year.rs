@@ -20,9 +20,12 @@ pub struct Year {
 /// Returns the guide's commands in order.
 pub fn commands() -> Vec<String> {
     let text = fs_err::read_to_string(repository().join(PAGE)).unwrap();
-    let blocks = text.split("```sh\n").skip(1);
-    let blocks = blocks.map(|block| block.split("```").next().unwrap());
-    blocks.flat_map(str::lines).map(str::to_owned).collect()
+    text.split("```sh\n")
+        .skip(1)
+        .map(|block| block.split("```").next().unwrap())
+        .flat_map(str::lines)
+        .map(str::to_owned)
+        .collect()
 }
 
 impl Year {
@@ -61,7 +64,9 @@ pub fn done(command: &mut Command) -> Value {
 /// Returns etcd's start time from its metrics.
 pub fn etcd_started(cluster: &Cluster, node: &str) -> String {
     let metrics = must(&mut cluster.curl(node, "/metrics"));
-    let mut lines = metrics.lines();
-    let line = lines.find(|line| line.starts_with("process_start_time_seconds "));
-    line.unwrap().to_owned()
+    metrics
+        .lines()
+        .find(|line| line.starts_with("process_start_time_seconds "))
+        .unwrap()
+        .to_owned()
 }

@@ -1,22 +1,22 @@
-//! Tries a key on the ports of running nodes.
+//! Tests whether running nodes accept a key on their ports.
 
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{etcd_binaries, run};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A private key, and the certificate that goes with it.
+/// A private key and its certificate.
 #[derive(Clone, Debug)]
 pub struct Holder {
-    /// The node from whose address it connects. etcd compares that with the certificate's SANs.
+    /// The node to connect from. etcd compares the source address with the certificate's SANs.
     pub node: &'static str,
     pub key: PathBuf,
-    /// `None` for ssh keys.
+    /// `None` for SSH keys.
     pub certificate: Option<PathBuf>,
 }
 
 impl Holder {
-    /// `NAME.key` with `NAME.crt`, or `NAME-key.pem` with `NAME.pem`.
+    /// Pairs `NAME.key` with `NAME.crt`, or `NAME-key.pem` with `NAME.pem`.
     pub fn of(node: &'static str, key: PathBuf) -> Self {
         let path = key.to_str().unwrap();
         let certificate = match (path.strip_suffix(".key"), path.strip_suffix("-key.pem")) {
@@ -31,7 +31,7 @@ impl Holder {
         }
     }
 
-    /// Whether the server at `url` answers. Any failure but a refusal by TLS fails the test.
+    /// Whether a request to `url` succeeds. Panics on any failure other than a TLS rejection.
     #[track_caller]
     pub fn gets(&self, nodes: &Machines, url: &str) -> bool {
         let curl = nodes.command_from(self.node, "curl");
@@ -56,11 +56,11 @@ impl Holder {
         }
     }
 
-    pub fn passes_as_peer(&self, nodes: &Machines, address: &str) -> bool {
+    pub fn is_accepted_as_peer(&self, nodes: &Machines, address: &str) -> bool {
         self.gets(nodes, &format!("https://{address}:2380/members"))
     }
 
-    /// Whether etcd allows this command. Any failure but a missing permission fails the test.
+    /// Whether etcd allows this command. Panics on any failure other than a permission error.
     #[track_caller]
     pub fn may(&self, nodes: &Machines, address: &str, words: &str) -> bool {
         let mut etcdctl = nodes.command_from(self.node, etcd_binaries().join("etcdctl"));
@@ -79,7 +79,7 @@ impl Holder {
         output.status.success()
     }
 
-    /// The output of `id -un` over ssh; `None` if the server refuses the key.
+    /// Returns the output of `id -un` over SSH, or `None` if the server rejects the key.
     #[track_caller]
     pub fn logs_in(&self, nodes: &Machines, account: &str, address: &str) -> Option<String> {
         let known = nodes.admin().join("ssh_known_hosts");
@@ -93,7 +93,8 @@ impl Holder {
         if output.status.code() != Some(255) {
             return Some(text);
         }
-        // The server offers no other method, and ssh could read the key.
+        // Check that the server offers no other authentication method, and that ssh was able to
+        // load the key.
         assert!(text.contains("Permission denied (publickey)."), "{text}");
         assert!(!text.contains("Load key"), "{text}");
         None

@@ -101,9 +101,10 @@ impl Cluster {
     pub fn boot(&mut self, at: usize, state: &str, count: usize) {
         let pki = self.dir.path().join("node/etc/kubernetes/pki/etcd");
         let url = |port: u16| format!("https://127.0.0.1:{port}");
-        let peers = self.members[..count].iter();
-        let peers = peers.map(|member| format!("{}={}", member.name, url(member.peer)));
-        let peers: Vec<String> = peers.collect();
+        let peers: Vec<String> = self.members[..count]
+            .iter()
+            .map(|member| format!("{}={}", member.name, url(member.peer)))
+            .collect();
         let Member {
             name, client, peer, ..
         } = &self.members[at];
@@ -143,8 +144,9 @@ impl Cluster {
 
     /// Returns an imgbuild command that targets the first `count` members.
     pub fn imgbuild(&self, words: &[&str], count: usize) -> Command {
-        let members = self.members[..count].iter();
-        let urls = members.map(|member| format!("https://127.0.0.1:{}", member.client));
+        let urls = self.members[..count]
+            .iter()
+            .map(|member| format!("https://127.0.0.1:{}", member.client));
         let mut command = imgbuild();
         command
             .args(&words[..1])
@@ -158,10 +160,10 @@ impl Cluster {
     /// Returns the output of `status --json` and whether it succeeded.
     pub fn status(&self, count: usize) -> (Value, bool) {
         let output = run(&mut self.imgbuild(&["status", "--json"], count));
-        let said = String::from_utf8(output.stdout).unwrap();
-        let first = said.lines().next().unwrap_or_default();
+        let printed = String::from_utf8(output.stdout).unwrap();
+        let first = printed.lines().next().unwrap_or_default();
         let value = message(first);
-        assert_eq!(value["type"], "status", "{said}");
+        assert_eq!(value["type"], "status", "{printed}");
         (value["data"].clone(), output.status.success())
     }
 
@@ -182,8 +184,11 @@ impl Cluster {
     /// Returns an etcdctl command that targets the first running member.
     pub fn ctl(&self, words: &[&str]) -> Command {
         let admin = self.dir.path().join("admin");
-        let mut members = self.members.iter();
-        let alive = members.find(|member| member.child.is_some()).unwrap();
+        let alive = self
+            .members
+            .iter()
+            .find(|member| member.child.is_some())
+            .unwrap();
         let mut ctl = Command::new(etcd_binaries().join("etcdctl"));
         ctl.arg(format!("--endpoints=https://127.0.0.1:{}", alive.client))
             .arg(format!("--cacert={}", admin.join("ca.crt").display()))

@@ -70,7 +70,8 @@ impl Machines {
         command
     }
 
-    /// A program of this machine that connects from a node's address.
+    /// Returns a command that runs a host program in a node's network namespace, so that it
+    /// connects from the node's address.
     pub fn command_from(&self, node: &str, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("nsenter");
         command.args([
@@ -85,13 +86,14 @@ impl Machines {
         command
     }
 
-    /// A shell script that one of a node's accounts runs there.
+    /// Returns a command that runs a shell script on `node` as `account`.
     pub fn shell(&self, node: &str, account: &str, script: &str) -> Command {
         let passwd = fs_err::read_to_string(self.root(node).join("etc/passwd")).unwrap();
-        let mut lines = passwd
+        let fields = passwd
             .lines()
-            .map(|line| line.split(':').collect::<Vec<_>>());
-        let fields = lines.find(|fields| fields[0] == account).unwrap();
+            .map(|line| line.split(':').collect::<Vec<_>>())
+            .find(|fields| fields[0] == account)
+            .unwrap();
         let mut command = self.command_from(node, "chroot");
         command
             .arg(format!("--userspec=+{}:+{}", fields[2], fields[3]))
@@ -104,7 +106,7 @@ impl Machines {
         command
     }
 
-    /// A running node's root directory, as this machine sees it.
+    /// Returns the host path of a running node's root directory.
     pub fn root(&self, node: &str) -> PathBuf {
         let dir = self.dir.path().display();
         format!("/proc/{}/root{dir}/{node}/root", self.init_pid()).into()
@@ -172,8 +174,8 @@ impl Machines {
             if output.status.success() {
                 return;
             }
-            let said = String::from_utf8_lossy(&output.stdout).into_owned();
-            assert!(Instant::now() < deadline, "{said}");
+            let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+            assert!(Instant::now() < deadline, "{printed}");
             std::thread::sleep(Duration::from_millis(500));
         }
     }
@@ -224,8 +226,8 @@ impl Machines {
     /// Returns the value of a key.
     #[track_caller]
     pub fn get(&self, key: &str) -> String {
-        let said = must(&mut self.imgbuild(&format!("etcdctl get --print-value-only {key}")));
-        said.trim().to_owned()
+        let printed = must(&mut self.imgbuild(&format!("etcdctl get --print-value-only {key}")));
+        printed.trim().to_owned()
     }
 }
 

@@ -1,4 +1,4 @@
-//! A node's agent and boot partition without the rest of a node. See `sandbox.sh`.
+//! A sandbox that contains only a node's agent and boot partition. See `sandbox.sh`.
 
 use crate::support::fixtures::inputs::files_below;
 use crate::support::{must, repository, scratch};
@@ -59,7 +59,7 @@ impl Sandbox {
         command
     }
 
-    /// The path by which this process reaches an absolute path in the sandbox.
+    /// Translates an absolute path in the sandbox into one that this process can access.
     pub fn path(&self, path: &str) -> PathBuf {
         format!(
             "/proc/{}/root{}{path}",
@@ -79,7 +79,7 @@ impl Sandbox {
         fs_err::write(path, content).unwrap();
     }
 
-    /// Reads a text file of the boot partition.
+    /// Reads a text file from the boot partition.
     pub fn boot_file(&self, path: &str) -> String {
         self.read(&format!("{BOOT}/{path}"))
     }
@@ -95,7 +95,7 @@ impl Sandbox {
             .collect()
     }
 
-    /// Runs a script, which must succeed.
+    /// Runs a script and asserts that it succeeds.
     pub fn sh(&self, script: &str) -> String {
         must(self.command().args(["sh", "-c", script]))
     }
@@ -107,7 +107,7 @@ impl Sandbox {
         ));
     }
 
-    /// Calls the agent as sshd does, through the command `wrapper`.
+    /// Calls the agent the way sshd does, prefixed with the `wrapper` command.
     pub fn try_call(&self, wrapper: &[&str], action: &str, input: &[u8]) -> Output {
         let mut child = self
             .command()
@@ -120,12 +120,12 @@ impl Sandbox {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        // The agent may exit without reading.
+        // The agent may exit without reading its input.
         let _ = child.stdin.take().unwrap().write_all(input);
         child.wait_with_output().unwrap()
     }
 
-    /// Calls the agent, which must succeed.
+    /// Calls the agent and asserts that it succeeds.
     pub fn call(&self, action: &str, input: impl AsRef<[u8]>) -> String {
         let output = self.try_call(&[], action, input.as_ref());
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -140,7 +140,7 @@ impl Sandbox {
 
 impl Drop for Sandbox {
     fn drop(&mut self) {
-        // This closes its standard input first.
+        // `wait` closes the child's stdin first.
         let _ = self.holder.wait();
     }
 }

@@ -249,8 +249,8 @@ impl<'a> Node<'a> {
         }
         let list = boot.join(format!("generations/{}", self.generation));
         let list = fs_err::read_to_string(list).unwrap();
-        let layers = list.lines().filter_map(|line| line.strip_prefix("layer "));
-        layers
+        list.lines()
+            .filter_map(|line| line.strip_prefix("layer "))
             .map(|line| boot.join(line.split_once(' ').unwrap().1))
             .collect()
     }
@@ -336,9 +336,10 @@ impl<'a> Node<'a> {
     pub fn program_of(&self, unit: &str) -> String {
         let unit = self.root().join("etc/systemd/system").join(unit);
         let unit = fs_err::read_to_string(unit).unwrap().replace("\\\n", " ");
-        let mut lines = unit.lines();
-        let program = lines.find_map(|line| line.strip_prefix("ExecStart="));
-        program.unwrap().to_owned()
+        unit.lines()
+            .find_map(|line| line.strip_prefix("ExecStart="))
+            .unwrap()
+            .to_owned()
     }
 
     fn chroot(&self) -> Command {
@@ -370,9 +371,10 @@ impl<'a> Node<'a> {
         let _ = agent.stdin.take().unwrap().write_all(input);
         let output = agent.wait_with_output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        match output.status.success() {
-            true => Ok(text(&output.stdout)),
-            false => Err(text(&output.stderr)),
+        if output.status.success() {
+            Ok(text(&output.stdout))
+        } else {
+            Err(text(&output.stderr))
         }
     }
 
@@ -396,10 +398,10 @@ impl<'a> Node<'a> {
     /// Runs the update script and returns its output.
     pub fn update(&self, words: &[&str]) -> String {
         let output = self.run(&[&["/usr/local/lib/imgbuild/update"], words].concat());
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         let wrong = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{}: {said}{wrong}", self.name);
-        said
+        assert!(output.status.success(), "{}: {printed}{wrong}", self.name);
+        printed
     }
 
     /// Waits until the node's member serves requests.

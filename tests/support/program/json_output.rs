@@ -21,8 +21,12 @@ fn close(schema: &mut Value) {
     if object.contains_key("properties") {
         object.insert("additionalProperties".to_owned(), false.into());
     }
-    let variants = object.get_mut("oneOf").and_then(Value::as_array_mut);
-    variants.into_iter().flatten().for_each(close);
+    object
+        .get_mut("oneOf")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+        .for_each(close);
 }
 
 /// Parses a line of `--json` output and asserts that it matches the schema.

@@ -20,12 +20,12 @@ impl Halted {
         let command = command.stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let mut events = BufReader::new(child.stderr.take().unwrap());
-        let mut said = String::new();
+        let mut output = String::new();
         loop {
-            let before = said.len();
-            events.read_line(&mut said).unwrap();
-            assert!(said.len() > before, "ended before {begins:?}:\n{said}");
-            let event: Value = serde_json::from_str(&said[before..]).unwrap();
+            let before = output.len();
+            events.read_line(&mut output).unwrap();
+            assert!(output.len() > before, "ended before {begins:?}:\n{output}");
+            let event: Value = serde_json::from_str(&output[before..]).unwrap();
             let event = &event["data"];
             if event["event"] == "started" && event["what"] == begins {
                 break;
@@ -46,9 +46,9 @@ impl Halted {
     pub fn end(mut self, signal: &str) -> String {
         self.signal(signal);
         run(Command::new("sh").args(["-c", &format!("kill -CONT {}", self.child.id())]));
-        let mut said = String::new();
-        self.events.read_to_string(&mut said).unwrap();
+        let mut output = String::new();
+        self.events.read_to_string(&mut output).unwrap();
         self.child.wait().unwrap();
-        said
+        output
     }
 }

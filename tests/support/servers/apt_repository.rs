@@ -39,9 +39,10 @@ impl Repository {
     /// Saves the public key, in binary form for a `.gpg` file and armored otherwise.
     pub fn save_key(&self, to: &Path) {
         let key = self.key.to_public_key();
-        let bytes = match to.extension().is_some_and(|it| it == "gpg") {
-            true => key.to_bytes().unwrap(),
-            false => key.to_armored_bytes(ArmorOptions::default()).unwrap(),
+        let bytes = if to.extension().is_some_and(|it| it == "gpg") {
+            key.to_bytes().unwrap()
+        } else {
+            key.to_armored_bytes(ArmorOptions::default()).unwrap()
         };
         fs_err::write(to, bytes).unwrap();
     }
@@ -158,12 +159,14 @@ impl Repository {
 }
 
 fn release(dir: &Path, fields: &str, files: &[&str], until: u64) -> String {
-    let files = files.iter().map(|path| {
-        let file = dir.join(path);
-        let len = fs_err::metadata(&file).unwrap().len();
-        format!(" {} {len} {path}\n", sha256(&file))
-    });
-    let files: String = files.collect();
+    let files: String = files
+        .iter()
+        .map(|path| {
+            let file = dir.join(path);
+            let len = fs_err::metadata(&file).unwrap().len();
+            format!(" {} {len} {path}\n", sha256(&file))
+        })
+        .collect();
     format!(
         "Origin: Acme\n{fields}Date: {}\nValid-Until: {}\nSHA256:\n{files}",
         date(now() - 3600),

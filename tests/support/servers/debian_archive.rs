@@ -107,9 +107,10 @@ impl Archive {
 
     /// Returns the directory of a suite.
     pub fn suite(&self, suite: &str) -> PathBuf {
-        let archive = match suite.ends_with("-security") {
-            true => "debian-security",
-            false => "debian",
+        let archive = if suite.ends_with("-security") {
+            "debian-security"
+        } else {
+            "debian"
         };
         self.dir.join(archive).join("dists").join(suite)
     }

@@ -1,4 +1,4 @@
-//! Go's download site, and the file server behind it.
+//! Mocks Go's download site and the file server that it redirects to.
 
 use super::go_proxy::Files;
 use super::internet::{Response, Site, files};
@@ -6,12 +6,14 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use imgbuild_base::Digest;
 
-/// `go.dev` and `dl.google.com` with these releases, by names like `go1.26.10.linux-amd64`.
+/// Returns mocks of `go.dev` and `dl.google.com` that serve these releases, with names like
+/// `go1.26.10.linux-amd64`.
 pub fn sites(releases: &[(String, Files)]) -> [(&'static str, Site); 2] {
     let mut served = Files::new();
     for (name, release) in releases {
         let archive = tar_gz(release);
-        // The checksum alone, without a file name or newline (golang/dl, internal/version/version.go).
+        // The file contains only the checksum, with no file name or newline (golang/dl,
+        // internal/version/version.go).
         let checksum = Digest::of(&archive).to_string();
         served.insert(format!("go/{name}.tar.gz.sha256"), checksum.into());
         served.insert(format!("go/{name}.tar.gz"), archive);
@@ -22,9 +24,10 @@ pub fn sites(releases: &[(String, Files)]) -> [(&'static str, Site); 2] {
     ]
 }
 
-/// Redirects names with an archive's ending, whether they exist or not. Any other name that looks like a
-/// version, a checksum's too, gets a page with status 200 (golang/website: `getHandler` in
-/// `internal/dl/server.go`, `fileRe` and `goGetRe` in `internal/dl/dl.go`).
+/// Redirects any name with an archive extension, whether or not the file exists. Any other name
+/// that looks like a version, including a checksum file, gets an HTML page with status 200
+/// (golang/website: `getHandler` in `internal/dl/server.go`, `fileRe` and `goGetRe` in
+/// `internal/dl/dl.go`).
 fn go_dev(path: &str) -> Response {
     const ARCHIVES: [&str; 5] = [".tar.gz", ".tar.gz.asc", ".pkg", ".msi", ".zip"];
     let name = path.strip_prefix("dl/");

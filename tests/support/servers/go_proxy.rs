@@ -1,5 +1,5 @@
-//! A Go module proxy with a checksum database, as in go.dev/ref/mod#goproxy-protocol and
-//! go.dev/ref/mod#checksum-database. Real `go` commands check both.
+//! A Go module proxy with a checksum database, following go.dev/ref/mod#goproxy-protocol and
+//! go.dev/ref/mod#checksum-database. Both are exercised by real `go` commands.
 
 use super::internet::{Site, files};
 use base64::Engine as _;
@@ -12,7 +12,7 @@ use std::io::{Cursor, Write as _};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
-/// Contents by path.
+/// File contents by path.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
 const DATABASE: &str = "sums.example.org";
@@ -34,8 +34,10 @@ impl GoProxy {
             zip.write_all(bytes).unwrap();
         }
         let zip = zip.finish().unwrap().into_inner();
-        let go_mod = module.get("go.mod").cloned();
-        let go_mod = go_mod.unwrap_or_else(|| format!("module {path}\n").into());
+        let go_mod = module
+            .get("go.mod")
+            .cloned()
+            .unwrap_or_else(|| format!("module {path}\n").into());
         let record = format!(
             "{path} {version} {}\n{path} {version}/go.mod {}\n",
             H1::of_zip(Cursor::new(&zip)).unwrap(),
@@ -49,8 +51,8 @@ impl GoProxy {
         }
     }
 
-    /// Adds a release of Go with a name like `go1.26.10.linux-amd64`. Its module calls `go.mod` files
-    /// `_go.mod` (golang/go, `src/cmd/distpack/pack.go`).
+    /// Adds a Go release with a name like `go1.26.10.linux-amd64`. In the toolchain module,
+    /// `go.mod` files are renamed to `_go.mod` (golang/go, `src/cmd/distpack/pack.go`).
     pub fn add_toolchain(&mut self, name: &str, release: &Files) {
         let module = release
             .iter()
@@ -60,7 +62,8 @@ impl GoProxy {
         self.add(path, &version, &module, CompressionMethod::Stored);
     }
 
-    /// The proxy, which also serves the database of its modules. Their log fits into one tile.
+    /// Converts the proxy into a site that also serves the checksum database for its modules. The
+    /// log fits in a single tile.
     pub fn site(mut self) -> Site {
         let leaves: Vec<Digest> = self
             .records
@@ -83,7 +86,7 @@ impl GoProxy {
     }
 }
 
-/// The value of `GOSUMDB` for the database.
+/// Returns the `GOSUMDB` value for the mock database.
 pub fn gosumdb() -> String {
     let id = u32::from_be_bytes(key_id());
     format!("{DATABASE}+{id:08x}+{}", STANDARD.encode(public_key()))
@@ -93,7 +96,8 @@ fn signing_key() -> SigningKey {
     SigningKey::from_bytes(&[7; 32])
 }
 
-/// Keys and signatures have the format of golang.org/x/mod/sumdb/note.
+/// Returns the encoded public key. Keys and signatures use the format of
+/// golang.org/x/mod/sumdb/note.
 fn public_key() -> Vec<u8> {
     const ED25519: u8 = 1;
     [&[ED25519][..], signing_key().verifying_key().as_bytes()].concat()
@@ -112,7 +116,7 @@ fn signed_tree(leaves: &[Digest]) -> String {
     format!("{text}\n\u{2014} {DATABASE} {signature}\n")
 }
 
-/// RFC 6962, section 2.1.
+/// Computes the Merkle tree hash (RFC 6962, section 2.1).
 fn root(leaves: &[Digest]) -> Digest {
     if let [leaf] = leaves {
         return *leaf;

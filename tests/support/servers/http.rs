@@ -182,8 +182,10 @@ fn answer(
     let manner = {
         let mut told = manners.lock().unwrap();
         told.asked.push(path.clone());
-        let next = told.once.get_mut(&path).and_then(VecDeque::pop_front);
-        next.or_else(|| told.always.get(&path).cloned())
+        told.once
+            .get_mut(&path)
+            .and_then(VecDeque::pop_front)
+            .or_else(|| told.always.get(&path).cloned())
     };
     let mut stream = stream;
     match &manner {
@@ -202,12 +204,11 @@ fn answer(
             let slow = matches!(manner, Some(Manner::Trickle));
             // Keep sending until the client disconnects.
             loop {
-                match slow {
-                    false => stream.write_all(&[b'x'; 1 << 16])?,
-                    true => {
-                        stream.write_all(b"x")?;
-                        std::thread::sleep(std::time::Duration::from_secs(1));
-                    }
+                if slow {
+                    stream.write_all(b"x")?;
+                    std::thread::sleep(std::time::Duration::from_secs(1));
+                } else {
+                    stream.write_all(&[b'x'; 1 << 16])?
                 }
             }
         }

@@ -1,5 +1,5 @@
-//! A network namespace in which HTTPS servers on loopback have the names of real ones, so that
-//! default addresses can be tested and nothing else can be reached.
+//! A network namespace in which loopback HTTPS servers stand in for real hosts, so that default
+//! URLs can be tested and nothing else is reachable.
 
 use crate::support::{must, tool};
 use nix::sched::{CloneFlags, unshare};
@@ -19,14 +19,16 @@ pub enum Response {
     NotFound,
 }
 
-/// Responds to a path, given without its leading slash.
+/// A request handler. It receives the path without the leading slash.
 pub type Site = Box<dyn Fn(&str) -> Response + Send + Sync>;
 
-/// A site that serves fixed files.
+/// Returns a site that serves static files.
 pub fn files(files: BTreeMap<String, Vec<u8>>) -> Site {
     Box::new(move |path| {
-        let file = files.get(path).cloned();
-        file.map_or(Response::NotFound, Response::Ok)
+        files
+            .get(path)
+            .cloned()
+            .map_or(Response::NotFound, Response::Ok)
     })
 }
 
@@ -37,13 +39,13 @@ struct Sites {
 
 pub struct Internet {
     sites: Arc<Sites>,
-    /// The CA of all sites, for `SSL_CERT_FILE`.
+    /// The CA certificate for all sites, for use as `SSL_CERT_FILE`.
     pub ca: PathBuf,
 }
 
 impl Internet {
-    /// Runs `test` in a thread that has only these sites. Servers and programs that it starts are in the
-    /// same namespace.
+    /// Runs `test` in a thread that can reach only these sites. Any servers and programs that it
+    /// starts share the namespace.
     pub fn with(
         dir: &Path,
         sites: impl IntoIterator<Item = (&'static str, Site)>,
@@ -74,7 +76,7 @@ impl Internet {
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (tls, sites) = (Arc::clone(&tls), Arc::clone(&served));
-                // The client reports a broken connection.
+                // Ignore errors: the client reports a broken connection.
                 std::thread::spawn(move || drop(respond(stream, tls, &sites)));
             }
         });
@@ -84,7 +86,7 @@ impl Internet {
         }
     }
 
-    /// The requests since the last call, each as `HOST/PATH`.
+    /// Returns the requests received since the last call, each as `HOST/PATH`.
     pub fn take_requests(&self) -> Vec<String> {
         std::mem::take(&mut self.sites.requests.lock().unwrap())
     }

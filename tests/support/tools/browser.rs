@@ -35,12 +35,15 @@ impl Browser {
             .stderr(Stdio::null())
             .spawn()
             .expect("chromedriver is installed");
-        let said = BufReader::new(driver.stdout.take().unwrap()).lines();
-        let mut ports = said.map_while(Result::ok).filter_map(|line| {
-            let (_, port) = line.split_once("started successfully on port ")?;
-            port.trim_end_matches('.').parse::<u16>().ok()
-        });
-        let port = ports.next().expect("chromedriver says its port");
+        let port = BufReader::new(driver.stdout.take().unwrap())
+            .lines()
+            .map_while(Result::ok)
+            .filter_map(|line| {
+                let (_, port) = line.split_once("started successfully on port ")?;
+                port.trim_end_matches('.').parse::<u16>().ok()
+            })
+            .next()
+            .expect("chromedriver says its port");
         let mut browser = Self {
             driver,
             session: format!("http://127.0.0.1:{port}/session"),
@@ -74,10 +77,10 @@ impl Browser {
             "60",
         ]);
         curl.args(["--json", &body.to_string()]);
-        let said = must(curl.arg(format!("{}{path}", self.session)));
-        let mut said: Value = serde_json::from_str(&said).unwrap();
-        assert!(said["value"]["error"].is_null(), "{body}: {said}");
-        said["value"].take()
+        let output = must(curl.arg(format!("{}{path}", self.session)));
+        let mut output: Value = serde_json::from_str(&output).unwrap();
+        assert!(output["value"]["error"].is_null(), "{body}: {output}");
+        output["value"].take()
     }
 
     /// Returns the page's visible text.

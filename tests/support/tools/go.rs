@@ -1,4 +1,4 @@
-//! Real releases of Go.
+//! Real Go releases.
 
 use crate::support::fixtures::inputs::files_below;
 use crate::support::must;
@@ -9,7 +9,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The `GOROOT` of each version, downloaded once for all runs by this machine's `go`.
+/// Returns the `GOROOT` of each version. The host's `go` downloads each one once, and it is cached
+/// across runs.
 pub fn install<const N: usize>(versions: [GoVersion; N]) -> [PathBuf; N] {
     let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("go");
     let host = HostPlatform::current().unwrap();
@@ -19,14 +20,14 @@ pub fn install<const N: usize>(versions: [GoVersion; N]) -> [PathBuf; N] {
     must(go.env("GOMODCACHE", &cache).current_dir("/"));
     modules.map(|module| {
         let root = cache.join(module);
-        // Modules have no executable bits.
+        // Go modules do not preserve executable bits.
         fs_err::set_permissions(root.join("bin/go"), Permissions::from_mode(0o755)).unwrap();
         root
     })
 }
 
-/// The part of a release that compiles programs which import no standard package. Unpacking the
-/// rest would take most of a test's time.
+/// Returns the subset of a release needed to compile programs that import no standard packages.
+/// Unpacking the rest would dominate a test's run time.
 pub fn minimal_release(root: &Path) -> Files {
     const TOOLS: [&str; 3] = ["asm", "compile", "link"];
     const DIRS: [&str; 5] = [

@@ -86,13 +86,13 @@ impl ApiServer {
             curl.args(["--header", "Authorization: Bearer token"]);
             curl.args(["--header", "Content-Type: application/json"]);
             let output = run(curl.args(["--data", &object, &url]));
-            let said = String::from_utf8(output.stdout).unwrap();
-            if said.contains("\"uid\"") || said.contains("AlreadyExists") {
+            let printed = String::from_utf8(output.stdout).unwrap();
+            if printed.contains("\"uid\"") || printed.contains("AlreadyExists") {
                 return;
             }
             let log =
                 || fs_err::read_to_string(self.dir.path().join("kube-apiserver.log")).unwrap();
-            assert!(Instant::now() < deadline, "{name}: {said}\n{}", log());
+            assert!(Instant::now() < deadline, "{name}: {printed}\n{}", log());
             if self.child.try_wait().unwrap().is_some() {
                 self.restart();
             }

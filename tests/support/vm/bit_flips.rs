@@ -91,10 +91,12 @@ fn bits(image: &[u8]) -> String {
     let superblock = (0..96 * 8).step_by(37);
     let data = (96 * 8..inodes * 8).step_by(usize::try_from((inodes - 96) * 8 / 15).unwrap());
     let tables = (inodes * 8..used * 8).step_by(usize::try_from((used - inodes) * 8 / 30).unwrap());
-    let all = superblock.chain(data).chain(tables);
-    all.map(|bit| {
-        let flipped = image[usize::try_from(bit / 8).unwrap()] ^ (1 << (bit % 8));
-        format!("{} {flipped:03o}\n", bit / 8)
-    })
-    .collect()
+    superblock
+        .chain(data)
+        .chain(tables)
+        .map(|bit| {
+            let flipped = image[usize::try_from(bit / 8).unwrap()] ^ (1 << (bit % 8));
+            format!("{} {flipped:03o}\n", bit / 8)
+        })
+        .collect()
 }

@@ -80,7 +80,7 @@ impl Cluster {
         out: &Path,
         options: &[&str],
     ) -> Self {
-        let said = fs_err::File::create(work.join("run.log")).unwrap();
+        let printed = fs_err::File::create(work.join("run.log")).unwrap();
         if *KVM_UNUSABLE.get_or_init(|| choose(Arch::Amd64, work) == Accelerator::Tcg) {
             program.env("IMGBUILD_ACCELERATOR", "tcg");
         }
@@ -94,7 +94,7 @@ impl Cluster {
             .args(options)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(said.into_parts().0)
+            .stderr(printed.into_parts().0)
             .spawn()
             .unwrap();
         let nodes: Arc<Mutex<BTreeMap<String, NodeView>>> = Arc::default();
@@ -200,8 +200,8 @@ impl Cluster {
     #[track_caller]
     pub fn assert_running(&mut self) {
         if let Some(status) = self.child.try_wait().unwrap() {
-            let said = fs_err::read_to_string(self.work.join("run.log")).unwrap();
-            panic!("imgbuild run ended with {status} by itself\n{said}");
+            let printed = fs_err::read_to_string(self.work.join("run.log")).unwrap();
+            panic!("imgbuild run ended with {status} by itself\n{printed}");
         }
     }
 
@@ -313,10 +313,10 @@ impl Cluster {
             attempt += 1;
             let output = run(self.curl(node, path).args(["--data", body]));
             let took = begun.elapsed();
-            let said = String::from_utf8_lossy(&output.stderr);
+            let printed = String::from_utf8_lossy(&output.stderr);
             assert!(
                 took < ELECTION,
-                "{node} did not answer {path} within {ELECTION:?} (it took {took:?}): {said}"
+                "{node} did not answer {path} within {ELECTION:?} (it took {took:?}): {printed}"
             );
             if output.status.success() {
                 if attempt > 1 {
@@ -354,9 +354,9 @@ impl Cluster {
         let script = format!(
             "openssl s_client -connect {address} </dev/null 2>/dev/null | openssl x509 -noout -enddate"
         );
-        let said = must(Command::new("sh").args(["-c", &script]));
-        assert!(said.starts_with("notAfter="), "{said}");
-        said
+        let printed = must(Command::new("sh").args(["-c", &script]));
+        assert!(printed.starts_with("notAfter="), "{printed}");
+        printed
     }
 
     /// Returns the name and client URLs of each member.

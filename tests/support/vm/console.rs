@@ -184,8 +184,11 @@ impl Console {
                 && let Some((status, _)) = status.split_once('.')
             {
                 // Strip the node's status reports, which share the console.
-                let lines = output.lines().filter(|line| !line.contains("imgbuild: "));
-                let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
+                let lines: Vec<&str> = output
+                    .lines()
+                    .filter(|line| !line.contains("imgbuild: "))
+                    .filter(|line| !line.is_empty())
+                    .collect();
                 return Ok((lines.join("\n"), status.parse().unwrap()));
             }
         }

@@ -95,8 +95,10 @@ impl ChangedQemu {
         let started = fs_err::read_to_string(self.dir.path().join("started")).unwrap();
         for disk in &self.disks {
             let file = format!("file={},format={},", disk.path.display(), disk.format);
-            let line = started.lines().find(|line| line.contains(&file));
-            let line = line.unwrap_or_else(|| panic!("{file} was not used: {started}"));
+            let line = started
+                .lines()
+                .find(|line| line.contains(&file))
+                .unwrap_or_else(|| panic!("{file} was not used: {started}"));
             for device in [" vmxnet3,", " ide-hd,"] {
                 assert_eq!(line.contains(device), disk.appliance, "{line}");
             }

@@ -100,10 +100,11 @@ impl Pc {
         self.ask("pmemsave", &arguments);
         let memory = fs_err::read(file).unwrap();
         let characters: Vec<u8> = memory.iter().copied().step_by(2).collect();
-        let lines = characters
+        characters
             .chunks(80)
-            .map(|line| String::from_utf8_lossy(line).trim_end().to_owned());
-        lines.collect::<Vec<_>>().join("\n")
+            .map(|line| String::from_utf8_lossy(line).trim_end().to_owned())
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     /// Waits until the screen shows all of `texts`.

@@ -53,9 +53,10 @@ impl SecuredNode {
         Self::start_in(dir, recipe, program, options)
     }
 
-    /// Starts the first node of `recipe`, a copy of `secure-3node` in `dir/recipes`. Its disk has another signed
-    /// system, built from `dir/other`, under the names of generation 0. The entry starts the real kernel, which is
-    /// in the directory `real` with the other original files.
+    /// Starts the first node of `recipe`, a copy of `secure-3node` in `dir/recipes`. On its disk,
+    /// the files of generation 0 are replaced with those of a different signed system, built from
+    /// `dir/other`. The boot entry starts the real kernel, which is in the `real` directory with
+    /// the other original files.
     pub fn start_with_swapped_files(
         dir: tempfile::TempDir,
         recipe: PathBuf,
@@ -197,14 +198,14 @@ impl SecuredNode {
     #[track_caller]
     fn follow_page(&self, begins: &str) -> String {
         let page = fs_err::read_to_string(repository().join(PAGE)).unwrap();
-        let blocks = page
+        let mut blocks = page
             .split("```sh tests/support/vm/secured_node.rs\n")
-            .skip(1);
-        let mut blocks = blocks.map(|block| block.split("```").next().unwrap());
+            .skip(1)
+            .map(|block| block.split("```").next().unwrap());
         self.shell(blocks.find(|block| block.starts_with(begins)).unwrap())
     }
 
-    /// What `inspect` prints, called as the documentation does.
+    /// Runs `inspect` as shown in the documentation, and returns its output.
     pub fn inspect(&self) -> String {
         self.follow_page("imgbuild inspect")
     }
@@ -292,11 +293,14 @@ pub fn secrets_on(disk: &Path) -> Vec<u64> {
     let size = disk.get_ref().metadata().unwrap().len();
     let data = AhoCorasick::new([PRIVATE]).unwrap();
     let mut sector = [0; 512];
-    let found = (0..size).step_by(512).filter(|_| {
-        disk.read_exact(&mut sector).unwrap();
-        // The size in the superblock distinguishes a node layer from the shared ones.
-        let is_small = || u64::from_le_bytes(sector[40..48].try_into().unwrap()) < 1 << 20;
-        sector != [0; 512] && (sector.starts_with(b"hsqs") && is_small() || data.is_match(&sector))
-    });
-    found.collect()
+    (0..size)
+        .step_by(512)
+        .filter(|_| {
+            disk.read_exact(&mut sector).unwrap();
+            // The size in the superblock distinguishes a node layer from the shared ones.
+            let is_small = || u64::from_le_bytes(sector[40..48].try_into().unwrap()) < 1 << 20;
+            sector != [0; 512]
+                && (sector.starts_with(b"hsqs") && is_small() || data.is_match(&sector))
+        })
+        .collect()
 }

@@ -87,9 +87,10 @@ impl Walkthrough {
         variant(dir, self.recipe, self.recipe, |text| {
             let console = "[access]\nconsole = \"shell\"\n";
             let text = first_nodes(text, self.nodes.len());
-            change(match text.contains("\n[access]\n") {
-                true => text.replace("[access]\n", console),
-                false => format!("{text}\n{console}"),
+            change(if text.contains("\n[access]\n") {
+                text.replace("[access]\n", console)
+            } else {
+                format!("{text}\n{console}")
             })
         })
     }
@@ -113,17 +114,21 @@ impl Walkthrough {
         let (first, last) = (names[0], names[names.len() - 1]);
         let mut console = Console::connect(&cluster.console_socket(first), 120);
 
-        let said = console.run(&self.etcdctl("endpoint health --cluster"));
+        let output = console.run(&self.etcdctl("endpoint health --cluster"));
         for (_, address) in self.nodes {
             let healthy = format!("https://{address}:2379 is healthy");
-            assert!(said.contains(&healthy), "{said}");
+            assert!(output.contains(&healthy), "{output}");
         }
         self.check_members(&console.run(&self.etcdctl("member list")));
         assert_eq!(console.run(&self.etcdctl("put inside one")), "OK");
 
         let here = |words: &[&str]| must(host_etcdctl(cluster, &names).args(words));
-        let said = here(&["endpoint", "health"]);
-        assert_eq!(said.matches("is healthy").count(), names.len(), "{said}");
+        let output = here(&["endpoint", "health"]);
+        assert_eq!(
+            output.matches("is healthy").count(),
+            names.len(),
+            "{output}"
+        );
         self.check_members(&here(&["member", "list"]));
         assert_eq!(here(&["get", "inside", "--print-value-only"]), "one\n");
         cluster.put(last, "outside", "two");
@@ -133,13 +138,13 @@ impl Walkthrough {
     }
 
     /// Asserts that the list contains exactly the expected members and addresses.
-    fn check_members(&self, said: &str) {
+    fn check_members(&self, output: &str) {
         for (name, address) in self.nodes {
             let member =
                 format!("started, {name}, https://{address}:2380, https://{address}:2379, false");
-            assert!(said.contains(&member), "{said}");
+            assert!(output.contains(&member), "{output}");
         }
-        assert_eq!(said.lines().count(), self.nodes.len(), "{said}");
+        assert_eq!(output.lines().count(), self.nodes.len(), "{output}");
     }
 }
 

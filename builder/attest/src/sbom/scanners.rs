@@ -1,12 +1,13 @@
 //! The parts of a bill of materials that vulnerability scanners depend on.
 //!
-//! A scanner that does not find them skips the package and reports no error. Trivy's rules are in
-//! `pkg/sbom/io/decode.go` of its source, Syft's and Grype's in Syft's `cyclonedxutil/helpers`.
+//! If they are missing, a scanner silently skips the package. For Trivy's rules, see
+//! `pkg/sbom/io/decode.go` in its source; for Syft's and Grype's, see Syft's
+//! `cyclonedxutil/helpers`.
 
 use super::{Property, SbomComponent};
 use crate::material::{encoded, golang};
 
-/// The source package of a Debian package. Debian tracks vulnerabilities by it.
+/// The source package of a Debian package. Debian tracks vulnerabilities per source package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourcePackage {
     name: String,
@@ -14,8 +15,8 @@ pub struct SourcePackage {
 }
 
 impl SourcePackage {
-    /// Parses a package's `Source` field, `NAME` or `NAME (VERSION)`. Missing parts are the same as the
-    /// package's own (Debian Policy 5.6.1).
+    /// Parses a package's `Source` field, `NAME` or `NAME (VERSION)`. Missing parts default to the
+    /// binary package's name and version (Debian Policy 5.6.1).
     pub fn new(field: Option<&str>, package: &str, version: &str) -> Self {
         let field = field.unwrap_or(package);
         let (name, version) = field.split_once('(').unwrap_or((field, version));
@@ -25,7 +26,7 @@ impl SourcePackage {
         }
     }
 
-    /// Grype reads the source from the qualifier `upstream`.
+    /// Returns the value of the `upstream` qualifier, from which Grype reads the source package.
     fn upstream(&self, package: &SbomComponent) -> Option<String> {
         if self.version != package.version {
             Some(format!("{}@{}", self.name, self.version))
@@ -52,7 +53,8 @@ impl SourcePackage {
     }
 }
 
-/// Tells scanners which of Debian's advisories apply. A bill must have only one operating system.
+/// Creates the component that scanners use to select Debian's advisories. An SBOM must list only
+/// one operating system.
 pub(super) fn debian(version: &str) -> SbomComponent {
     SbomComponent {
         kind: "operating-system".to_owned(),
@@ -63,7 +65,7 @@ pub(super) fn debian(version: &str) -> SbomComponent {
     }
 }
 
-/// Adds the distribution and the source to a package from Debian. Packages of others stay generic,
+/// Adds the distribution and source package to a Debian package. Third-party packages stay generic,
 /// because Debian's advisories do not apply to their versions.
 pub(super) fn add_source(package: &mut SbomComponent, source: &SourcePackage, debian: &str) {
     if !package.purl.starts_with("pkg:deb/") {
@@ -77,8 +79,8 @@ pub(super) fn add_source(package: &mut SbomComponent, source: &SourcePackage, de
     package.properties.extend(source.trivy_properties());
 }
 
-/// Go's standard library, for a version such as `1.26.10`. Trivy takes the version from the package
-/// URL, Syft from the component, and Grype matches by CPE.
+/// Creates the component for Go's standard library, given a version such as `1.26.10`. Trivy reads
+/// the version from the package URL, Syft reads it from the component, and Grype matches by CPE.
 pub(super) fn standard_library(go: &str) -> SbomComponent {
     SbomComponent {
         version: format!("go{go}"),
@@ -98,8 +100,8 @@ pub(super) fn go_module(path: &str, version: &str) -> SbomComponent {
     }
 }
 
-/// A package URL without the details that exist only for scanners. It is the same for a lock's entry, for
-/// today's bills, and for those of older releases.
+/// Strips the scanner-specific details from a package URL. The result is the same for a lock entry,
+/// a current SBOM and an SBOM from an older release.
 pub fn identity(purl: &str) -> String {
     let purl = purl.split_once("&distro=").map_or(purl, |(plain, _)| plain);
     purl.replace("pkg:golang/stdlib@v", "pkg:golang/std@")

@@ -1,4 +1,4 @@
-//! Chooses the SHA-256 code for this processor.
+//! Selects the SHA-256 implementation for this CPU.
 
 use super::portable::{self, Block, LANES, State};
 use sha2::block_api::compress256;
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 static INSTRUCTIONS_DISABLED: AtomicBool = AtomicBool::new(false);
 
-/// Stops using the processor's SHA instructions, to measure how imgbuild performs without them.
+/// Disables the CPU's SHA instructions, to measure how imgbuild performs without them.
 pub fn disable_sha_instructions() {
     INSTRUCTIONS_DISABLED.store(true, Ordering::Relaxed);
 }
@@ -15,7 +15,7 @@ pub(super) fn instructions_disabled() -> bool {
     INSTRUCTIONS_DISABLED.load(Ordering::Relaxed)
 }
 
-/// An implementation that this processor supports.
+/// A SHA-256 implementation that this CPU supports.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backend(Features);
 
@@ -55,7 +55,7 @@ impl Backend {
         [Self::current(), Self::without_instructions(), baseline]
     }
 
-    /// How many digests [`Self::compress_zeros`] advances at once.
+    /// Returns the number of digests that [`Self::compress_zeros`] updates in parallel.
     pub(super) fn width(self) -> usize {
         match self.0 {
             Features::Sha => 2,
@@ -65,7 +65,7 @@ impl Backend {
         }
     }
 
-    /// Whether [`Self::compress_each`] is faster than hashing each message on its own.
+    /// Whether [`Self::compress_each`] is faster than hashing each message separately.
     pub(super) fn has_wide_lanes(self) -> bool {
         self.width() == LANES
     }
@@ -80,7 +80,7 @@ impl Backend {
         }
     }
 
-    /// Adds the first `count` blocks of each message to its digest.
+    /// Feeds the first `count` blocks of each message into the corresponding state.
     pub(super) fn compress_each(
         self,
         states: &mut [State; LANES],
@@ -95,7 +95,7 @@ impl Backend {
         portable::compress_each(states, messages, count);
     }
 
-    /// Adds `count` blocks of zeros to each digest.
+    /// Feeds `count` zero blocks into each state.
     pub(super) fn compress_zeros(self, states: &mut [State], count: u64) {
         for group in states.chunks_mut(self.width()) {
             match (self.0, group) {
@@ -126,7 +126,7 @@ fn zeros_as_data(state: &mut State, mut count: u64) {
     }
 }
 
-/// Whether the `sha2` crate finds instructions for SHA-256.
+/// Whether the CPU has the SHA-256 instructions that the `sha2` crate uses.
 fn has_sha_instructions() -> bool {
     #[cfg(target_arch = "x86_64")]
     return is_x86_feature_detected!("sha") && is_x86_feature_detected!("sse4.1");
@@ -159,8 +159,8 @@ mod x86 {
         portable::compress_zeros::<LANES>(states, count);
     }
 
-    /// Advances two digests in the time of one: each SHA instruction waits for the result of the
-    /// previous one, and the other digest fills the gap.
+    /// Updates two digests at the cost of one. Each SHA instruction depends on the result of the
+    /// previous one, so interleaving a second digest hides the latency.
     #[target_feature(enable = "sha,sse4.1")]
     pub(super) fn zeros_pair(states: [&mut State; 2], count: u64) {
         use std::arch::x86_64::{
@@ -203,7 +203,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_backend_compresses_like_sha2(
+        fn every_backend_matches_sha2(
             start: State,
             blocks in proptest::collection::vec(any::<Block>(), 0..20),
         ) {
@@ -215,7 +215,7 @@ mod tests {
         }
 
         #[test]
-        fn every_lane_hashes_its_own_message(
+        fn lanes_hash_their_messages_independently(
             starts: [State; LANES],
             messages: [[Block; 3]; LANES],
             count in 0_usize..=3,
@@ -231,7 +231,7 @@ mod tests {
         }
 
         #[test]
-        fn zeros_advance_any_number_of_digests(
+        fn compress_zeros_handles_any_number_of_states(
             starts in proptest::collection::vec(any::<State>(), 0..20),
             count in 0_usize..300,
         ) {

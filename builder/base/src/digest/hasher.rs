@@ -1,4 +1,4 @@
-//! Digests of ordinary data.
+//! General-purpose SHA-256 hashing.
 
 use super::Digest;
 use super::backend::{self, Backend};
@@ -17,9 +17,10 @@ pub struct Hasher(Engine);
 
 #[derive(Clone)]
 enum Engine {
-    /// Uses SHA instructions where they exist, and otherwise has the fastest code for a single stream.
+    /// Uses SHA instructions if available, and is otherwise the fastest implementation for a single
+    /// stream.
     Ring(ring::digest::Context),
-    /// For [`backend::disable_sha_instructions`], which ring has no way to follow.
+    /// Used after [`backend::disable_sha_instructions`], because ring cannot disable them.
     Own(SparseHasher),
 }
 
@@ -86,7 +87,8 @@ impl Digest {
         hasher.finish()
     }
 
-    /// The digest of each message. Without SHA instructions, this is faster than one at a time.
+    /// Returns the digest of each message. Without SHA instructions, this is faster than hashing
+    /// them one at a time.
     pub fn of_each(messages: &[&[u8]]) -> Vec<Self> {
         Self::of_each_with(Backend::current(), messages)
     }
@@ -101,11 +103,11 @@ impl Digest {
         let mut rest = &order[..];
         while let Some((&longest, shorter)) = rest.split_first() {
             match rest.split_first_chunk::<LANES>() {
-                // Lanes only pay for messages of similar length.
+                // Parallel hashing only pays off for messages of similar length.
                 Some((group, after))
                     if messages[group[LANES - 1]].len() >= messages[longest].len() / 2 =>
                 {
-                    let found = sparse::side_by_side(backend, group.map(|at| messages[at]));
+                    let found = sparse::hash_in_parallel(backend, group.map(|at| messages[at]));
                     for (&at, digest) in group.iter().zip(found) {
                         digests[at] = digest;
                     }
@@ -126,10 +128,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_message_gets_its_own_digest() {
+    fn batch_hashing_matches_individual_hashing() {
         let bytes: Vec<u8> = (0..=250).cycle().take(100_000).collect();
-        let lengths = (0..100).map(|at| at * 37 % 1000).chain([90_000, 0, 40_000]);
-        let messages: Vec<&[u8]> = lengths
+        let messages: Vec<&[u8]> = (0..100)
+            .map(|at| at * 37 % 1000)
+            .chain([90_000, 0, 40_000])
             .enumerate()
             .map(|(start, length)| &bytes[start..start + length])
             .collect();

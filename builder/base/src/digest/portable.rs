@@ -1,8 +1,9 @@
 //! SHA-256's compression function for processors without SHA instructions.
 //!
-//! The rounds of one digest depend on each other, but several digests can advance side by side, one
-//! in each vector lane. The loops over lanes are written so that the compiler vectorises them, with
-//! SSE2, AVX2 or NEON. Everything is inlined, to be compiled with the caller's target features.
+//! The rounds of one digest depend on each other, but several digests can be computed in parallel,
+//! one per vector lane. The loops over lanes are written so that the compiler vectorises them with
+//! SSE2, AVX2 or NEON. Everything is inlined so that it is compiled with the caller's target
+//! features.
 
 use std::array::from_fn;
 
@@ -53,7 +54,7 @@ impl<const N: usize> Lanes<N> {
                 for word in 0..8 {
                     state[word] = work[word][lane];
                 }
-                // After eight rounds, every variable is back in its own register.
+                // After eight rounds, every variable is back in its original register.
                 let input = |step: usize| input(8 * group + step, lane);
                 state = round(round(state, input(0)), input(1));
                 state = round(round(state, input(2)), input(3));
@@ -72,7 +73,8 @@ impl<const N: usize> Lanes<N> {
     }
 }
 
-/// FIPS 180-4, 6.2.2, step 3. `t1` comes first because the next round waits for it: that is a third faster.
+/// Runs one round (FIPS 180-4, 6.2.2, step 3). `t1` is computed first because the next round
+/// depends on it; this order is a third faster.
 #[inline(always)]
 fn round([a, b, c, d, e, f, g, h]: State, input: u32) -> State {
     let choice = g ^ (e & (f ^ g));
@@ -110,13 +112,14 @@ fn schedule<'a>(blocks: impl Iterator<Item = &'a Block>, words: &mut [[u32; LANE
     }
 }
 
-/// Adds blocks to one digest. Only their schedules can be computed side by side.
+/// Feeds `blocks` into a single state. Only their message schedules can be computed in parallel.
 #[inline(always)]
 pub(super) fn compress(state: &mut State, blocks: &[Block]) {
     let mut lanes = Lanes::<1>::load(&[*state]);
     let mut words = [[0; LANES]; 64];
     for group in blocks.chunks(LANES) {
         schedule(group.iter(), &mut words);
+        #[allow(clippy::needless_range_loop, reason = "`block` is the inner index")]
         for block in 0..group.len().min(LANES) {
             lanes.compress(|t, _| words[t][block]);
         }
@@ -124,7 +127,7 @@ pub(super) fn compress(state: &mut State, blocks: &[Block]) {
     lanes.store(std::slice::from_mut(state));
 }
 
-/// Adds the first `count` blocks of each message to its digest.
+/// Feeds the first `count` blocks of each message into the corresponding state.
 #[inline(always)]
 pub(super) fn compress_each(
     states: &mut [State; LANES],
@@ -140,7 +143,8 @@ pub(super) fn compress_each(
     lanes.store(states);
 }
 
-/// Adds `count` blocks of zeros to up to `N` digests. The schedule of such a block is all zeros.
+/// Feeds `count` zero blocks into up to `N` states. The message schedule of a zero block is all
+/// zeros.
 #[inline(always)]
 pub(super) fn compress_zeros<const N: usize>(states: &mut [State], count: u64) {
     let mut lanes = Lanes::<N>::load(states);

@@ -1,4 +1,4 @@
-//! SHA-256 with access to its state, which libraries do not offer.
+//! A SHA-256 implementation that exposes its internal state, which libraries do not.
 
 use super::Digest;
 use super::backend::Backend;
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 const BLOCK: usize = size_of::<Block>();
 
-/// FIPS 180-4, 5.3.3.
+/// The initial hash value (FIPS 180-4, 5.3.3).
 const INITIAL: State = [
     0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
 ];
 
-/// Computes the [`Digest`] of a disk. Unlike a `Hasher`, it takes a shortcut through
-/// holes, and can be saved and resumed.
+/// Computes the [`Digest`] of a disk. Unlike `Hasher`, it has a fast path for holes and can be
+/// saved and resumed.
 #[derive(Clone)]
 pub struct SparseHasher {
     state: State,
@@ -23,11 +23,12 @@ pub struct SparseHasher {
     pending: Block,
 }
 
-/// The state of a [`SparseHasher`]. It reveals the incomplete last block, and otherwise no more than
-/// a digest does.
+/// The saved state of a [`SparseHasher`]. Apart from the incomplete last block, it reveals no more
+/// than a digest does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedHasher {
-    /// In hexadecimal: the eight words and the length, big-endian, then the pending bytes.
+    /// The hex-encoded state: the eight words and the length (big-endian), followed by the pending
+    /// bytes.
     state: String,
 }
 
@@ -46,7 +47,8 @@ impl SparseHasher {
         Self::default()
     }
 
-    /// How many hashers [`Self::zeros_each`] advances in little more than the time of one.
+    /// Returns the number of hashers that [`Self::zeros_each`] can update at nearly the cost of
+    /// one.
     pub fn lanes() -> usize {
         Backend::current().width()
     }
@@ -80,9 +82,9 @@ impl SparseHasher {
         Self::zeros_each(&mut [self], count);
     }
 
-    /// Adds `count` zero bytes to each hasher, side by side.
+    /// Adds `count` zero bytes to each hasher, in parallel.
     pub fn zeros_each(hashers: &mut [&mut Self], count: u64) {
-        // Each hasher first completes its pending block, which takes less than one block.
+        // Fill each hasher's pending block first, which needs less than one block of zeros.
         let blocks = count.saturating_sub(BLOCK as u64 - 1) / BLOCK as u64;
         let edges = count - blocks * BLOCK as u64;
         let leads: Vec<u64> = hashers
@@ -146,8 +148,8 @@ impl SparseHasher {
     }
 }
 
-/// Hashes messages side by side, up to the end of the shortest, and the rest of each on its own.
-pub(super) fn side_by_side(backend: Backend, messages: [&[u8]; LANES]) -> [Digest; LANES] {
+/// Hashes messages in parallel up to the end of the shortest one, then finishes each separately.
+pub(super) fn hash_in_parallel(backend: Backend, messages: [&[u8]; LANES]) -> [Digest; LANES] {
     let blocks = messages.map(|message| message.as_chunks().0);
     let common = blocks.iter().map(|blocks| blocks.len()).min().unwrap_or(0);
     let mut states = [INITIAL; LANES];
@@ -183,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn forty_mebibytes_of_zeros_match_sha256sum() {
+    fn digest_of_40_mib_of_zeros_matches_sha256sum() {
         let mut hasher = SparseHasher::new();
         hasher.zeros(40 << 20);
         let known = "80a3721188e40218b08b26776bc53bdae81e4784fff71d71450a197319cba113";
@@ -191,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_start_anywhere_in_a_block() {
+    fn zeros_can_start_at_any_block_offset() {
         let starts = [0, 1, 5, 63, 64, 65, 127, 130, 200];
         for count in (0..260).chain([70_000]) {
             let mut hashers = starts.map(|length| {
@@ -209,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_states_are_not_restored() {
+    fn restore_rejects_malformed_state() {
         for bad in ["", "00", "no digits", &"ff".repeat(104), &"00".repeat(41)] {
             let state = bad.to_owned();
             assert!(SparseHasher::restore(&SavedHasher { state }).is_none());
@@ -218,7 +220,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn resumes_after_every_piece(
+        fn save_and_restore_between_updates_preserves_the_digest(
             pieces in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..200), 0..6),
         ) {
             let mut hasher = SparseHasher::new();

@@ -1,46 +1,47 @@
-//! The files of the admin bundle that other machines have copies of: they get new ones when certificates
-//! change, or stop working when the old ones expire.
+//! Admin bundle files that are copied to other machines. The copies must be replaced when
+//! certificates change, or those machines stop working once the old ones expire.
 
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::PkiClient;
 
-/// What clients recognise members by.
+/// The CA file that clients use to verify members.
 const CA: &str = "ca.crt";
-/// The client whose certificate Prometheus shows, if the recipe has one of that name.
+/// Name of the client certificate that Prometheus uses, if the recipe defines it.
 const PROMETHEUS: &str = "prometheus";
 
-/// The files of one kind of machine.
+/// The files copied to one kind of machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientCopies {
-    /// Which machines, and where they have the files.
+    /// Description of the machines and the files' location on them.
     pub machines: String,
     /// The files' paths in the bundle.
     pub files: Vec<String>,
-    /// The command that makes programs there use the files; empty if they reload them automatically.
+    /// Instructions for making programs there pick up the files. Empty if they reload
+    /// automatically.
     pub reload: &'static str,
 }
 
-/// The name of the certificate that Prometheus shows.
+/// Returns the name of the certificate that Prometheus presents.
 pub(super) fn prometheus_client(recipe: &Recipe) -> &'static str {
     // Monitoring needs no permissions once etcd's authentication is on.
-    match clients(recipe).any(|client| client.name.as_str() == PROMETHEUS) {
-        true => PROMETHEUS,
-        false => "client",
+    if clients(recipe).any(|client| client.name.as_str() == PROMETHEUS) {
+        PROMETHEUS
+    } else {
+        "client"
     }
 }
 
-/// The recipe's clients whose certificates are in the bundle.
+/// Returns the recipe's clients that have a certificate in the bundle.
 pub(super) fn clients(recipe: &Recipe) -> impl Iterator<Item = &PkiClient> {
     recipe.pki.clients.iter().filter(|client| client.admin)
 }
 
-/// A certificate, its key and what its holder recognises members by.
+/// Returns the file names of the CA certificate and a client's certificate and key.
 fn identity(name: &str) -> Vec<String> {
     vec![CA.to_owned(), format!("{name}.crt"), format!("{name}.key")]
 }
 
-/// Which machines have copies of which files.
-#[must_use]
+/// Lists the copied files for each kind of machine.
 pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
     let kubeadm = [
         "etcd/ca.crt",
@@ -63,8 +64,7 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         },
     ];
     let mut all = if has_etcd { of_etcd } else { Vec::new() };
-    let others = clients(recipe);
-    let others = others.filter(|client| !has_etcd || client.name.as_str() != PROMETHEUS);
+    let others = clients(recipe).filter(|client| !has_etcd || client.name.as_str() != PROMETHEUS);
     all.extend(others.map(|client| ClientCopies {
         machines: format!("machines of the client {}", client.name),
         files: identity(client.name.as_str()),

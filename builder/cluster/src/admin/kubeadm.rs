@@ -1,5 +1,5 @@
-//! With what kubeadm makes a Kubernetes on this cluster: its configuration, and the files that the API
-//! server shows to etcd, laid out as they are copied.
+//! Files for running Kubernetes on this cluster with kubeadm: its configuration and the API
+//! server's etcd credentials, laid out as on the target machine.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -13,21 +13,24 @@ use minijinja::context;
 
 const CONFIGURATION: Template = overlay!("node/admin/kubeadm/kubeadm.yaml");
 
-/// The oldest etcd with which kubeadm begins a Kubernetes (its `MinExternalEtcdVersion`). API servers that
-/// run already take older ones.
+/// The oldest etcd that kubeadm accepts for a new cluster (its `MinExternalEtcdVersion`). Running
+/// API servers accept older versions.
 pub(super) const OLDEST: EtcdVersion = EtcdVersion {
     major: 3,
     minor: 5,
     patch: 24,
 };
 
-/// Whether kubeadm takes the cluster. Debian's etcd, which names no version here, is older.
+/// Whether kubeadm supports the cluster's etcd version. Debian's etcd has no version here and is
+/// too old.
 pub(super) fn takes(recipe: &Recipe) -> bool {
-    let mut versions = recipe.members().map(|node| node.etcd.version());
-    versions.all(|version| version.is_some_and(|version| version >= OLDEST))
+    recipe
+        .members()
+        .map(|node| node.etcd.version())
+        .all(|version| version.is_some_and(|version| version >= OLDEST))
 }
 
-/// Adds the directory `kubeadm`.
+/// Adds the `kubeadm` directory.
 pub(super) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,

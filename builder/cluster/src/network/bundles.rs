@@ -1,5 +1,5 @@
-//! Bonds and bridges: a systemd.netdev(5) file for each, and a systemd.network(5) file for each interface
-//! that is in one.
+//! Bonds and bridges: a systemd.netdev(5) file for each, and a systemd.network(5) file for each
+//! member interface.
 
 use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
@@ -10,7 +10,7 @@ use minijinja::context;
 const BUNDLE: Template = overlay!("node/bundle.netdev");
 const PORT: Template = overlay!("node/port.network");
 
-/// The files' names and texts. What has an address has its file from `links`.
+/// Returns the names and contents of the files. Interfaces with an address get theirs from `links`.
 pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeNodeError> {
     let mut files = Vec::new();
     for bundle in &network.bundles {
@@ -24,8 +24,10 @@ pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeN
         for interface in &bundle.interfaces {
             files.push(port(network, interface, Some(bundle))?);
         }
-        let mut outer = network.bundles.iter();
-        let is_inner = outer.any(|other| other.interfaces.contains(&bundle.name));
+        let is_inner = network
+            .bundles
+            .iter()
+            .any(|other| other.interfaces.contains(&bundle.name));
         if !is_inner && !has_address(network, &bundle.name) {
             files.push(port(network, &bundle.name, None)?);
         }
@@ -38,7 +40,7 @@ fn has_address(network: &Network, name: &InterfaceName) -> bool {
     network.interface == *name || extra.any(|extra| extra.interface == *name)
 }
 
-/// The file of an interface without an address, which is in `bundle` or in none.
+/// Renders the file for an interface without an address, optionally as a member of `bundle`.
 fn port(
     network: &Network,
     interface: &InterfaceName,
@@ -58,23 +60,29 @@ fn port(
     let text = PORT.render(context! {
         about,
         interface => interface.as_str(),
-        mtu => bundle.and_then(|bundle| largest_packet(network, &bundle.name)),
+        mtu => bundle.and_then(|bundle| member_mtu(network, &bundle.name)),
         master,
     })?;
     Ok((format!("10-{interface}.network"), text))
 }
 
-/// What the parts of a bundle must carry: the same as its addresses, and those of what it is in.
-fn largest_packet(network: &Network, name: &InterfaceName) -> Option<u16> {
+/// Returns the MTU that a bundle's members need: that of its own links, or else that of the bundle
+/// containing it.
+fn member_mtu(network: &Network, name: &InterfaceName) -> Option<u16> {
     let own = (&network.interface, network.mtu);
     let extras = network
         .extra
         .iter()
         .map(|extra| (&extra.interface, extra.mtu));
-    let links = std::iter::once(own).chain(extras);
-    let own = links.filter(|(interface, _)| *interface == name);
-    let own = own.filter_map(|(_, mtu)| mtu).max().map(Mtu::get);
-    let outer = network.bundles.iter();
-    let mut outer = outer.filter(|other| other.interfaces.contains(name));
-    own.or_else(|| largest_packet(network, &outer.next()?.name))
+    let own = std::iter::once(own)
+        .chain(extras)
+        .filter(|(interface, _)| *interface == name)
+        .filter_map(|(_, mtu)| mtu)
+        .max()
+        .map(Mtu::get);
+    let mut outer = network
+        .bundles
+        .iter()
+        .filter(|other| other.interfaces.contains(name));
+    own.or_else(|| member_mtu(network, &outer.next()?.name))
 }

@@ -1,4 +1,4 @@
-//! The firewall: one table for nftables (nft(8)), loaded before the network is up.
+//! The firewall: a single nftables table (nft(8)), loaded before the network is up.
 
 use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
@@ -11,12 +11,12 @@ use serde::Serialize;
 
 const RULESET: Template = overlay!("node/nftables.conf");
 
-/// The ports of etcd's clients, of its members, and of ssh.
+/// Ports for etcd clients, etcd peers and ssh.
 const CLIENTS: u16 = 2379;
 const PEERS: u16 = 2380;
 const SSH: u16 = 22;
 
-/// What lets some in, and why.
+/// A group of accept rules with a description.
 #[derive(Serialize)]
 struct FirewallRule {
     about: String,
@@ -24,15 +24,16 @@ struct FirewallRule {
 }
 
 impl FirewallRule {
-    /// TCP to these ports from networks; `None` when there are none of either.
+    /// Accepts TCP to `ports` from `networks`. Returns `None` if either is empty.
     fn tcp(about: &str, mut ports: Vec<u16>, networks: &[IpNet]) -> Option<Self> {
         ports.sort_unstable();
         ports.dedup();
         let lines = ports
             .iter()
             .flat_map(|port| {
-                let sources = sources(networks).into_iter();
-                sources.map(move |source| format!("{source}tcp dport {port} accept"))
+                sources(networks)
+                    .into_iter()
+                    .map(move |source| format!("{source}tcp dport {port} accept"))
             })
             .collect::<Vec<_>>();
         (!lines.is_empty()).then(|| Self {
@@ -42,8 +43,8 @@ impl FirewallRule {
     }
 }
 
-/// Matches on the source of a packet, one for each family: `ip saddr { … } `. Networks that
-/// overlap are joined, because nftables' sets cannot hold both.
+/// Returns one source address match per family, such as `ip saddr { … } `. Overlapping networks are
+/// merged, because nftables sets reject overlaps.
 fn sources(networks: &[IpNet]) -> Vec<String> {
     let v4: Vec<Ipv4Net> = networks
         .iter()
@@ -71,40 +72,50 @@ fn sources(networks: &[IpNet]) -> Vec<String> {
         .into_iter()
         .filter(|(.., networks)| !networks.is_empty())
         .map(|(family, protocol, networks)| match networks.as_slice() {
-            // A set's interval cannot be everything.
+            // A set interval cannot cover the whole address space.
             [all] if all.ends_with("/0") => format!("meta nfproto {protocol} "),
             _ => format!("{family} saddr {{ {} }} ", networks.join(", ")),
         })
         .collect()
 }
 
-/// The node's `/etc/nftables.conf`.
-///
-/// # Errors
-/// [`ComposeNodeError::Template`] when the template is broken.
+/// Renders the node's `/etc/nftables.conf`.
 pub fn ruleset(
     recipe: &Recipe,
     node: &Node,
     firewall: &Firewall,
 ) -> Result<String, ComposeNodeError> {
-    let nodes = recipe.nodes.iter().map(|node| IpNet::from(node.address));
-    let clients: Vec<IpNet> = nodes.chain(firewall.clients.iter().copied()).collect();
-    let members = recipe.members().map(|node| IpNet::from(node.address));
-    let peers: Vec<IpNet> = members.chain(firewall.peers.iter().copied()).collect();
+    let clients: Vec<IpNet> = recipe
+        .nodes
+        .iter()
+        .map(|node| IpNet::from(node.address))
+        .chain(firewall.clients.iter().copied())
+        .collect();
+    let peers: Vec<IpNet> = recipe
+        .members()
+        .map(|node| IpNet::from(node.address))
+        .chain(firewall.peers.iter().copied())
+        .collect();
     let ports = |all: &[ListenAddress]| -> Vec<u16> {
-        let reachable = all.iter().map(|at| at.socket());
-        let reachable = reachable.filter(|at| !at.ip().is_loopback());
-        reachable.map(|at| at.port()).collect()
+        all.iter()
+            .map(|at| at.socket())
+            .filter(|at| !at.ip().is_loopback())
+            .map(|at| at.port())
+            .collect()
     };
     let mut rules: Vec<FirewallRule> = Vec::new();
     if let Some(member) = node.member() {
         let listeners = &member.tuning.listeners;
         let client_ports = [vec![CLIENTS], ports(&listeners.client)].concat();
         let peer_ports = [vec![PEERS], ports(&listeners.peer)].concat();
-        let metrics = member.tuning.metrics.iter();
-        let metrics = metrics.filter(|at| !at.ip().is_loopback());
-        let metrics = metrics.map(|at| at.port());
-        let metrics_ports = metrics.chain(ports(&listeners.metrics)).collect();
+        let metrics_ports = member
+            .tuning
+            .metrics
+            .iter()
+            .filter(|at| !at.ip().is_loopback())
+            .map(|at| at.port())
+            .chain(ports(&listeners.metrics))
+            .collect();
         rules.extend(FirewallRule::tcp("etcd's members.", peer_ports, &peers));
         rules.extend(FirewallRule::tcp("etcd's clients.", client_ports, &clients));
         rules.extend(FirewallRule::tcp(

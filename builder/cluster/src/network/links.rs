@@ -1,9 +1,9 @@
-//! systemd-networkd's files (systemd.network(5), systemd.netdev(5)): one for each interface and
-//! two for each VLAN. The system counts as online when the link with the node's address has it;
-//! it waits for no other.
+//! systemd-networkd files (systemd.network(5), systemd.netdev(5)): one per interface and two per
+//! VLAN. The system counts as online once the node's main address is configured, without waiting
+//! for other links.
 //!
-//! A virtual machine with a static address has additional files for clouds whose networks are
-//! routed: networkd takes the first that fits, and these fit only there.
+//! A virtual machine with a static address gets additional files for clouds with routed networks.
+//! networkd uses the first matching file, and these only match on those clouds.
 
 use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
@@ -19,16 +19,16 @@ use std::net::IpAddr;
 const INTERFACE: Template = overlay!("node/interface.network");
 const VLAN: Template = overlay!("node/vlan.netdev");
 
-/// The metric of routes behind the cluster's: more than systemd-networkd's default of 1024 for
-/// what DHCP and router advertisements say.
-const BEHIND: u16 = 2048;
+/// Metric for routes with lower priority than the cluster's. It exceeds systemd-networkd's default
+/// of 1024 for routes from DHCP and router advertisements.
+const SECONDARY_METRIC: u16 = 2048;
 
-/// A cloud in whose networks only the router answers.
+/// A cloud on which only the router is directly reachable.
 struct RoutedCloud {
     name: &'static str,
-    /// What its machines' firmware says (systemd.unit(5), ConditionFirmware=).
+    /// The firmware condition that identifies its machines (systemd.unit(5), ConditionFirmware=).
     firmware: &'static str,
-    /// The usual largest packet there, which static addresses come without.
+    /// The cloud's default MTU, which a static configuration would not receive.
     mtu: u16,
 }
 
@@ -56,19 +56,19 @@ struct Link<'a> {
 }
 
 enum LinkKind<'a> {
-    /// The one with the node's address.
+    /// The link with the node's main address.
     Cluster(Addressing),
     Extra(&'a Extra),
 }
 
 impl Link<'_> {
-    /// What the kernel calls it.
+    /// Returns the kernel's name for the link.
     fn name(&self) -> String {
         link_name(self.interface, self.vlan)
     }
 }
 
-/// What the kernel calls the link with the node's address.
+/// Returns the kernel's name for the link with the node's main address.
 pub(super) fn name(network: &Network) -> String {
     own(network).name()
 }
@@ -94,7 +94,7 @@ fn links(network: &Network) -> Vec<Link<'_>> {
     std::iter::once(own(network)).chain(extras).collect()
 }
 
-/// The files' names and texts.
+/// Returns the names and contents of the files.
 pub(super) fn files(
     recipe: &Recipe,
     node: &Node,
@@ -106,8 +106,9 @@ pub(super) fn files(
         let vlans = match link.vlan {
             None => vlans_of(&all, link.interface),
             Some(vlan) => {
-                // It would have what was meant for others on the same interface.
-                let large = room_for_vlans(&all, link.interface).is_some();
+                // Otherwise the VLAN would inherit a large MTU meant for other links on the same
+                // interface.
+                let large = parent_mtu(&all, link.interface).is_some();
                 let mtu = (large && link.mtu.is_none()).then(|| Mtu::ETHERNET.get());
                 let text = VLAN.render(context! { name => name, mtu, id => vlan.get() })?;
                 files.push((format!("10-{name}.netdev"), text));
@@ -121,7 +122,7 @@ pub(super) fn files(
         let text = text(recipe, node, link, &vlans, None)?;
         files.push((format!("10-{name}.network"), text));
     }
-    // An interface that only carries VLANs.
+    // Add files for interfaces that only carry VLANs.
     for (at, link) in all.iter().enumerate() {
         let interface = link.interface;
         let has_own = all
@@ -136,10 +137,10 @@ pub(super) fn files(
                 about => "Only for VLANs.",
                 interface => interface.as_str(),
                 mac => link.mac.map(|mac| mac.to_string()),
-                mtu => room_for_vlans(&all, interface),
+                mtu => parent_mtu(&all, interface),
                 vlans => vlans_of(&all, interface),
                 idle => true,
-                ..nothing()
+                ..template_defaults()
             };
             let text = INTERFACE.render(values)?;
             files.push((format!("10-{interface}.network"), text));
@@ -155,16 +156,19 @@ fn vlans_of(all: &[Link<'_>], interface: &InterfaceName) -> Vec<String> {
         .collect()
 }
 
-/// The largest packet of an interface and its VLANs, where that is larger than usual: the interface must
-/// carry it.
-fn room_for_vlans(all: &[Link<'_>], interface: &InterfaceName) -> Option<u16> {
-    let links = all.iter().filter(|link| link.interface == interface);
-    let largest = links.filter_map(|link| link.mtu).max();
+/// Returns the largest MTU of an interface and its VLANs, if it exceeds the default. The interface
+/// must support it.
+fn parent_mtu(all: &[Link<'_>], interface: &InterfaceName) -> Option<u16> {
+    let largest = all
+        .iter()
+        .filter(|link| link.interface == interface)
+        .filter_map(|link| link.mtu)
+        .max();
     largest.filter(|mtu| *mtu > Mtu::ETHERNET).map(Mtu::get)
 }
 
-/// The clouds for which a link has its own file: those of the node's address, where it can be that
-/// only the router answers, and the router is none of the nodes.
+/// Returns the clouds for which a link needs a separate file. This only applies to the link with
+/// the node's main address, if the network may be routed and the router is not one of the nodes.
 fn routed_clouds(
     recipe: &Recipe,
     node: &Node,
@@ -180,8 +184,8 @@ fn routed_clouds(
     ROUTED_CLOUDS.iter().filter(move |_| possible)
 }
 
-/// Every name of the template with a value that says nothing.
-fn nothing() -> Value {
+/// Returns empty defaults for all template variables.
+fn template_defaults() -> Value {
     context! {
         firmware => (), mtu => (), ipv4_only => false, router => (), subnet => (), mac => (), family => (), idle => false, dhcp => (), addresses => Vec::<String>::new(),
         further => Vec::<String>::new(), ra => (), routes => Vec::<Value>::new(),
@@ -203,7 +207,7 @@ fn text(
         .wifi
         .as_ref()
         .is_some_and(|wifi| wifi.interface == *link.interface);
-    // A VLAN is found by the name that its file gives it.
+    // A VLAN is matched by the name in its netdev file, not by MAC address.
     let mac = link.mac.filter(|_| link.vlan.is_none());
     let mtu = link.mtu.map(Mtu::get);
     let common = context! {
@@ -224,12 +228,12 @@ fn text(
             ..extra_values(&extra.addressing, link.mtu)
         },
     };
-    INTERFACE.render(context! { ..own, ..common, ..nothing() })
+    INTERFACE.render(context! { ..own, ..common, ..template_defaults() })
 }
 
 fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: bool) -> Value {
     let router = node.network.router(&recipe.subnet).filter(|_| routed);
-    // Nothing but the router is on the link of a routed network.
+    // On a routed network, only the router is on the link.
     let own = match router {
         None => recipe.subnet,
         Some(_) => IpNet::from(node.address),
@@ -246,7 +250,7 @@ fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: 
     let networks: Vec<IpNet> = std::iter::once(own)
         .chain(further.iter().copied())
         .collect();
-    // Advertisements belong to DHCP, unless the recipe says otherwise.
+    // By default, only accept router advertisements with DHCP.
     let is_static = addressing != Addressing::Dhcp;
     let ra = network.accept_ra.or(is_static.then_some(false));
     let dns: Vec<String> = node.network.dns.iter().map(ToString::to_string).collect();
@@ -268,28 +272,30 @@ fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: 
     }
 }
 
-/// The routes whose router is on the link of an interface, which is in these networks.
+/// Returns the routes with a gateway on the given interface, which is in `networks`.
 fn routes(
     recipe: &Recipe,
     network: &Network,
     link: Interface<'_>,
     networks: &[IpNet],
 ) -> Vec<Value> {
-    let routes = network.routes.iter();
-    let own = routes.filter(|route| network.interface_for(route.gateway, &recipe.subnet) == Some(link));
-    own.map(|route| {
-        context! {
-            destination => route.destination.to_string(),
-            gateway => route.gateway.to_string(),
-            metric => route.metric,
-            on_link => is_on_link(Some(route.gateway), networks),
-        }
-    })
-    .collect()
+    network
+        .routes
+        .iter()
+        .filter(|route| network.interface_for(route.gateway, &recipe.subnet) == Some(link))
+        .map(|route| {
+            context! {
+                destination => route.destination.to_string(),
+                gateway => route.gateway.to_string(),
+                metric => route.metric,
+                on_link => is_on_link(Some(route.gateway), networks),
+            }
+        })
+        .collect()
 }
 
-/// Whether networkd must be told that a router is on the link: it is not in the network of any of
-/// the addresses. It knows that of link-local addresses (systemd.network(5), GatewayOnLink=).
+/// Whether a gateway needs `GatewayOnLink=` (systemd.network(5)) because it is outside all of
+/// `networks`. networkd already assumes this for link-local addresses.
 fn is_on_link(gateway: Option<IpAddr>, networks: &[IpNet]) -> bool {
     let Some(gateway) = gateway else {
         return false;
@@ -308,18 +314,18 @@ fn extra_values(addressing: &ExtraAddressing, mtu: Option<Mtu>) -> Value {
             addresses => addresses.iter().map(ToString::to_string).collect::<Vec<_>>(),
             on_link => is_on_link(*gateway, addresses),
             gateway => gateway.map(|gateway| gateway.to_string()),
-            metric => BEHIND,
+            metric => SECONDARY_METRIC,
         },
         ExtraAddressing::Dhcp { default_route } => context! {
             about,
             dhcp => "yes",
             default_route => if *default_route { "yes" } else { "no" },
-            metric => BEHIND,
+            metric => SECONDARY_METRIC,
         },
     }
 }
 
-/// The domains in which short names are looked up: the recipe's, or else the node's own.
+/// Returns the DNS search domains: the recipe's, or else the node's own domain.
 pub(super) fn domains(network: &Network) -> Option<String> {
     let own = network.domain.iter().filter(|_| network.search.is_empty());
     let all: Vec<String> = network

@@ -1,4 +1,4 @@
-//! Wi-Fi: wpa_supplicant's configuration (wpa_supplicant.conf(5)) and what starts it.
+//! Wi-Fi: wpa_supplicant's configuration (wpa_supplicant.conf(5)) and unit.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -14,15 +14,15 @@ use zeroize::Zeroizing;
 const CONFIGURATION: Template = overlay!("node/wpa_supplicant.conf");
 const OVERRIDE: &str = include_str!("../../../../overlays/node/wpa_supplicant.override.conf");
 
-/// The passphrase of a wireless network: 8 to 63 printable ASCII characters (IEEE 802.11 J.4).
-/// It is wiped from memory when dropped and has no `Debug` that shows it.
+/// The passphrase of a wireless network: 8 to 63 printable ASCII characters (IEEE 802.11 J.4). It
+/// is zeroed on drop and redacted in `Debug` output.
 #[derive(Clone)]
 pub struct Passphrase(Zeroizing<String>);
 
-/// The passphrases of a recipe's wireless networks, by where they are kept.
+/// The passphrases of a recipe's wireless networks, keyed by their source.
 pub type Passphrases = BTreeMap<PassphraseSource, Passphrase>;
 
-/// A text is not a passphrase; the text itself is not repeated.
+/// An invalid passphrase. The error never includes the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PassphraseError {
     #[error("it has {0} characters: expected 8 to 63")]
@@ -32,7 +32,7 @@ pub enum PassphraseError {
 }
 
 impl Passphrase {
-    /// The passphrase in `text`, where one line break at the end does not count.
+    /// Parses a passphrase, ignoring one trailing line break.
     pub fn new(text: &str) -> Result<Self, PassphraseError> {
         let text = text.strip_suffix('\n').unwrap_or(text);
         let text = text.strip_suffix('\r').unwrap_or(text);
@@ -46,12 +46,11 @@ impl Passphrase {
         }
     }
 
-    /// The key of a WPA2 network with that name, in hexadecimal: PBKDF2 with HMAC-SHA1 and 4096
-    /// rounds (IEEE 802.11 J.4, RFC 8018 5.2). It opens this network only.
-    #[must_use]
+    /// Derives the WPA2 key for `ssid`, in hex, using PBKDF2 with HMAC-SHA1 and 4096 rounds (IEEE
+    /// 802.11 J.4, RFC 8018 5.2). The key is only valid for that network.
     pub fn network_key(&self, ssid: &Ssid) -> Zeroizing<String> {
         let mut key = Zeroizing::new(String::new());
-        // 256 bits are one block of SHA-1 and part of a second.
+        // 256 bits take one SHA-1 block and part of a second.
         for block in [1_u8, 2] {
             for byte in self.block(ssid, block) {
                 key.push_str(&format!("{byte:02x}"));
@@ -62,7 +61,7 @@ impl Passphrase {
     }
 
     fn block(&self, ssid: &Ssid, number: u8) -> [u8; 20] {
-        // HMAC takes keys of every length.
+        // HMAC accepts keys of any length.
         let Ok(keyed) = Hmac::<Sha1>::new_from_slice(self.0.as_bytes()) else {
             return [0; 20];
         };
@@ -90,7 +89,7 @@ impl std::fmt::Debug for Passphrase {
     }
 }
 
-/// Adds what connects the node to its wireless network.
+/// Adds the files that connect the node to its wireless network.
 pub(super) fn add(
     layer: &mut LayerTree,
     node: &Node,
@@ -116,7 +115,7 @@ pub(super) fn add(
         &format!("etc/systemd/system/multi-user.target.wants/{unit}"),
         "/usr/lib/systemd/system/wpa_supplicant@.service",
     )?;
-    // The kernel's own word for it, before anything has asked for a channel.
+    // Set the kernel's regulatory domain before anything requests a channel.
     let country = wifi.country;
     layer.text(
         "etc/modprobe.d/imgbuild-wifi.conf",
@@ -130,7 +129,7 @@ fn configuration(
     passphrase: &Passphrase,
 ) -> Result<String, ComposeNodeError> {
     let clear = passphrase.0.as_str();
-    // Protected management frames: WPA3 demands them, a mixed network may use them.
+    // Protected management frames are required for WPA3 and optional on a mixed network.
     let (key_mgmt, pmf, key) = match wifi.security {
         WifiSecurity::Wpa2 => {
             let key = passphrase.network_key(&wifi.ssid);
@@ -154,13 +153,14 @@ fn configuration(
     })
 }
 
-/// The name as wpa_supplicant reads it: in quotes when it is plain, else in hexadecimal.
+/// Formats an SSID for wpa_supplicant: quoted if it needs no escaping, and in hex otherwise.
 fn ssid(name: &Ssid) -> String {
     let text = name.as_str();
     let plain = |byte: u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\');
-    match text.bytes().all(plain) {
-        true => format!("\"{text}\""),
-        false => text.bytes().map(|byte| format!("{byte:02x}")).collect(),
+    if text.bytes().all(plain) {
+        format!("\"{text}\"")
+    } else {
+        text.bytes().map(|byte| format!("{byte:02x}")).collect()
     }
 }
 
@@ -169,8 +169,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_those_of_the_standard() {
-        // IEEE 802.11 J.4.2, the three test vectors.
+    fn keys_match_the_ieee_test_vectors() {
+        // The three test vectors from IEEE 802.11 J.4.2.
         let long = "Z".repeat(32);
         for (passphrase, ssid, key) in [
             (
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn passphrases_are_printable_and_not_shown() {
+    fn passphrases_are_validated_and_redacted() {
         let right = Passphrase::new("correct horse\n").unwrap();
         assert_eq!(format!("{right:?}"), "Passphrase(..)");
         let error = |text: &str| Passphrase::new(text).unwrap_err();
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_need_it_are_in_hexadecimal() {
+    fn ssids_with_special_characters_are_hex_encoded() {
         let shown = |text: &str| ssid(&text.parse().unwrap());
         assert_eq!(shown("my home"), "\"my home\"");
         assert_eq!(shown("a\"b"), "612262");

@@ -1,11 +1,11 @@
-//! Nodes that only use the cluster, and nodes without etcd.
+//! Tests for client-only nodes and nodes without etcd.
 
 use crate::common::*;
 use imgbuild_base::Tree;
 use imgbuild_recipe::Recipe;
 use std::collections::BTreeSet;
 
-/// The last of three nodes only uses the cluster.
+/// Returns a recipe with three nodes, the last of which is only a client.
 fn with_client(pki: &str) -> Recipe {
     let nodes = "[[node]]\nname = \"n1\"\naddress = \"10.0.2.11\"\n[[node]]\nname = \"n2\"\n\
                  address = \"10.0.2.12\"\n[[node]]\nname = \"watch\"\naddress = \"10.0.2.20\"\n\
@@ -26,19 +26,19 @@ fn without_etcd() -> Recipe {
 }
 
 fn files(tree: &Tree) -> BTreeSet<String> {
-    let files = tree
-        .iter()
-        .filter(|(path, _)| tree.file(path.as_str()).is_some());
-    files.map(|(path, _)| path.to_string()).collect()
+    tree.iter()
+        .filter(|(path, _)| tree.file(path.as_str()).is_some())
+        .map(|(path, _)| path.to_string())
+        .collect()
 }
 
-/// What a member has and another node has not.
+/// Returns the files that `member` has and `other` lacks.
 fn missing(member: &Tree, other: &Tree) -> Vec<String> {
     files(member).difference(&files(other)).cloned().collect()
 }
 
 #[test]
-fn a_client_has_no_data_and_asks_all_members() {
+fn client_node_has_no_server_files_and_uses_all_members() {
     let layers = layers(&with_client(""));
     let (member, client) = (&layers[0].1, &layers[2].1);
     assert_eq!(
@@ -66,9 +66,9 @@ fn a_client_has_no_data_and_asks_all_members() {
     assert!(firewall.contains("dport 22 accept"), "{firewall}");
 }
 
-/// In the shared layout, the members' certificate would let a client pass for a member.
+/// In the shared layout, the members' certificate would let a client impersonate a member.
 #[test]
-fn a_client_has_its_own_certificate() {
+fn client_node_gets_a_separate_certificate() {
     let layers = layers(&with_client("layout = \"shared\""));
     let certificate = |at: usize| text(&layers[at].1, "etc/etcd/kubernetes.pem");
     assert_eq!(certificate(0), certificate(1));
@@ -77,7 +77,7 @@ fn a_client_has_its_own_certificate() {
 }
 
 #[test]
-fn a_node_without_etcd_has_the_ca_and_what_the_recipe_adds() {
+fn node_without_etcd_gets_only_the_ca_and_recipe_additions() {
     let recipe = without_etcd();
     let layers = layers(&recipe);
     let files = files(&layers[0].1);
@@ -109,7 +109,7 @@ fn a_node_without_etcd_has_the_ca_and_what_the_recipe_adds() {
 }
 
 #[test]
-fn the_admin_bundle_has_what_there_is() {
+fn admin_bundle_matches_the_node_roles() {
     let bundle = with(&without_etcd(), |composer| composer.admin().unwrap());
     let expected = [
         "README.md",

@@ -1,4 +1,4 @@
-//! What a node's layer holds, so that every change of it shows in review.
+//! Snapshots of node layers, so that every change shows up in review.
 use crate::common::*;
 use imgbuild_base::Arch;
 use imgbuild_recipe::resolved::{Addressing, Board, ConfigStyle, ConsoleAccess};
@@ -29,20 +29,20 @@ fn pi_2node_layer() {
     insta::assert_snapshot!("pi-2node.controller-0.etcd.service", unit);
 }
 
-/// What starts with the system, of a recipe whose console offers `console`.
+/// Lists the console units enabled for the given board and `console` setting.
 fn started(board: Board, arch: Arch, console: ConsoleAccess) -> String {
     let mut recipe = vm_3node();
     (recipe.image.board, recipe.image.arch) = (board, arch);
     recipe.nodes[0].access.console = console;
     let listing = listing(&layers(&recipe)[0].1);
-    let lines = listing
+    listing
         .lines()
-        .filter(|line| line.contains(".device.wants/"));
-    lines.fold(String::new(), |all, line| all + line + "\n")
+        .filter(|line| line.contains(".device.wants/"))
+        .fold(String::new(), |all, line| all + line + "\n")
 }
 
 #[test]
-fn console_shell() {
+fn console_shell_starts_on_every_port() {
     let mut all = String::new();
     for (board, arch) in [
         (Board::Vm, Arch::Amd64),
@@ -57,9 +57,9 @@ fn console_shell() {
     insta::assert_snapshot!("console.shell", all);
 }
 
-/// A port that the kernel writes to is there to log in; the screen is there anyway.
+/// Every kernel console port gets a login. The screen always has one.
 #[test]
-fn consoles_that_a_recipe_names() {
+fn kernel_console_arguments_add_ports() {
     let mut recipe = vm_3node();
     let words = ["console=ttyS1,115200n8", "console=tty0", "quiet"];
     let node = &mut recipe.nodes[0];
@@ -74,7 +74,7 @@ fn consoles_that_a_recipe_names() {
 }
 
 #[test]
-fn environment_and_dhcp() {
+fn renders_environment_config_and_dhcp() {
     let mut recipe = vm_3node();
     for node in &mut recipe.nodes {
         let etcd = &mut member(node).etcd;
@@ -117,7 +117,7 @@ NOTE = "100% of \"it\""
 "#;
 
 #[test]
-fn every_option_in_every_style() {
+fn renders_every_option_in_every_style() {
     for (style, path) in [
         ("file", Some("etc/my.yml")),
         ("environment", Some("etc/default/etcd")),
@@ -139,10 +139,10 @@ fn every_option_in_every_style() {
     }
 }
 
-/// What goes onto a machine with its own operating system: nothing of its name, its network or its
-/// users, and all of it root's.
+/// An overlay for a machine with its own operating system has no host name, network or user files,
+/// and is entirely owned by root.
 #[test]
-fn overlays() {
+fn overlay_has_only_root_owned_etcd_files() {
     for (recipe, name) in [
         (vm_3node(), "vm-3node.n1"),
         (pi_2node(), "pi-2node.controller-0"),
@@ -186,9 +186,9 @@ fn overlays() {
     }
 }
 
-/// etcd makes its log next to its final place, so what is above must be its own.
+/// etcd creates its log next to the final location, so it must own the parent directory.
 #[test]
-fn the_log_is_where_etcd_can_make_it() {
+fn wal_has_a_parent_directory_that_etcd_owns() {
     for (dir, log) in [
         ("/var/lib/wal", "/var/lib/wal/wal"),
         ("/var/lib/etcd/wal", "/var/lib/etcd/wal"),
@@ -217,9 +217,9 @@ fn admin_bundle() {
     insta::assert_snapshot!("admin.readme", text(&bundle, "README.md"));
 }
 
-/// `listen-client-http-urls` takes metrics and health away from the port for clients.
+/// `listen-client-http-urls` moves the metrics and health endpoints off the client port.
 #[test]
-fn metrics_are_asked_for_where_they_are_served() {
+fn prometheus_targets_follow_the_http_listener() {
     let targets = |n2: &str| {
         let recipe = vm_3node_where(n2);
         let bundle = with(&recipe, |composer| composer.admin().unwrap());
@@ -241,9 +241,9 @@ fn metrics_are_asked_for_where_they_are_served() {
     assert!(!hidden.contains("10.0.2.12"), "{hidden}");
 }
 
-/// kubeadm refuses older ones. API servers that run already still get their certificates.
+/// kubeadm rejects older versions. Running API servers still get their certificates.
 #[test]
-fn kubeadm_gets_a_configuration_for_an_etcd_that_it_takes() {
+fn kubeadm_config_requires_a_supported_etcd_version() {
     for (etcd, takes) in [
         ("version = \"3.5.24\"", true),
         ("version = \"3.5.23\"", false),
@@ -260,7 +260,7 @@ fn kubeadm_gets_a_configuration_for_an_etcd_that_it_takes() {
 }
 
 #[test]
-fn ipv6_cluster() {
+fn supports_an_ipv6_cluster() {
     let mut recipe = vm_3node();
     recipe.subnet = "fd00::/64".parse().unwrap();
     for (number, node) in (1..).zip(&mut recipe.nodes) {

@@ -1,4 +1,4 @@
-//! What a node is, as its layer holds it, and what foreign tools say of that.
+//! Tests for the contents of node layers, partly validated with external tools.
 #![allow(
     clippy::unwrap_used,
     reason = "a test ends where something is not as it must be"

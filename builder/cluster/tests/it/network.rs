@@ -1,4 +1,4 @@
-//! What a recipe's network becomes on its nodes, and what nftables and wpa_supplicant say to it.
+//! Tests for nodes' network files, partly validated with nftables and wpa_supplicant.
 use crate::common::*;
 use fs_err as fs;
 use imgbuild_base::{Arch, Kind, Tree};
@@ -8,7 +8,7 @@ use imgbuild_recipe::resolved::Board;
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// Three nodes; `network` stands in `[network]`, `own` is what the first node adds.
+/// Builds a three-node recipe. `network` goes in `[network]`, and `own` is added to the first node.
 pub(crate) fn recipe(board: &str, subnet: &str, network: &str, own: &str) -> Recipe {
     let prefix = subnet.rsplit_once(['.', ':']).unwrap().0;
     let point = if subnet.contains(':') { ":" } else { "." };
@@ -28,14 +28,14 @@ pub(crate) fn recipe(board: &str, subnet: &str, network: &str, own: &str) -> Rec
         .unwrap_or_else(|errors| panic!("{:#?}", errors.mistakes()))
 }
 
-/// The first node's layer.
+/// Builds the first node's layer.
 fn first(recipe: &Recipe, passphrases: &Passphrases) -> Tree {
     with_passphrases(recipe, passphrases, |composer| {
         composer.node(&recipe.nodes[0], &below()).unwrap()
     })
 }
 
-/// Everything in a layer that the network decides, as text.
+/// Renders all network-related files of a layer as text.
 fn network_of(recipe: &Recipe) -> String {
     let tree = first(recipe, &passphrases(recipe));
     let mut out = String::new();
@@ -65,11 +65,10 @@ fn network_of(recipe: &Recipe) -> String {
 }
 
 fn passphrases(recipe: &Recipe) -> Passphrases {
-    let radios = recipe
+    recipe
         .nodes
         .iter()
-        .filter_map(|node| node.network.wifi.as_ref());
-    radios
+        .filter_map(|node| node.network.wifi.as_ref())
         .map(|wifi| {
             let passphrase = Passphrase::new("correct horse battery").unwrap();
             (wifi.passphrase.clone(), passphrase)
@@ -81,7 +80,7 @@ const V4: &str = "10.0.0.0/24";
 const V6: &str = "fd00:7::/64";
 
 #[test]
-fn names() {
+fn configures_dns_domain_and_hosts() {
     let recipe = recipe(
         "vm",
         V4,
@@ -102,18 +101,18 @@ fn names() {
 }
 
 #[test]
-fn dhcp() {
+fn configures_dhcp() {
     insta::assert_snapshot!(network_of(&recipe("vm", V4, "mode = \"dhcp\"", "")));
 }
 
 #[test]
-fn dhcp_of_ipv6_with_own_name_servers() {
+fn configures_dhcpv6_with_static_name_servers() {
     let network = "mode = \"dhcp\"\ndns = [\"fd00:7::53\"]";
     insta::assert_snapshot!(network_of(&recipe("vm", V6, network, "")));
 }
 
 #[test]
-fn vlans_and_further_interfaces() {
+fn configures_vlans_and_extra_interfaces() {
     let recipe = recipe(
         "vm",
         V4,
@@ -127,7 +126,7 @@ fn vlans_and_further_interfaces() {
 }
 
 #[test]
-fn bonds_and_bridges() {
+fn configures_bonds_and_bridges() {
     let recipe = recipe(
         "vm",
         V4,
@@ -141,7 +140,7 @@ fn bonds_and_bridges() {
 }
 
 #[test]
-fn addresses_and_routes() {
+fn configures_addresses_and_routes() {
     let recipe = recipe(
         "vm",
         V4,
@@ -158,12 +157,12 @@ fn addresses_and_routes() {
 const WIFI: &str = "[network.wifi]\ncountry = \"DE\"\nssid = \"my home\"\npassphrase_env = \"P\"";
 
 #[test]
-fn wifi() {
+fn configures_wifi() {
     insta::assert_snapshot!(network_of(&recipe("raspberry-pi", V4, WIFI, "")));
 }
 
 #[test]
-fn a_node_on_wifi_needs_its_passphrase() {
+fn wifi_node_requires_a_passphrase() {
     let recipe = recipe("raspberry-pi", V4, WIFI, "");
     let error = with(&recipe, |composer| {
         composer.node(&recipe.nodes[0], &below()).unwrap_err()
@@ -174,12 +173,12 @@ fn a_node_on_wifi_needs_its_passphrase() {
     );
 }
 
-/// What wpa_supplicant says to a configuration, run on a loopback interface, where no radio is.
+/// Returns wpa_supplicant's output for a configuration. It runs on loopback, so no radio is needed.
 fn wpa_supplicant(recipe: &Recipe) -> String {
     let tree = first(recipe, &passphrases(recipe));
     let dir = tempfile::tempdir().unwrap();
     let text = text(&tree, "etc/wpa_supplicant/wpa_supplicant-wlan0.conf");
-    // Its control socket would be outside the test's directory.
+    // Keep the control socket inside the test directory.
     let text = text.replace("/run/wpa_supplicant", dir.path().to_str().unwrap());
     fs::write(dir.path().join("wpa.conf"), text).unwrap();
     let words = [
@@ -194,33 +193,33 @@ fn wpa_supplicant(recipe: &Recipe) -> String {
         "-c",
         "wpa.conf",
     ];
-    let (_, said) = run(dir.path(), "timeout", &words);
-    said
+    let (_, output) = run(dir.path(), "timeout", &words);
+    output
 }
 
 #[test]
-fn wpa_supplicant_reads_every_security() {
+fn wpa_supplicant_accepts_every_security_mode() {
     for (keys, expected) in [
         ("", "key_mgmt: 0x2"),
         ("security = \"wpa2-wpa3\"", "key_mgmt: 0x502"),
         ("security = \"wpa3\"\nhidden = true", "key_mgmt: 0x400"),
     ] {
         let network = format!("{WIFI}\n{keys}");
-        let said = wpa_supplicant(&recipe("raspberry-pi", V4, &network, ""));
-        assert!(said.contains(expected), "{keys}: {said}");
+        let output = wpa_supplicant(&recipe("raspberry-pi", V4, &network, ""));
+        assert!(output.contains(expected), "{keys}: {output}");
         for problem in ["Line ", "Invalid", "Failed to read or parse"] {
-            assert!(!said.contains(problem), "{keys}: {said}");
+            assert!(!output.contains(problem), "{keys}: {output}");
         }
         if keys.is_empty() {
             let key = Passphrase::new("correct horse battery").unwrap();
             let key = key.network_key(&"my home".parse().unwrap());
             let bytes: Vec<&str> = (0..32).map(|at| &key[2 * at..2 * at + 2]).collect();
-            assert!(said.contains(&bytes.join(" ")), "{said}");
+            assert!(output.contains(&bytes.join(" ")), "{output}");
         }
     }
 }
 
-const WALLS: [(&str, &str, &str); 3] = [
+const FIREWALLS: [(&str, &str, &str); 3] = [
     (V4, "[firewall]\nenabled = true", ""),
     (
         V6,
@@ -238,15 +237,15 @@ const WALLS: [(&str, &str, &str); 3] = [
 ];
 
 #[test]
-fn firewalls() {
+fn renders_firewall_rules() {
     let mut all = String::new();
-    for (subnet, network, own) in WALLS {
+    for (subnet, network, own) in FIREWALLS {
         writeln!(all, "{}", network_of(&recipe("vm", subnet, network, own))).unwrap();
     }
     insta::assert_snapshot!(all);
 }
 
-/// Runs a script as root of namespaces of its own, with the first node's rules as `rules`.
+/// Runs a script as root in new namespaces, with the first node's ruleset in the file `rules`.
 fn in_own_network(recipe: &Recipe, script: &str) -> (bool, String) {
     let tree = first(recipe, &Passphrases::new());
     let dir = tempfile::tempdir().unwrap();
@@ -255,15 +254,15 @@ fn in_own_network(recipe: &Recipe, script: &str) -> (bool, String) {
 }
 
 #[test]
-fn nftables_takes_the_rules() {
-    for (subnet, network, own) in WALLS {
+fn nftables_accepts_the_rules() {
+    for (subnet, network, own) in FIREWALLS {
         let recipe = recipe("vm", subnet, network, own);
-        let (taken, said) = in_own_network(&recipe, "nft --check --file rules");
-        assert!(taken, "{said}");
+        let (taken, output) = in_own_network(&recipe, "nft --check --file rules");
+        assert!(taken, "{output}");
     }
 }
 
-/// Two hosts on a cable: the node with its rules, and a peer that tries its ports.
+/// Connects two hosts with a veth pair: the node with its rules, and a peer that probes its ports.
 const CABLE: &str = r#"
     servers=
     trap 'kill $servers $peer' EXIT
@@ -296,31 +295,31 @@ const CABLE: &str = r#"
 "#;
 
 #[test]
-fn packets_get_through_as_the_recipe_says() {
+fn firewall_allows_only_the_configured_traffic() {
     let own = "[firewall]\nenabled = true\nclients = [\"10.9.0.0/16\"]\nopen = [\"tcp/9100\"]";
-    let (done, said) = in_own_network(&recipe("vm", V4, own, ""), CABLE);
-    assert!(done, "{said}");
-    let mut seen: Vec<&str> = said.lines().collect();
+    let (done, output) = in_own_network(&recipe("vm", V4, own, ""), CABLE);
+    assert!(done, "{output}");
+    let mut seen: Vec<&str> = output.lines().collect();
     seen.sort_unstable();
     assert_eq!(
         seen,
         [
-            // A member reaches both ports of etcd and what is open, and nothing else.
+            // A member reaches both etcd ports and the open port, and nothing else.
             "10.0.0.12 reaches 2379",
             "10.0.0.12 reaches 2380",
             "10.0.0.12 reaches 9100",
             // A neighbour that is not a client.
             "10.0.0.99 reaches 9100",
-            // A client of a named network.
+            // A client in a configured network.
             "10.9.0.1 reaches 2379",
             "10.9.0.1 reaches 9100",
         ]
     );
 }
 
-/// The script that hands a DHCP server's name servers on, run over a state of networkd's.
+/// Runs the script that applies DHCP name servers against a sample networkd state.
 #[test]
-fn name_servers_of_the_dhcp_server() {
+fn resolv_conf_uses_dhcp_name_servers() {
     let tree = first(
         &recipe("vm", V4, "mode = \"dhcp\"", ""),
         &Passphrases::new(),
@@ -346,7 +345,7 @@ fn name_servers_of_the_dhcp_server() {
 }
 
 #[test]
-fn systemd_takes_the_units_of_the_resolver() {
+fn systemd_accepts_the_resolver_units() {
     let tree = first(
         &recipe("vm", V4, "mode = \"dhcp\"", ""),
         &Passphrases::new(),
@@ -370,14 +369,14 @@ fn systemd_takes_the_units_of_the_resolver() {
             "--recursive-errors=no",
             path.to_str().unwrap(),
         ];
-        let (taken, said) = run(Path::new("/"), "systemd-analyze", &words);
-        assert!(taken && !said.contains(unit), "{said}");
+        let (taken, output) = run(Path::new("/"), "systemd-analyze", &words);
+        assert!(taken && !output.contains(unit), "{output}");
     }
 }
 
-/// Issue: a wired-to-Wi-Fi change of a Pi's recipe changes its layer as listed, no more.
+/// Switching a Pi's recipe from wired to Wi-Fi changes only the listed files in its layer.
 #[test]
-fn from_wired_to_wifi() {
+fn switching_to_wifi_changes_only_the_expected_files() {
     let (wired, wireless) = (
         recipe("raspberry-pi", V4, "", ""),
         recipe("raspberry-pi", V4, WIFI, ""),
@@ -402,7 +401,7 @@ fn from_wired_to_wifi() {
     insta::assert_snapshot!(changes);
 }
 
-/// The text of the first node's only interface.
+/// Returns the network file of the first node's only interface.
 fn interface(subnet: &str, address: &str, gateway: &str) -> String {
     let text = format!(
         "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[network]\nsubnet = \"{subnet}\"\n\
@@ -414,13 +413,13 @@ fn interface(subnet: &str, address: &str, gateway: &str) -> String {
 }
 
 #[test]
-fn routers_outside_the_network_are_on_the_link() {
+fn gateway_outside_the_subnet_is_marked_on_link() {
     let usual = interface("10.0.0.0/24", "10.0.0.11", "10.0.0.1");
     assert!(
         usual.contains("Gateway=10.0.0.1\n") && !usual.contains("OnLink"),
         "{usual}"
     );
-    // networkd knows that a link-local router is on the link.
+    // networkd already treats a link-local router as on-link.
     let local = interface("fd00:1::/64", "fd00:1::11", "fe80::1");
     assert!(local.contains("\nGateway=fe80::1\n"), "{local}");
     assert!(!local.contains("LinkLocalAddressing=no"), "{local}");

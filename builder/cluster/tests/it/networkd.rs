@@ -1,4 +1,5 @@
-//! systemd-networkd itself sets up nodes' interfaces, in namespaces, and packets go where they should.
+//! Runs the real systemd-networkd in namespaces to check that nodes' interfaces come up and packets
+//! are routed correctly.
 
 use crate::common::*;
 use crate::network::recipe;
@@ -6,7 +7,8 @@ use fs_err as fs;
 use imgbuild_recipe::Recipe;
 use std::path::Path;
 
-/// What each script begins with. Without a udev there, which a read-only /sys says, networkd waits for none.
+/// Common prefix of every script. A read-only /sys makes networkd assume that there is no udev, so
+/// it does not wait for one.
 const PRELUDE: &str = r#"
     started=
     trap 'kill $started' EXIT
@@ -51,7 +53,7 @@ const PRELUDE: &str = r#"
     }
 "#;
 
-/// Runs a script as root of namespaces of its own; each node's files are in a directory of its name.
+/// Runs a script as root in new namespaces. Each node's files are in a directory named after it.
 fn with_machines(recipe: &Recipe, script: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     with(recipe, |composer| {
@@ -71,12 +73,13 @@ fn with_machines(recipe: &Recipe, script: &str) -> String {
 
 fn run_machines(dir: &Path, script: &str) -> String {
     let script = format!("{PRELUDE}{script}");
-    let (done, said) = run(dir, "unshare", &["-rnm", "sh", "-euc", &script]);
-    assert!(done, "{said}");
-    said
+    let (done, output) = run(dir, "unshare", &["-rnm", "sh", "-euc", &script]);
+    assert!(done, "{output}");
+    output
 }
 
-/// A router between two nodes that answers for itself alone, as in Google's and Hetzner's networks.
+/// A router between two nodes that only answers ARP for itself, as on Google's and Hetzner's
+/// networks.
 const ROUTER: &str = r#"
     echo 1 >/proc/sys/net/ipv4/ip_forward
     for node in n1 n2; do
@@ -97,10 +100,10 @@ const ROUTER: &str = r#"
 "#;
 
 #[test]
-fn nodes_reach_each_other_where_only_the_router_answers() {
+fn nodes_reach_each_other_on_routed_networks() {
     let subnet = "10.0.0.0/24";
     for (network, product, expected) in [
-        // Elsewhere the others are on the same link, and a router may not even be there.
+        // On other platforms, peers are on the same link and there may be no router at all.
         ("", "Standard PC", "mtu 1500\n"),
         ("", "Google Compute Engine", "reached\nmtu 1460\n"),
         ("routed = false", "Google Compute Engine", "mtu 1500\n"),
@@ -116,13 +119,13 @@ fn nodes_reach_each_other_where_only_the_router_answers() {
         ),
     ] {
         let recipe = recipe("vm", subnet, network, "");
-        let said = with_machines(&recipe, &format!("PRODUCT=\"{product}\"\n{ROUTER}"));
-        assert_eq!(said, expected, "{network} {product}");
+        let output = with_machines(&recipe, &format!("PRODUCT=\"{product}\"\n{ROUTER}"));
+        assert_eq!(output, expected, "{network} {product}");
     }
 }
 
 #[test]
-fn further_addresses_and_routes_are_set_up() {
+fn sets_up_additional_addresses_and_routes() {
     let own = "[node.network]\naddresses = [\"fd00:9::11/64\"]\n\
                [[node.network.route]]\ndestination = \"10.7.0.0/16\"\ngateway = \"10.0.0.1\"\n\
                metric = 70\n\
@@ -131,26 +134,29 @@ fn further_addresses_and_routes_are_set_up() {
                   await n1 route '10.7.0.0/16 via 10.0.0.1 proto static metric 70'\n\
                   for _ in $(seq 300); do\n\
                   inside n1 ip -6 route show default | grep 'via fd00:9::1' && break\nsleep 0.1\ndone";
-    let said = with_machines(&recipe("vm", "10.0.0.0/24", "", own), script);
-    assert!(said.contains("default via fd00:9::1 dev eth0"), "{said}");
+    let output = with_machines(&recipe("vm", "10.0.0.0/24", "", own), script);
+    assert!(
+        output.contains("default via fd00:9::1 dev eth0"),
+        "{output}"
+    );
 }
 
 #[test]
-fn a_bridge_has_the_nodes_address() {
+fn bridge_gets_the_node_address() {
     let network =
         "interface = \"br0\"\n[[network.bridge]]\nname = \"br0\"\ninterfaces = [\"eth0\"]";
     let script = "machine n1 PC\nawait n1 link 'master br0'\nfor _ in $(seq 300); do\n\
                   inside n1 ip address show dev br0 | grep 10.0.0.11/24 && break\nsleep 0.1\ndone";
-    let said = with_machines(&recipe("vm", "10.0.0.0/24", network, ""), script);
-    assert!(said.contains("10.0.0.11/24"), "{said}");
+    let output = with_machines(&recipe("vm", "10.0.0.0/24", network, ""), script);
+    assert!(output.contains("10.0.0.11/24"), "{output}");
 }
 
-/// A DHCP server that says how large packets may be.
+/// A DHCP server that advertises an MTU.
 const SERVER: &str = "[Match]\nName=eth0\n[Network]\nAddress=10.0.0.1/24\nDHCPServer=yes\n\
                       [DHCPServer]\nSendOption=26:uint16:1450\n";
 
 #[test]
-fn packets_are_as_large_as_dhcp_says_unless_the_recipe_does() {
+fn mtu_comes_from_dhcp_unless_the_recipe_sets_it() {
     for (mtu, expected) in [("", "1450"), ("mtu = 1420", "1420")] {
         let recipe = recipe("vm", "10.0.0.0/24", &format!("mode = \"dhcp\"\n{mtu}"), "");
         let server = SERVER.replace('\n', "\\n");

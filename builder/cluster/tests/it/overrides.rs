@@ -1,5 +1,4 @@
-//! Nodes that differ from the rest of their cluster: only their own layers do, and all members
-//! still trust each other.
+//! Per-node overrides: only that node's layer changes, and all members still trust each other.
 use crate::common::*;
 use fs_err as fs;
 use imgbuild_base::Tree;
@@ -7,7 +6,7 @@ use imgbuild_cluster::layout;
 use imgbuild_recipe::Recipe;
 use std::path::Path;
 
-/// What the second node says for itself, and a path of its layer that must be there then.
+/// Overrides for the second node, each with a path that its layer must then contain.
 const OVERRIDES: [(&str, &str); 20] = [
     ("etcd.source = \"debian\"", "usr/local/sbin/etcdctl"),
     ("etcd.bin_dir = \"/opt/etcd\"", "usr/local/sbin/etcdctl"),
@@ -46,15 +45,17 @@ const OVERRIDES: [(&str, &str); 20] = [
     ),
 ];
 
-/// The text of a node's file by its absolute path.
+/// Returns the text of a node's file, given its absolute path.
 fn at(tree: &Tree, path: &str) -> String {
     text(tree, path.trim_start_matches('/'))
 }
 
-/// Every node's layer, each with the CA that it trusts.
+/// Builds every node's layer, paired with the CA that it trusts.
 fn trusted(recipe: &Recipe) -> Vec<(Tree, String)> {
-    let nodes = recipe.nodes.iter().zip(layers(recipe));
-    nodes
+    recipe
+        .nodes
+        .iter()
+        .zip(layers(recipe))
         .map(|(node, (_, tree))| {
             let files = layout::files(&node.pki).unwrap();
             let ca = at(&tree, &files.ca);
@@ -64,7 +65,7 @@ fn trusted(recipe: &Recipe) -> Vec<(Tree, String)> {
 }
 
 #[test]
-fn only_the_node_that_differs_has_another_layer() {
+fn override_changes_only_that_nodes_layer() {
     let plain = trusted(&vm_3node());
     for (says, path) in OVERRIDES {
         let changed = trusted(&vm_3node_where(says));
@@ -87,10 +88,10 @@ fn only_the_node_that_differs_has_another_layer() {
     }
 }
 
-/// Another size is another disk, and another release another etcd layer: neither is in the
-/// node's.
+/// Sizes affect the disk and the etcd version affects the etcd layer. Neither is part of the node's
+/// layer.
 #[test]
-fn what_is_not_in_the_layer_leaves_it_alone() {
+fn disk_and_version_overrides_do_not_change_the_layer() {
     let plain = layers(&vm_3node());
     for says in [
         "image.size = \"1G\"",
@@ -101,9 +102,10 @@ fn what_is_not_in_the_layer_leaves_it_alone() {
     }
 }
 
-/// Both names lead to the node wherever one is looked for; what is etcd's keeps the member's.
+/// Both the host name and the node name identify the node everywhere, while etcd keeps using the
+/// member name.
 #[test]
-fn a_host_name_of_its_own() {
+fn host_name_can_differ_from_the_node_name() {
     let recipe = vm_3node_where("hostname = \"rack-7\"\nnetwork.domain = \"example.org\"");
     let layers = layers(&recipe);
     for (_, tree) in &layers {
@@ -119,7 +121,7 @@ fn a_host_name_of_its_own() {
     assert_eq!(text(&layers[0].1, "etc/hostname"), "n1\n");
     assert!(text(own, "etc/etcd/etcd.conf.yml").contains("name: \"n2\"\n"));
     assert!(text(own, "etc/ssh/ssh_host_ed25519_key.pub").ends_with("root@rack-7\n"));
-    // The member's identity does not hang on what its host is called.
+    // The member's identity does not depend on its host name.
     let before = &crate::common::layers(&vm_3node())[1].1;
     assert_eq!(text(own, "etc/machine-id"), text(before, "etc/machine-id"));
     let key = "etc/kubernetes/pki/etcd/peer.key";
@@ -129,12 +131,15 @@ fn a_host_name_of_its_own() {
     unpack(own, desk.path());
     let certificate = "etc/kubernetes/pki/etcd/server.crt";
     for name in ["n2", "rack-7", "rack-7.example.org", "localhost"] {
-        let said = ok(
+        let output = ok(
             desk.path(),
             "openssl",
             &["x509", "-noout", "-in", certificate, "-checkhost", name],
         );
-        assert!(said.contains("does match certificate"), "{name}: {said}");
+        assert!(
+            output.contains("does match certificate"),
+            "{name}: {output}"
+        );
     }
     let known = with(&recipe, |composer| composer.admin().unwrap());
     let known = text(&known, "ssh_known_hosts");
@@ -144,10 +149,10 @@ fn a_host_name_of_its_own() {
     );
 }
 
-/// A cluster in which no two nodes are alike: every member takes every other's certificate, as
-/// a server and as a client, for the address that it comes from.
+/// In a cluster of differently configured nodes, every member accepts every other's certificate, as
+/// a server and as a client, for that node's address.
 #[test]
-fn members_that_differ_trust_each_other() {
+fn differently_configured_members_trust_each_other() {
     let recipe = vm_3node_where(
         "hostname = \"rack-7\"\netcd.config = \"flags\"\npki.dir = \"/etc/b\"\npki.key = \"rsa-2048\"\n\
          pki.leaf_days = 30\npki.generation = 2\npki.files.peer = \"peer/b.crt\"\n\
@@ -179,13 +184,13 @@ fn members_that_differ_trust_each_other() {
                 let certificate = theirs.join(&file[1..]);
                 for purpose in ["sslserver", "sslclient"] {
                     let more = ["-purpose", purpose, "-verify_ip", &address];
-                    let (taken, said) = verify(dir, &files.ca, &certificate, &more);
-                    assert!(taken, "{} of {}: {said}", node.name, peer.name);
+                    let (taken, output) = verify(dir, &files.ca, &certificate, &more);
+                    assert!(taken, "{} of {}: {output}", node.name, peer.name);
                 }
             }
         }
     }
-    // Nodes that share a certificate share it among themselves only.
+    // The shared certificate only covers the nodes that share it.
     let (_, shared, files) = &nodes[3];
     let certificate = shared.join(&files.server_cert[1..]);
     let own = |address: &str| {

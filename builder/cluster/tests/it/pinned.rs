@@ -1,5 +1,5 @@
-//! A whole node's layer, to the bit: who has a recipe, its lock and its secret must get the same
-//! one from every later version.
+//! Pins whole node layers bit for bit: the same recipe, lock and secret must produce the same layer
+//! in every future version.
 
 use crate::common::{self, NOW};
 use imgbuild_base::{Digest, Epoch, Tree};
@@ -17,8 +17,9 @@ fn image(tree: &Tree) -> Vec<u8> {
 #[test]
 fn layers_are_pinned() {
     let recipes = [common::vm_3node(), common::pi_2node()];
-    let layers = recipes.iter().flat_map(common::layers);
-    let found: Vec<String> = layers
+    let found: Vec<String> = recipes
+        .iter()
+        .flat_map(common::layers)
         .map(|(node, tree)| format!("{node} {}", Digest::of(&image(&tree)).short()))
         .collect();
     assert_eq!(
@@ -34,14 +35,14 @@ fn layers_are_pinned() {
     );
 }
 
-/// Bits all over a layer, one at a time.
+/// Flips bits throughout a layer, one at a time.
 #[test]
-fn a_flipped_bit_is_an_error_or_changes_nothing() {
+fn flipped_bit_is_detected_or_harmless() {
     let (_, tree) = common::layers(&common::vm_3node()).remove(0);
     let mut image = image(&tree);
     let whole = squashfs::read(&image).unwrap();
     let mut refused = 0;
-    // A step that has no factor in common with eight or the length of a block.
+    // The step is coprime with both eight and the block size.
     for bit in (0..image.len() * 8).step_by(97) {
         image[bit / 8] ^= 1 << (bit % 8);
         match squashfs::read(&image) {

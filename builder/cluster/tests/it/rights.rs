@@ -1,4 +1,5 @@
-//! etcd's users and roles: what a node has of them, and that it has nothing of them without.
+//! Tests for etcd users and roles: the files that a node gets, and their absence when none are
+//! defined.
 
 use crate::common::*;
 use imgbuild_recipe::Recipe;
@@ -17,7 +18,7 @@ fn with_users(etcd: &str) -> Recipe {
 }
 
 #[test]
-fn users_and_roles() {
+fn users_and_roles_add_the_expected_files() {
     let recipe = with_users("data_dir = \"/var/lib/data\"");
     let tree = &layers(&recipe)[0].1;
     let without = listing(
@@ -46,7 +47,7 @@ fn users_and_roles() {
 }
 
 #[test]
-fn systemd_takes_the_unit() {
+fn systemd_accepts_the_unit() {
     let tree = &layers(&with_users(""))[0].1;
     let dir = tempfile::tempdir().unwrap();
     unpack(tree, dir.path());
@@ -59,6 +60,6 @@ fn systemd_takes_the_unit() {
     let here = text.replace("=/usr/", &format!("={}/usr/", dir.path().display()));
     fs_err::write(&unit, here).unwrap();
     let verify = ["verify", "--man=no", unit.to_str().unwrap()];
-    let said = ok(dir.path(), "systemd-analyze", &verify);
-    assert!(!said.contains("etcd-users"), "{said}");
+    let output = ok(dir.path(), "systemd-analyze", &verify);
+    assert!(!output.contains("etcd-users"), "{output}");
 }

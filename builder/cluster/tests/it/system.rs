@@ -1,11 +1,11 @@
-//! What a recipe's own files, units, kernel settings and console become in a node's layer.
+//! Tests for a recipe's files, units, kernel settings and console in a node's layer.
 use crate::common::*;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::{ComposeNodeError, LowerLayers};
 use imgbuild_recipe::{Recipe, load};
 use std::fmt::Write as _;
 
-/// crypt(5)'s hash of `password` with a salt that says it is one.
+/// crypt(5) hash of `password` with an obviously fake salt.
 const HASH: &str = "$6$saltsalt$qFmFH.bQmmtXzyBY0s9v7Oicd2z4XSIecDzlB5KiA2/jctKu9YterLp8wwnSq.qc.eoxqOmSuNp2xS0ktL3nh/";
 
 fn recipe(rest: &str) -> Recipe {
@@ -20,7 +20,7 @@ fn layer(rest: &str) -> Tree {
     layers(&recipe(rest)).remove(0).1
 }
 
-/// Why the layer of a recipe cannot be made.
+/// Returns the error from building a recipe's layer.
 fn refused(rest: &str) -> ComposeNodeError {
     let recipe = recipe(rest);
     with(&recipe, |composer| {
@@ -28,7 +28,8 @@ fn refused(rest: &str) -> ComposeNodeError {
     })
 }
 
-/// What `rest` adds to a node's layer or changes in it: mode, owner, path, link or text.
+/// Lists the entries that `rest` adds or changes in a node's layer: mode, owner, path, and link
+/// target or text.
 fn added(rest: &str) -> String {
     let (before, after) = (layer(""), layer(rest));
     let mut out = String::new();
@@ -55,7 +56,7 @@ fn added(rest: &str) -> String {
 }
 
 #[test]
-fn files() {
+fn adds_recipe_files() {
     insta::assert_snapshot!(added(
         r##"
 [[file]]
@@ -80,7 +81,7 @@ mode = "0444"
 }
 
 #[test]
-fn units() {
+fn adds_recipe_units() {
     insta::assert_snapshot!(added(
         r#"
 [[unit]]
@@ -124,7 +125,7 @@ mask = true
 }
 
 #[test]
-fn a_unit_of_a_package_is_replaced_when_the_recipe_says_so() {
+fn replacing_a_packaged_unit_requires_replace() {
     let own =
         "[[unit]]\nname = \"ssh.service\"\ncontent = \"[Service]\\nExecStart=/bin/false\\n\"\n";
     assert!(
@@ -136,7 +137,7 @@ fn a_unit_of_a_package_is_replaced_when_the_recipe_says_so() {
 }
 
 #[test]
-fn kernel() {
+fn adds_kernel_settings() {
     insta::assert_snapshot!(added(
         "[kernel]\nargs = [\"quiet\"]\nmodules = [\"dm-crypt\", \"tun\"]\nblacklist = [\"floppy\"]\n\
          [kernel.sysctl]\nvm.swappiness = 10\n\"net/ipv4/conf/eth0.100/forwarding\" = \"1\"\n"
@@ -144,12 +145,12 @@ fn kernel() {
 }
 
 #[test]
-fn login() {
+fn configures_console_login() {
     let shown = added(&format!(
         "[access]\nconsole = \"login\"\nroot_password_hash = \"{HASH}\"\n"
     ));
     insta::assert_snapshot!(shown);
-    // The hash is what openssl makes of the password.
+    // The hash matches openssl's for the same password.
     let dir = tempfile::tempdir().unwrap();
     let made = ok(
         dir.path(),
@@ -160,7 +161,7 @@ fn login() {
 }
 
 #[test]
-fn what_does_not_go_together_with_the_layers_below_is_refused() {
+fn rejects_conflicts_with_the_lower_layers() {
     let file = |path: &str| format!("[[file]]\npath = \"{path}\"\ncontent = \"x\"\n");
     let unit = |name: &str, rest: &str| format!("[[unit]]\nname = \"{name}\"\n{rest}\n");
     let mut all = String::new();
@@ -202,13 +203,13 @@ fn what_does_not_go_together_with_the_layers_below_is_refused() {
     insta::assert_snapshot!(all);
 }
 
-/// A person, and a service's user.
+/// A human user and a service account.
 const USERS: &str = "[[user]]\nname = \"anna\"\ngroups = [\"shadow\", \"app\"]\nssh_keys = [\"ssh-ed25519 \
                      AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA anna\"]\n\
                      [[user]]\nname = \"app\"\nhome = \"/var/lib/app\"\nuid = 1500\n";
 
 #[test]
-fn users() {
+fn creates_user_accounts() {
     let own = format!("{USERS}password_hash = \"{HASH}\"\n");
     let recipe = recipe(&own);
     with(&recipe, |composer| {
@@ -221,7 +222,7 @@ fn users() {
         let made = below_with(&[("anna", 1000), ("app", 1500)]);
         let tree = composer.node(node, &made).unwrap();
         let shadow = text(&tree, "etc/shadow");
-        // The ssh server refuses accounts whose password begins with "!".
+        // The ssh server rejects accounts with a password that starts with "!".
         assert!(shadow.contains("\nanna:*:20000:"), "{shadow}");
         assert!(shadow.contains(&format!("\napp:{HASH}:20000:")), "{shadow}");
         assert!(shadow.starts_with("root:*:"), "{shadow}");
@@ -236,7 +237,7 @@ fn users() {
 }
 
 #[test]
-fn users_go_together_with_those_of_packages() {
+fn rejects_users_that_conflict_with_the_lower_layers() {
     let refused = |keys: &str, below: &LowerLayers| {
         let recipe = recipe(&format!("[[user]]\nname = \"anna\"\n{keys}\n"));
         with(&recipe, |composer| {
@@ -264,7 +265,7 @@ fn users_go_together_with_those_of_packages() {
 }
 
 #[test]
-fn a_time_zone_must_be_in_tzdata() {
+fn time_zone_must_exist_in_tzdata() {
     let mut recipe = recipe("");
     let mut made = |zone: &str| {
         recipe.nodes[0].system.base.timezone = Some(zone.parse().unwrap());
@@ -282,7 +283,7 @@ fn a_time_zone_must_be_in_tzdata() {
 }
 
 #[test]
-fn systemd_takes_the_units() {
+fn systemd_accepts_the_units() {
     let tree = layer(
         r#"
 [[unit]]
@@ -298,10 +299,10 @@ enable = true
     unpack(&tree, dir.path());
     let units = dir.path().join("etc/systemd/system");
     let timer = units.join("backup.timer");
-    let said = ok(
+    let output = ok(
         &units,
         "systemd-analyze",
         &["verify", "--man=no", timer.to_str().unwrap()],
     );
-    assert_eq!(said, "");
+    assert_eq!(output, "");
 }

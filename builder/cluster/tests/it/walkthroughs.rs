@@ -1,9 +1,9 @@
-//! What the nodes of the shipped walkthrough recipes hold, so that every change of it shows in
-//! review: each file's path, mode, owner and (of what is not secret) digest, and the texts
-//! that a walkthrough has its readers type.
+//! Snapshots of the nodes in the built-in walkthrough recipes, so that every change shows up in
+//! review. They cover each file's path, mode, owner and digest (unless secret), and the files that
+//! the walkthroughs ask readers to type.
 use crate::common::*;
 
-/// The listing of every node's layer, and the files at `texts` of the first node's.
+/// Snapshots the listing of every node's layer, and the first node's files named in `texts`.
 fn golden(recipe: &str, texts: &[(&str, &str)]) {
     let layers = layers(&shipped(recipe));
     let mut all = String::new();

@@ -25,7 +25,6 @@ impl ControlFile {
     ];
 
     /// The member's name in the control archive.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Config => "config",
@@ -37,7 +36,6 @@ impl ControlFile {
     }
 
     /// Looks up a control file by its member name.
-    #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|file| file.name() == name)
     }

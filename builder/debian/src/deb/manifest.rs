@@ -58,7 +58,6 @@ pub enum PackManifestError {
 impl UnpackedDeb {
     /// Encodes everything except the file contents, in the format described in this module.
     /// [`Self::pack`] must be written after it.
-    #[must_use]
     pub fn encode_manifest(&self) -> Vec<u8> {
         let mut to = MAGIC.to_vec();
         put_text(&mut to, self.control.as_str());

@@ -146,32 +146,27 @@ impl RowKind {
 
 impl UnpackedDeb {
     /// The package's control stanza.
-    #[must_use]
     pub const fn control(&self) -> &Stanza {
         &self.control
     }
 
     /// Returns the package name, or an empty string if the stanza has none.
-    #[must_use]
     pub fn name(&self) -> &str {
         self.control.get("Package").unwrap_or_default()
     }
 
     /// Returns the declared configuration files (deb-conffiles(5)) in their original order, with
     /// merged-`/usr` paths. Includes files that were filtered out.
-    #[must_use]
     pub fn conffiles(&self) -> &[TreePath] {
         &self.conffiles
     }
 
     /// Returns the given member of the control archive, if present.
-    #[must_use]
     pub fn control_file(&self, file: ControlFile) -> Option<&Bytes> {
         self.control_files.get(&file)
     }
 
     /// Returns the concatenated contents of the kept files, each stored once.
-    #[must_use]
     pub const fn pack(&self) -> &Bytes {
         &self.pack
     }
@@ -182,14 +177,15 @@ impl UnpackedDeb {
     }
 
     /// Returns the latest modification time among the kept files.
-    #[must_use]
     pub fn newest(&self) -> Epoch {
-        let times = self.rows.iter().map(|row| row.meta.mtime);
-        times.max().unwrap_or(Epoch::ZERO)
+        self.rows
+            .iter()
+            .map(|row| row.meta.mtime)
+            .max()
+            .unwrap_or(Epoch::ZERO)
     }
 
     /// Returns the kept files as a tree. Contents are slices of the pack, so nothing is copied.
-    #[must_use]
     pub fn tree(&self) -> Tree {
         let mut tree = Tree::new();
         for PackEntry { path, meta, kind } in &self.rows {

@@ -102,7 +102,7 @@ struct UnpackedData {
     /// Entries by path, including those that are not kept.
     seen: BTreeMap<TreePath, SeenEntry>,
     pack: Vec<u8>,
-    /// The places of the files' bodies in `pack`.
+    /// The byte range of each file's contents in `pack`.
     bodies: Vec<Range<usize>>,
     /// Filtered-out targets of kept hard links.
     wanted: BTreeSet<TreePath>,
@@ -115,9 +115,9 @@ struct SeenEntry {
 }
 
 enum SeenKind {
-    /// Anything but a file.
+    /// Any entry other than a regular file.
     Row(RowKind),
-    /// A file, with the index of its body.
+    /// A regular file, with its index in `bodies`.
     File(usize),
     /// A file whose contents were skipped, with the name they are stored under in the tar archive.
     DroppedFile(TreePath),

@@ -47,7 +47,6 @@ impl PgpFingerprint {
         Self(format!("{:x}", key.fingerprint()))
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -121,10 +120,12 @@ const END: &str = "-----END PGP PUBLIC KEY BLOCK-----";
 /// Rebuilds an armoured block without its headers, because some blocks lack the blank line that
 /// ends them. `rest` starts after the block's first line.
 fn plain_block(rest: &str) -> Vec<u8> {
-    let lines = rest.lines().map(str::trim);
-    let lines = lines.take_while(|line| *line != END);
-    let data = lines.filter(|line| !line.is_empty() && !line.contains(':'));
-    let data: Vec<&str> = data.collect();
+    let data: Vec<&str> = rest
+        .lines()
+        .map(str::trim)
+        .take_while(|line| *line != END)
+        .filter(|line| !line.is_empty() && !line.contains(':'))
+        .collect();
     format!("{BEGIN}\n\n{}\n{END}\n", data.join("\n")).into_bytes()
 }
 
@@ -165,9 +166,10 @@ impl Keyring {
     /// Returns [`KeyringError::Empty`] if no key is found.
     pub fn from_any(bytes: &[u8]) -> Result<Self, KeyringError> {
         let text = std::str::from_utf8(bytes).unwrap_or_default();
-        let blocks: Vec<Vec<u8>> = match text.contains(BEGIN) {
-            true => text.split(BEGIN).skip(1).map(plain_block).collect(),
-            false => vec![bytes.to_vec()],
+        let blocks: Vec<Vec<u8>> = if text.contains(BEGIN) {
+            text.split(BEGIN).skip(1).map(plain_block).collect()
+        } else {
+            vec![bytes.to_vec()]
         };
         let mut keys = Vec::new();
         for block in &blocks {
@@ -175,9 +177,10 @@ impl Keyring {
                 keys.extend(parsed.flatten());
             }
         }
-        match keys.is_empty() {
-            true => Err(KeyringError::Empty),
-            false => Ok(Self { keys }),
+        if keys.is_empty() {
+            Err(KeyringError::Empty)
+        } else {
+            Ok(Self { keys })
         }
     }
 

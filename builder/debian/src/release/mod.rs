@@ -232,8 +232,10 @@ impl SignedRelease<'_> {
             } => {
                 let (all, _) =
                     DetachedSignature::from_reader_many_buf(signatures).map_err(malformed)?;
-                let all = all.map(|one| one.map(|one| one.signature));
-                let all = all.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
+                let all = all
+                    .map(|one| one.map(|one| one.signature))
+                    .collect::<Result<Vec<_>, _>>()
+                    .map_err(malformed)?;
                 (release.to_vec(), all)
             }
         };
@@ -336,7 +338,6 @@ impl DebianRelease {
     }
 
     /// Returns the suite name as requested.
-    #[must_use]
     pub const fn suite(&self) -> &SuiteName {
         &self.suite
     }
@@ -347,19 +348,16 @@ impl DebianRelease {
     }
 
     /// Returns the expiry time, if the release has one.
-    #[must_use]
     pub const fn valid_until(&self) -> Option<Epoch> {
         self.valid_until
     }
 
     /// Returns the trusted keys that made a valid signature. Never empty.
-    #[must_use]
     pub fn signed_by(&self) -> &[PgpFingerprint] {
         &self.signed_by
     }
 
     /// Returns a field of the signed text, such as `Version` or `Codename`.
-    #[must_use]
     pub fn field(&self, name: &str) -> Option<&str> {
         self.stanza.get(name)
     }
@@ -380,7 +378,6 @@ impl DebianRelease {
 
     /// Returns the index of a component's architecture-independent packages, if the release lists
     /// them separately.
-    #[must_use]
     pub fn index_for_all(&self, component: &Component) -> Option<(IndexRef, Vec<IndexRef>)> {
         let field = |name| self.stanza.get(name).unwrap_or_default();
         let architectures = field("Architectures");

@@ -49,8 +49,9 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
                 }
                 seen.insert(package, steps.len());
                 let record = universe.package(package).record;
-                let fields = [record.pre_depends, record.depends].into_iter();
-                let needed = fields.flat_map(|field| parse_list(field).unwrap_or_default());
+                let needed = [record.pre_depends, record.depends]
+                    .into_iter()
+                    .flat_map(|field| parse_list(field).unwrap_or_default());
                 open.extend(needed.map(|needed| (wish, needed, Some(steps.len()))));
                 steps.push(DependencyLink { package, wish });
             }
@@ -97,10 +98,12 @@ fn conflict(
                 let others = name(universe, wishes, other);
                 let is_named =
                     universe.package(other.package).record.name == relation.name.as_str();
-                let what = match is_named {
-                    true if relation.version.is_some() => format!("{others}, if it is {relation}"),
-                    true => others,
-                    false => format!("{relation}, which {others} provides"),
+                let what = if !is_named {
+                    format!("{relation}, which {others} provides")
+                } else if relation.version.is_some() {
+                    format!("{others}, if it is {relation}")
+                } else {
+                    others
                 };
                 let all: Vec<String> = wishes.iter().map(ToString::to_string).collect();
                 let together = if all.len() > 1 { " together" } else { "" };
@@ -118,8 +121,9 @@ fn conflict(
 fn name(universe: &Universe<'_>, wishes: &[&Dependency], step: &DependencyLink) -> String {
     let name = universe.package(step.package).record.name;
     let wish = wishes[step.wish].to_string();
-    match name == wish {
-        true => name.to_owned(),
-        false => format!("{name} (for {wish})"),
+    if name == wish {
+        name.to_owned()
+    } else {
+        format!("{name} (for {wish})")
     }
 }

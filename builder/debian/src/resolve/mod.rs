@@ -82,8 +82,11 @@ pub fn resolve(
     let name_of = |at: usize| universe.package(at).record.name.parse::<PackageName>().ok();
     for &at in &chosen {
         let package = lock(universe.package(at), indexes)?;
-        let needed = universe.needs(at, &chosen);
-        let needed = needed.into_iter().filter_map(name_of).collect();
+        let needed = universe
+            .needs(at, &chosen)
+            .into_iter()
+            .filter_map(name_of)
+            .collect();
         needs.insert(package.name.clone(), needed);
         packages.push(package);
     }

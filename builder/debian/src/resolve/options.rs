@@ -28,7 +28,6 @@ pub enum Pin {
 
 impl ResolveOptions {
     /// Creates options with no exclusions or pins.
-    #[must_use]
     pub const fn new(arch: Arch) -> Self {
         Self {
             arch,
@@ -38,10 +37,8 @@ impl ResolveOptions {
     }
 
     /// Whether any package is pinned to a version.
-    #[must_use]
     pub fn has_versions(&self) -> bool {
-        let mut pins = self.pins.values();
-        pins.any(|pin| matches!(pin, Pin::Version(_)))
+        self.pins.values().any(|pin| matches!(pin, Pin::Version(_)))
     }
 
     /// Removes all version pins.

@@ -18,7 +18,6 @@ pub struct Resolution {
 impl Resolution {
     /// Returns the packages that satisfy the first `wishes` requests, plus their transitive
     /// dependencies.
-    #[must_use]
     pub fn needed_by_first(&self, wishes: usize) -> BTreeSet<PackageName> {
         let mut found = BTreeSet::new();
         let mut open: Vec<&PackageName> = self.met.iter().take(wishes).flatten().collect();
@@ -33,7 +32,6 @@ impl Resolution {
     /// Returns the packages recommended by `own` that are not selected yet and pass the `matters`
     /// filter. Picks the first viable alternative, and skips a recommendation if any of its
     /// alternatives is already selected.
-    #[must_use]
     pub fn recommended(
         &self,
         indexes: &[Index<'_>],
@@ -41,8 +39,12 @@ impl Resolution {
         matters: impl Fn(&PackageName) -> bool,
     ) -> Vec<Dependency> {
         let is_chosen = |name: &PackageName| self.packages.iter().any(|one| one.name == *name);
-        let chosen = self.packages.iter().filter(|one| own.contains(&one.name));
-        let chosen: BTreeSet<_> = chosen.map(|one| (one.name.as_str(), one.sha256)).collect();
+        let chosen: BTreeSet<_> = self
+            .packages
+            .iter()
+            .filter(|one| own.contains(&one.name))
+            .map(|one| (one.name.as_str(), one.sha256))
+            .collect();
         let records = indexes.iter().flat_map(|index| &index.records);
         let known: BTreeSet<&str> = records.clone().map(|record| record.name).collect();
         let mut further = BTreeSet::new();

@@ -8,15 +8,21 @@ const MAX_SUGGESTIONS: usize = 3;
 
 /// Returns package names similar to `wanted`, best match first.
 pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
-    let records = indexes.iter().flat_map(|index| &index.records);
-    let names: BTreeSet<&str> = records.map(|record| record.name).collect();
+    let names: BTreeSet<&str> = indexes
+        .iter()
+        .flat_map(|index| &index.records)
+        .map(|record| record.name)
+        .collect();
     let mut likely: Vec<(usize, usize, &str)> = names
         .into_iter()
         .filter_map(|name| Some((distance(name, wanted)?, name.len(), name)))
         .collect();
     likely.sort_unstable();
-    let likely = likely.into_iter().take(MAX_SUGGESTIONS);
-    likely.map(|(.., name)| name.to_owned()).collect()
+    likely
+        .into_iter()
+        .take(MAX_SUGGESTIONS)
+        .map(|(.., name)| name.to_owned())
+        .collect()
 }
 
 /// Returns the distance between `name` and `wanted`, or `None` if they are too different.

@@ -84,10 +84,11 @@ fn verifies_a_real_debian_release() {
 fn rejects_a_tampered_release() {
     let whole = updates();
     let text = |needle: &str| {
-        let at = whole
+        whole
             .windows(needle.len())
-            .position(|w| w == needle.as_bytes());
-        at.unwrap() + needle.len()
+            .position(|w| w == needle.as_bytes())
+            .unwrap()
+            + needle.len()
     };
     let signature = text("-----BEGIN PGP SIGNATURE-----\n\n");
     let header = text("Date: ");

@@ -109,7 +109,11 @@ fn picks_alternatives_and_providers_in_preference_order() {
         names(answer),
         ["aa 1", "base 1", "bb 1", "libx 1", "mawk 1", "new 1"]
     );
-    let answer = solve(std::slice::from_ref(&main), &["base", "gawk"], DEFAULT_OPTIONS);
+    let answer = solve(
+        std::slice::from_ref(&main),
+        &["base", "gawk"],
+        DEFAULT_OPTIONS,
+    );
     assert_eq!(names(answer), ["base 1", "gawk 1"]);
     let answer = solve(&[main], &["cron"], DEFAULT_OPTIONS);
     assert_eq!(names(answer), ["cron 1", "exim 1"], "Debian's default");
@@ -159,7 +163,10 @@ fn respects_suite_preference_and_pins() {
     assert_eq!(answer[1].suite.as_str(), "trixie-security");
     assert_eq!(answer[1].path.as_str(), "pool/bb_1+deb13u1.deb");
     // Backports are only used as a last resort or when pinned.
-    assert_eq!(names(solve(&indexes, &["only"], DEFAULT_OPTIONS)), ["only 1"]);
+    assert_eq!(
+        names(solve(&indexes, &["only"], DEFAULT_OPTIONS)),
+        ["only 1"]
+    );
     let pinned = |pin: Pin| {
         names(solve(&indexes, &["kk"], |options| {
             options.pins.insert("kk".parse().unwrap(), pin.clone());
@@ -219,8 +226,11 @@ fn tracks_dependencies_per_request() {
     let wanted = ["sudo", "base"].map(|name| name.parse().unwrap());
     let found = resolve(&indexes, &wanted, &ResolveOptions::new(Arch::Amd64)).unwrap();
     let of = |wishes| {
-        let needed = found.needed_by_first(wishes).into_iter();
-        needed.map(|name| name.to_string()).collect::<Vec<_>>()
+        found
+            .needed_by_first(wishes)
+            .into_iter()
+            .map(|name| name.to_string())
+            .collect::<Vec<_>>()
     };
     assert_eq!(of(0), [""; 0]);
     assert_eq!(of(1), ["exim", "libc", "libpam", "sudo"]);

@@ -84,16 +84,18 @@ pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError
     run.realise(&plan.graph, &goals)
         .map_err(|error| AnyError::from(error).while_doing("rebuilding a result"))?;
     let own = &again.resources.store;
-    let checked = taken.into_iter().map(|one| {
-        let differences = compare(store, &one, own)?;
-        task.advance(1);
-        Ok(RebuiltResult {
-            step: one.step,
-            signer: one.signer,
-            differences,
+    let checked = taken
+        .into_iter()
+        .map(|one| {
+            let differences = compare(store, &one, own)?;
+            task.advance(1);
+            Ok(RebuiltResult {
+                step: one.step,
+                signer: one.signer,
+                differences,
+            })
         })
-    });
-    let checked = checked.collect::<Result<_, StoreError>>()?;
+        .collect::<Result<_, StoreError>>()?;
     task.done();
     Ok(AuditReport {
         taken_over,

@@ -20,9 +20,10 @@ pub(crate) fn images(first: &Built, second: &Built) -> Result<(), AnyError> {
     for (one, two) in first.images.iter().zip(&second.images) {
         differences(one, two, &mut found)?;
     }
-    match found.lines.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::Difference
+    if found.lines.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::Difference
             .error(format!(
                 "a second build differs from the first:\n  {}",
                 found.lines.join("\n  ")
@@ -30,7 +31,7 @@ pub(crate) fn images(first: &Built, second: &Built) -> Result<(), AnyError> {
             .hint(
                 "unless the images were changed, this is a bug in imgbuild, or this machine's \
                  memory or disk is faulty: `imgbuild store verify` checks the store",
-            )),
+            ))
     }
 }
 
@@ -90,9 +91,10 @@ impl Differences {
 
     /// Records how two files differ, descending into them if they are layers.
     fn files(&mut self, place: &str, one: &Bytes, two: &Bytes) {
-        match place.ends_with(".squashfs") {
-            true => self.layers(place, one, two),
-            false => self.bytes(place, one, two),
+        if place.ends_with(".squashfs") {
+            self.layers(place, one, two)
+        } else {
+            self.bytes(place, one, two)
         }
     }
 

@@ -35,8 +35,10 @@ pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
         return Ok(None);
     };
     let nodes = request.nodes();
-    let found = nodes.iter().map(|node| image(request, &plan, &last, node));
-    Ok(found.collect())
+    Ok(nodes
+        .iter()
+        .map(|node| image(request, &plan, &last, node))
+        .collect())
 }
 
 /// Whether the last build's certificates were signed by the CA derived from the current secret.

@@ -56,16 +56,14 @@ pub fn reproduce(
         sha256: archive.sha256,
     };
     let fetch = graph.add(&archive.name, ANY_COST, fetch);
-    let file = run.release_archive(&fetch);
-    let file = file.map_err(|error| {
+    let file = run.release_archive(&fetch).map_err(|error| {
         let error = AnyError::from(error);
         match error.class().failure {
             Failure::Fetch => error.hint(MIRROR_HINT),
             _ => error,
         }
     })?;
-    let theirs = release.unpack(arch, file.bytes());
-    let theirs = theirs.map_err(unusable)?;
+    let theirs = release.unpack(arch, file.bytes()).map_err(unusable)?;
     let unlike = |error| Failure::Verify.error(error);
     let upstream = Upstream::of(&theirs).map_err(unlike)?;
     for limit in upstream.limits() {
@@ -87,18 +85,19 @@ const ANY_COST: u64 = 1;
 
 /// Returns the lock of the first etcd that is built from source.
 fn built_from_source(lock: &Lock) -> Result<&BuildLock, AnyError> {
-    let built = lock.etcds().find_map(|etcd| match etcd {
-        EtcdLock::Build(lock) => Some(lock),
-        EtcdLock::Release(_) => None,
-    });
-    built.ok_or_else(|| {
-        Failure::Recipe
+    lock.etcds()
+        .find_map(|etcd| match etcd {
+            EtcdLock::Build(lock) => Some(lock),
+            EtcdLock::Release(_) => None,
+        })
+        .ok_or_else(|| {
+            Failure::Recipe
             .error(
                 "the recipe does not compile etcd, so the lock has no modules to build upstream's \
                  release from",
             )
             .hint("set etcd.source = \"build\" and lock the recipe again")
-    })
+        })
 }
 
 /// Resolves the release archive against upstream's current checksums.

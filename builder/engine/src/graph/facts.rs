@@ -75,11 +75,13 @@ impl Facts {
 
     /// Iterates over all steps that must run first.
     pub fn all_inputs(&self) -> impl Iterator<Item = &Input> {
-        let inputs = self.all.iter().flat_map(|(_, fact)| match fact {
-            Fact::Inputs(inputs) => &inputs[..],
-            Fact::Text(_) | Fact::List(_) | Fact::Digest(_) => &[],
-        });
-        inputs.chain(&self.tools)
+        self.all
+            .iter()
+            .flat_map(|(_, fact)| match fact {
+                Fact::Inputs(inputs) => &inputs[..],
+                Fact::Text(_) | Fact::List(_) | Fact::Digest(_) => &[],
+            })
+            .chain(&self.tools)
     }
 
     /// Returns the key for a step of this kind: the SHA-256 of the following fields, each encoded

@@ -1,8 +1,8 @@
-//! Steps in general, and the graph that they form.
+//! The step abstraction and the build graph.
 //!
-//! A [`Step`] is a struct with everything that its work needs, and its inputs in fields of their own types.
-//! Its [`Facts`] follow from these, and its key from the facts. The steps themselves are in
-//! [`steps`](crate::steps); [`plan`](crate::plan) chooses those of a recipe.
+//! A [`Step`] is a struct that holds everything needed to run it, with its inputs in typed fields.
+//! Its [`Facts`] are derived from those fields, and its key from the facts. The concrete steps are
+//! in [`steps`](crate::steps); [`plan`](crate::plan) selects the ones that a recipe needs.
 
 mod facts;
 mod handle;

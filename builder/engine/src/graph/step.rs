@@ -15,7 +15,7 @@ use std::fmt::Debug;
 pub trait Step: Debug + Send + Sync + Sized + 'static {
     const KIND: Kind;
 
-    /// [`Self::KIND`], with another label where that depends on the step.
+    /// Returns [`Self::KIND`]. Override this if the label depends on the step.
     fn kind(&self) -> Kind {
         Self::KIND
     }
@@ -43,7 +43,7 @@ pub enum StoredAs {
         digest: Digest,
         len: Option<u64>,
     },
-    /// As the object that the lock names, or as an equivalent one that is recorded under `key`.
+    /// As the object named in the lock, or as an equivalent object recorded under `key`.
     ObjectOrEquivalent {
         digest: Digest,
         key: StepKey,
@@ -75,7 +75,7 @@ pub trait SharedStep: Debug + Send + Sync {
     /// See [`Step::run`].
     fn run(&self, run: &Realisation) -> Result<(), StepError>;
 
-    /// The [`Step`] itself, for code that treats one type of step specially.
+    /// Returns the underlying [`Step`], for code that special-cases one type of step.
     fn work(&self) -> &dyn Any;
 }
 

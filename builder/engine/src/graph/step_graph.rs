@@ -72,8 +72,10 @@ impl StepGraph {
 
     /// Iterates over all steps in dependency order.
     pub fn views(&self) -> impl Iterator<Item = StepView<'_>> {
-        let shared = self.shared.iter().map(|step| step.view());
-        shared.chain(self.node.iter().map(StepHandle::view))
+        self.shared
+            .iter()
+            .map(|step| step.view())
+            .chain(self.node.iter().map(StepHandle::view))
     }
 
     pub fn find(&self, name: &str) -> Option<StepView<'_>> {
@@ -120,9 +122,11 @@ impl StepGraph {
             let steps: Vec<&dyn SharedStep> =
                 next.iter().map(|place| &*self.shared[*place]).collect();
             let at_hand = are_at_hand(&steps)?;
-            let missing = next.into_iter().zip(at_hand);
-            let missing = missing.filter_map(|(place, at_hand)| (!at_hand).then_some(place));
-            let missing: Vec<usize> = missing.collect();
+            let missing: Vec<usize> = next
+                .into_iter()
+                .zip(at_hand)
+                .filter_map(|(place, at_hand)| (!at_hand).then_some(place))
+                .collect();
             let inputs = missing.iter().flat_map(|missing| {
                 let facts = self.shared[*missing].view().facts;
                 facts.all_inputs().filter_map(|input| place(&input.key))
@@ -143,8 +147,10 @@ mod tests {
     use crate::steps::testing;
 
     fn names(steps: &[&dyn SharedStep]) -> Vec<String> {
-        let names = steps.iter().map(|step| step.view().name.to_string());
-        names.collect()
+        steps
+            .iter()
+            .map(|step| step.view().name.to_string())
+            .collect()
     }
 
     #[test]

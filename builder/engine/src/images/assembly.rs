@@ -53,10 +53,12 @@ impl<'a> Assembly<'a> {
             etcd.insert(node.clone(), run.shared_layer(plan.arch, layer)?);
         }
         let recipe = &request.project.recipe;
-        let platforms = plan.platforms.iter().enumerate();
-        let shared = platforms
-            .map(|platform| SharedDisk::new(recipe, &plan, platform, &run, boot_keys.clone()));
-        let shared = shared.map(|disk| disk.map(Arc::new));
+        let shared = plan
+            .platforms
+            .iter()
+            .enumerate()
+            .map(|platform| SharedDisk::new(recipe, &plan, platform, &run, boot_keys.clone()))
+            .map(|disk| disk.map(Arc::new));
         Ok(Self {
             shared: shared.collect::<Result<_, _>>()?,
             request,
@@ -90,7 +92,7 @@ impl<'a> Assembly<'a> {
         &self.shared
     }
 
-    /// The nodes by the Raspberry Pi models that their disks boot, in words.
+    /// Groups node names by a description of the Raspberry Pi models that their disks boot on.
     pub(crate) fn nodes_by_boards(&self) -> BTreeMap<String, Vec<NodeName>> {
         let mut nodes: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
         for disk in &self.shared {
@@ -106,8 +108,11 @@ impl<'a> Assembly<'a> {
 
     /// Returns the distinct layers on these disks, by name.
     pub fn disk_layers(&self) -> BTreeMap<&str, &SharedLayer> {
-        let layers = self.shared.iter().flat_map(|disk| &disk.layers);
-        layers.map(|layer| (layer.name.as_str(), layer)).collect()
+        self.shared
+            .iter()
+            .flat_map(|disk| &disk.layers)
+            .map(|layer| (layer.name.as_str(), layer))
+            .collect()
     }
 
     /// Returns a node's etcd layer.
@@ -121,9 +126,13 @@ impl<'a> Assembly<'a> {
 
     /// Returns the name and digest of every shared layer, lowest first.
     pub(crate) fn list_layers(&self) -> Vec<(String, String)> {
-        let all = self.disk_layers().into_values().chain(self.etcd.values());
-        let named = all.map(|layer| (layer.name.clone(), layer.digest.to_string()));
-        named.collect::<BTreeSet<_>>().into_iter().collect()
+        self.disk_layers()
+            .into_values()
+            .chain(self.etcd.values())
+            .map(|layer| (layer.name.clone(), layer.digest.to_string()))
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect()
     }
 
     /// Reads a layer, rebuilding it if it is corrupt.
@@ -144,8 +153,9 @@ impl<'a> Assembly<'a> {
         secret: &ClusterSecret,
     ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
         let (project, epoch) = (&self.request.project, self.plan.epoch);
-        let nodes = self.request.nodes().into_par_iter();
-        nodes
+        self.request
+            .nodes()
+            .into_par_iter()
             .map(|node| {
                 let step = StepName::new(node::NODE_LAYER, node.name.as_str());
                 let make = || {
@@ -162,7 +172,8 @@ impl<'a> Assembly<'a> {
 
     fn shared_disk(&self, node: &NodeName) -> Result<&Arc<SharedDisk>, StepError> {
         let place = self.plan.platform_of.get(node).copied();
-        let disk = place.and_then(|place| self.shared.get(place));
-        disk.ok_or_else(|| StepError::NotPlanned { node: node.clone() })
+        place
+            .and_then(|place| self.shared.get(place))
+            .ok_or_else(|| StepError::NotPlanned { node: node.clone() })
     }
 }

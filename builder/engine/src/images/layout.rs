@@ -89,7 +89,7 @@ pub struct LayoutOptions {
     pub cluster: ClusterName,
     pub board: Board,
     pub image: NodeImage,
-    /// The space that the image must leave for the state partition.
+    /// Minimum space to reserve for the state partition.
     pub least_state: ByteSize,
     pub epoch: Epoch,
 }
@@ -118,8 +118,10 @@ pub fn disk(
     let size = super::size::choose(options.image.size, least, options.least_state)?;
     let table = table(options, shared, size, volume_size).map_err(fault)?;
     let own = start.get() + volume.last;
-    let files = volume.extents.into_iter();
-    let files = files.map(|extent| extent.shifted(start.get()));
+    let files = volume
+        .extents
+        .into_iter()
+        .map(|extent| extent.shifted(start.get()));
     let image = DiskImage::new(size, table.into_iter().chain(files));
     Ok(Disk {
         image: image.map_err(|error| Failure::Other.error(error))?,

@@ -93,7 +93,7 @@ impl<'a> NodeDisk<'a> {
         Ok(self.disk.get_or_init(|| disk))
     }
 
-    /// The SHA-256 of the raw disk. For several disks, call [`hash_disks`] first.
+    /// Returns the SHA-256 of the raw disk. When hashing several disks, call [`hash_disks`] first.
     pub(super) fn digest(&self) -> Result<Digest, AnyError> {
         let disk = self.disk()?;
         Ok(*self.digest.get_or_init(|| disk.image.digest()))
@@ -165,8 +165,8 @@ pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>
     disks.par_iter().map(|one| one.disk()).collect()
 }
 
-/// Hashes the disks that have not been hashed yet, together, because they share most of their content.
-/// Returns the state after that shared part, for the next build.
+/// Hashes all remaining disks in one batch, since they share most of their content. Returns the
+/// hasher state after the shared prefix, for reuse in the next build.
 pub(super) fn hash_disks(
     disks: &[&NodeDisk<'_>],
     head: Option<&PrefixDigest>,
@@ -187,8 +187,9 @@ pub(super) fn hash_disks(
     Ok(head)
 }
 
-/// The block map of each disk. They are computed once, and together, because disks share most of their content.
-/// If they had to be computed, also returns the checksums to keep for the next build.
+/// Returns each disk's block map. The maps are computed once, in one batch, since the disks share
+/// most of their content. If this call computed them, it also returns the checksums to cache for
+/// the next build.
 pub(super) fn block_maps<'a>(
     disks: &[&'a NodeDisk<'_>],
     ranges: &RangeDigests,

@@ -70,30 +70,28 @@ pub(crate) fn compose(
         })
     };
     let accounts = composer.accounts(node, below)?;
-    let tree = match accounts.trim().is_empty() {
-        true => composed(below)?,
-        false => {
-            let made = with_accounts(outline, &accounts);
-            let made = made.map_err(NodeLayerError::Accounts)?;
-            let mut outline = outline.clone();
-            for (path, entry) in made.iter() {
-                outline.put(path.clone(), entry.clone());
-            }
-            let below = LowerLayers::new(outline)?;
-            let mut tree = composed(&below)?;
-            for (path, entry) in made.iter() {
-                // Keep an existing file, which contains the passwords.
-                if tree.get(path).is_none() {
-                    tree.put(path.clone(), entry.clone());
-                }
-            }
-            tree
+    let tree = if accounts.trim().is_empty() {
+        composed(below)?
+    } else {
+        let made = with_accounts(outline, &accounts).map_err(NodeLayerError::Accounts)?;
+        let mut outline = outline.clone();
+        for (path, entry) in made.iter() {
+            outline.put(path.clone(), entry.clone());
         }
+        let below = LowerLayers::new(outline)?;
+        let mut tree = composed(&below)?;
+        for (path, entry) in made.iter() {
+            // Keep an existing file, which contains the passwords.
+            if tree.get(path).is_none() {
+                tree.put(path.clone(), entry.clone());
+            }
+        }
+        tree
     };
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
-    let programs = bin_dir.into_iter();
-    let programs = programs.flat_map(|bin_dir| PROGRAMS.map(|name| bin_dir.join(name)));
-    let programs: Vec<TreePath> = programs
+    let programs: Vec<TreePath> = bin_dir
+        .into_iter()
+        .flat_map(|bin_dir| PROGRAMS.map(|name| bin_dir.join(name)))
         .collect::<Result<_, _>>()
         .map_err(StepError::Path)?;
     let own = check::NodeFiles::new(outline, &programs, &tree);

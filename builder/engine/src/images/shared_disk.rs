@@ -25,7 +25,7 @@ pub struct SharedDisk {
     pub layers: Vec<SharedLayer>,
     /// Digest of the disk's inputs.
     pub key: Digest,
-    /// The Raspberry Pi models that it boots, in words.
+    /// A description of the Raspberry Pi models that the disk boots on.
     pub boards: Option<String>,
     /// The base layer's paths, with content only for files that define users and units.
     pub(super) outline: Tree,
@@ -51,11 +51,11 @@ impl SharedDisk {
         boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
         let outline = run.outline(&steps.outline)?;
-        let boot_digests = BootDigests::of(&run.result(&steps.boot)?);
-        let boot_digests = boot_digests.ok_or_else(|| StepError::Incomplete {
-            step: steps.boot.name().to_string(),
-            what: "digest",
-        })?;
+        let boot_digests =
+            BootDigests::of(&run.result(&steps.boot)?).ok_or_else(|| StepError::Incomplete {
+                step: steps.boot.name().to_string(),
+                what: "digest",
+            })?;
         let layers = steps
             .layers
             .iter()
@@ -68,8 +68,10 @@ impl SharedDisk {
             least_state: least_state(recipe, steps.image, &steps.boot.work().args),
             epoch: plan.epoch,
         };
-        let nodes = plan.platform_of.iter();
-        let nodes = nodes.filter(|(_, platform)| **platform == number);
+        let nodes = plan
+            .platform_of
+            .iter()
+            .filter(|(_, platform)| **platform == number);
         Ok(Self {
             nodes: nodes.map(|(name, _)| name.clone()).collect(),
             key: key(&options, &layers, boot_digests, boot_keys.as_deref()),
@@ -129,21 +131,26 @@ impl SharedDisk {
 
     fn read(&self) -> Result<SharedContent, StepError> {
         std::thread::scope(|scope| {
-            let layers = self.layers.iter();
-            let layers = layers.map(|layer| scope.spawn(move || self.run.layer(layer)));
-            let layers: Vec<_> = layers.collect();
+            let layers: Vec<_> = self
+                .layers
+                .iter()
+                .map(|layer| scope.spawn(move || self.run.layer(layer)))
+                .collect();
             let boot = self.run.boot_files(&self.boot)?;
             if boot.digest() != self.boot_digests.tree {
                 let step = self.boot.name().to_string();
                 return Err(StepError::Changed { step });
             }
-            let loader = loader(&self.options, self.boot_digests);
-            let loader = loader.map(|_| self.run.loader(&self.boot)).transpose()?;
-            let layers = layers.into_iter().map(|layer| match layer.join() {
-                Ok(layer) => layer,
-                Err(panic) => std::panic::resume_unwind(panic),
-            });
-            let layers: Vec<LayerFile> = layers.collect::<Result<_, _>>()?;
+            let loader = loader(&self.options, self.boot_digests)
+                .map(|_| self.run.loader(&self.boot))
+                .transpose()?;
+            let layers: Vec<LayerFile> = layers
+                .into_iter()
+                .map(|layer| match layer.join() {
+                    Ok(layer) => layer,
+                    Err(panic) => std::panic::resume_unwind(panic),
+                })
+                .collect::<Result<_, _>>()?;
             Ok(SharedContent {
                 boot: self.signed(boot, &layers)?,
                 layers,

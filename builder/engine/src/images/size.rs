@@ -1,4 +1,4 @@
-//! How large an image is: large enough for its node to start.
+//! Chooses an image size that is large enough for the node to boot.
 
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_recipe::Recipe;
@@ -6,20 +6,21 @@ use imgbuild_recipe::resolved::{Board, DiskSize, NodeImage};
 
 /// The initramfs refuses to create a state partition of 32 MiB or less.
 const SYSTEM_STATE: ByteSize = ByteSize::mib(32);
-/// etcd also allocates 61 MiB for its write-ahead log when it starts.
+/// Larger than [`SYSTEM_STATE`], because etcd allocates 61 MiB for its write-ahead log at startup.
 const MEMBER_STATE: ByteSize = ByteSize::mib(80);
-/// The least space for the state partition in an image that outgrew the default size.
-const COMFORTABLE_STATE: ByteSize = ByteSize::mib(256);
-/// Such an image is rounded up to a multiple of this, so that small changes keep its size.
-const STEP: ByteSize = ByteSize::mib(128);
+/// Minimum size of the state partition in an image that has outgrown the default size.
+const GROWN_IMAGE_STATE: ByteSize = ByteSize::mib(256);
+/// Images that outgrow the default are rounded up to a multiple of this, so that small changes do
+/// not alter their size.
+const SIZE_INCREMENT: ByteSize = ByteSize::mib(128);
 
-/// The space that the nodes with this image need in it for their state partition.
+/// Returns the space that `image` must reserve for its nodes' state partition.
 pub(super) fn least_state(recipe: &Recipe, image: NodeImage, kernel_args: &[String]) -> ByteSize {
     let place = kernel_args
         .iter()
         .rev()
         .find_map(|arg| arg.strip_prefix("imgbuild.state="));
-    // A Pi's state partition takes the rest of the card, whatever the size of the image.
+    // A Pi's state partition fills the rest of the card, regardless of the image size.
     if recipe.image.board == Board::RaspberryPi || place.is_some_and(|place| place != "same-disk") {
         return ByteSize::bytes(0);
     }
@@ -31,14 +32,15 @@ pub(super) fn least_state(recipe: &Recipe, image: NodeImage, kernel_args: &[Stri
     }
 }
 
-/// The size of an image whose boot partition and partition table take `boot`, and that needs `state` more.
+/// Chooses the image size, given `boot` bytes for the boot partition and partition table, and
+/// `state` bytes for the state partition.
 pub(super) fn choose(
     wanted: DiskSize,
     boot: ByteSize,
     state: ByteSize,
 ) -> Result<ByteSize, AnyError> {
     let least = ByteSize::bytes(boot.get() + state.get());
-    let comfortable = (boot.get() + COMFORTABLE_STATE.get()).next_multiple_of(STEP.get());
+    let comfortable = (boot.get() + GROWN_IMAGE_STATE.get()).next_multiple_of(SIZE_INCREMENT.get());
     match wanted {
         DiskSize::Fit => Ok(boot),
         DiskSize::Exactly(size) | DiskSize::AtLeast(size) if size >= least => Ok(size),
@@ -70,11 +72,11 @@ mod tests {
     use super::*;
 
     fn size(wanted: DiskSize, boot: u32) -> Result<ByteSize, String> {
-        choose(wanted, ByteSize::mib(boot.into()), MEMBER_STATE).map_err(|error| error.to_string())
+        choose(wanted, ByteSize::mib(boot), MEMBER_STATE).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn the_default_grows_only_when_the_node_could_not_start() {
+    fn default_size_grows_only_if_too_small_to_boot() {
         let default = DiskSize::AtLeast(ByteSize::mib(512));
         assert_eq!(size(default, 150), Ok(ByteSize::mib(512)));
         assert_eq!(size(default, 432), Ok(ByteSize::mib(512)));
@@ -83,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn an_explicit_size_is_kept_or_refused() {
+    fn explicit_size_is_kept_or_rejected() {
         let explicit = DiskSize::Exactly(ByteSize::mib(512));
         assert_eq!(size(explicit, 432), Ok(ByteSize::mib(512)));
         assert_eq!(

@@ -25,12 +25,13 @@ use std::sync::Arc;
 /// Adds a hint that suggests `packages`, if there are any.
 fn with_package_hint(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
     let names: Vec<String> = packages.iter().map(|one| format!("\"{one}\"")).collect();
-    match names.is_empty() {
-        true => error,
-        false => error.hint(format!(
+    if names.is_empty() {
+        error
+    } else {
+        error.hint(format!(
             "add the package that provides it: packages = [{}]",
             names.join(", ")
-        )),
+        ))
     }
 }
 
@@ -114,11 +115,12 @@ fn check_system(
             // Missing optional dependencies are Debian's choice, but files that we stripped are our
             // responsibility.
             for warning in warnings.into_iter().filter(|one| remedies.matters(one)) {
-                let packages = remedies.of(std::iter::once(&warning));
-                let packages: Vec<String> = packages.into_iter().collect();
-                let remedy = match packages.is_empty() {
-                    true => String::new(),
-                    false => format!(": it is in the package {}", packages.join(" or ")),
+                let packages: Vec<String> =
+                    remedies.of(std::iter::once(&warning)).into_iter().collect();
+                let remedy = if packages.is_empty() {
+                    String::new()
+                } else {
+                    format!(": it is in the package {}", packages.join(" or "))
                 };
                 events.warn(format!(
                     "{warning}, which is missing from the image{remedy}"
@@ -128,7 +130,10 @@ fn check_system(
         }
         Err(incomplete) => {
             let packages = remedies.of(incomplete.0.iter());
-            Err(with_package_hint(Failure::Recipe.error(incomplete), &packages))
+            Err(with_package_hint(
+                Failure::Recipe.error(incomplete),
+                &packages,
+            ))
         }
     }
 }
@@ -157,8 +162,10 @@ fn check_nodes(
     };
     let secret = ClusterSecret::from_bytes([0; 32]);
     let composer = Composer::new(&recipe, &secret, lock.epoch, sources).map_err(StepError::from)?;
-    let networks = recipe.nodes.iter();
-    let networks = networks.filter_map(|node| node.network.wifi.as_ref());
+    let networks = recipe
+        .nodes
+        .iter()
+        .filter_map(|node| node.network.wifi.as_ref());
     let passphrase = Passphrase::new("passphrase");
     let passphrases: BTreeMap<_, _> = networks
         .filter_map(|wifi| Some((wifi.passphrase.clone(), passphrase.clone().ok()?)))

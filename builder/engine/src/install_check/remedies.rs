@@ -59,8 +59,9 @@ impl PackageSuggestions<'_> {
             Some(file) => path.as_str() == file || path.as_str().strip_prefix("usr/") == Some(file),
             None => path.name() == file,
         };
-        let mut cut = self.cut.iter();
-        cut.find(|(path, _)| is_it(path))
+        self.cut
+            .iter()
+            .find(|(path, _)| is_it(path))
             .map(|(_, package)| package.clone())
     }
 }
@@ -118,7 +119,7 @@ mod tests {
 
     #[test]
     fn suggests_packages_from_naming_conventions_and_stripped_files() {
-        let archive = [
+        let archive: BTreeSet<String> = [
             "libssl3t64",
             "zlib1g",
             "libjq1",
@@ -127,8 +128,9 @@ mod tests {
             "cups",
             "libpam-mount",
             "avahi-daemon",
-        ];
-        let archive: BTreeSet<String> = archive.map(str::to_owned).into();
+        ]
+        .map(str::to_owned)
+        .into();
         let path = TreePath::new("usr/sbin/ldconfig").unwrap();
         let cut = [(path, "libc-bin".to_owned())].into();
         let remedies = PackageSuggestions {

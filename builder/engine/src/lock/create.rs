@@ -95,9 +95,10 @@ impl NewLock {
         let resources =
             resources.with_kernel_snapshot(&resource_options, &project.recipe, &lock)?;
         let is_same = |old: &Lock| old.debian == lock.debian && old.inputs == lock.inputs;
-        let new = match options.diff_only || old.as_ref().is_some_and(is_same) {
-            true => lock,
-            false => install_check::install(project, lock, &archive, &resources, events)?,
+        let new = if options.diff_only || old.as_ref().is_some_and(is_same) {
+            lock
+        } else {
+            install_check::install(project, lock, &archive, &resources, events)?
         };
         repositories::warn_of_deletion(&project.recipe, old.as_ref(), &new, events);
         authority::check(project, &AuthorityFiles::default(), new.certificates())?;

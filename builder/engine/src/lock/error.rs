@@ -46,8 +46,7 @@ fn move_command(name: &str) -> String {
 }
 
 fn lines(differences: &[InputDifference]) -> String {
-    let lines = differences.iter().map(|one| format!("\n  {one}"));
-    lines.collect()
+    differences.iter().map(|one| format!("\n  {one}")).collect()
 }
 
 impl Classified for LockError {

@@ -65,7 +65,7 @@ pub struct Lock {
 pub struct Debian {
     /// Time of the newest index used, in the snapshot archive's format.
     pub snapshot: String,
-    /// An earlier time of the snapshot archive, which has the kernel that is held back for `[updates]`.
+    /// Timestamp of an earlier snapshot that contains the kernel held back for `[updates]`.
     #[serde(
         rename = "kernel-snapshot",
         default,
@@ -128,8 +128,9 @@ impl ScriptProblem {
             cause,
         } = problem;
         let reason = cause.to_string();
-        let own = reason.strip_prefix(&format!("{package}: "));
-        let own = own.unwrap_or(&reason);
+        let own = reason
+            .strip_prefix(&format!("{package}: "))
+            .unwrap_or(&reason);
         // The failing script is usually the package's own, which the message already names.
         let own = match own.split_once(", ") {
             Some((script, rest)) if script.starts_with(DPKG) && script.ends_with(part) => rest,
@@ -157,13 +158,17 @@ impl Debian {
         if self.sets.is_empty() {
             return Ok(self.packages.iter().collect());
         }
-        let set = self.sets.iter().find(|set| set.is_of(base, board));
-        let set = set.ok_or_else(|| {
-            let wished = base.packages.iter().map(ToString::to_string);
-            LockError::NoSet(wished.collect())
-        })?;
-        let own = self.packages.iter();
-        Ok(own
+        let set = self
+            .sets
+            .iter()
+            .find(|set| set.is_of(base, board))
+            .ok_or_else(|| {
+                let wished = base.packages.iter().map(ToString::to_string);
+                LockError::NoSet(wished.collect())
+            })?;
+        Ok(self
+            .packages
+            .iter()
             .filter(|package| set.packages.contains(&package.name))
             .collect())
     }
@@ -201,7 +206,6 @@ impl Lock {
 
     /// Returns the lock with certificates valid from `now`. Everything except the node layers stays
     /// bit-for-bit identical.
-    #[must_use]
     pub fn renewed(self, now: Epoch) -> Self {
         Self {
             certificates_before: self.replaced_at(now),
@@ -211,7 +215,6 @@ impl Lock {
     }
 
     /// Returns the lock with the given key generations.
-    #[must_use]
     pub fn with_keys(self, keys: KeyGenerations) -> Self {
         Self {
             keys: (keys != KeyGenerations::default()).then_some(keys),
@@ -220,7 +223,6 @@ impl Lock {
     }
 
     /// Carries over the secret fingerprint and key state from the cluster's previous lock.
-    #[must_use]
     pub fn of_same_cluster(self, old: Option<&Self>) -> Self {
         Self {
             secret: old.and_then(|old| old.secret.clone()),
@@ -231,7 +233,6 @@ impl Lock {
     }
 
     /// Returns the key generations in use.
-    #[must_use]
     pub fn keys(&self) -> KeyGenerations {
         self.keys.unwrap_or_default()
     }
@@ -248,13 +249,11 @@ impl Lock {
     }
 
     /// Returns the start of the certificates' validity before their last renewal.
-    #[must_use]
     pub const fn certificates_before(&self) -> Option<Epoch> {
         self.certificates_before
     }
 
     /// Returns the start of the certificates' validity.
-    #[must_use]
     pub fn certificates(&self) -> Epoch {
         self.certificates.unwrap_or(self.epoch)
     }
@@ -269,18 +268,21 @@ impl Lock {
         if source == EtcdSource::Debian {
             return Ok(None);
         }
-        let found = self.etcds().find(|etcd| etcd.is(source));
-        found.map(Some).ok_or_else(|| LockError::NoEtcd {
-            version: source.version().map(|version| version.to_string()),
-            source_key: source.as_str(),
-        })
+        self.etcds()
+            .find(|etcd| etcd.is(source))
+            .map(Some)
+            .ok_or_else(|| LockError::NoEtcd {
+                version: source.version().map(|version| version.to_string()),
+                source_key: source.as_str(),
+            })
     }
 
     /// Whether the images have a boot loader that Secure Boot accepts.
-    #[must_use]
     pub fn has_secure_boot(&self) -> bool {
-        let mut packages = self.debian.packages.iter();
-        packages.any(|package| package.name.as_str() == SHIM)
+        self.debian
+            .packages
+            .iter()
+            .any(|package| package.name.as_str() == SHIM)
     }
 
     /// Parses a lock. `name` is the file name used in errors.

@@ -1,7 +1,8 @@
-//! Keeps the kernel of Raspberry Pis that update themselves.
+//! Holds back the kernel on Raspberry Pis that use automatic updates.
 //!
-//! A Pi cannot roll back from a kernel or initramfs that hangs, so it refuses a release in which either has changed.
-//! Debian replaces its kernel every few weeks; without this, no other fix would reach these nodes after that.
+//! A Pi cannot roll back a kernel or initramfs that hangs, so it rejects any release that changes
+//! either. Debian updates its kernel every few weeks, so unless the kernel is held back, these
+//! nodes would soon stop receiving all other fixes too.
 
 use super::format::Debian;
 use super::resolve::UpdatePolicy;
@@ -13,7 +14,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{BaseSpec, Board};
 use std::collections::BTreeSet;
 
-/// Whether a package is a part of the kernel or of the initramfs.
+/// Whether a package is part of the kernel or the initramfs.
 fn is_boot_package(name: &str) -> bool {
     let kernel = [
         "linux-image-",
@@ -24,7 +25,8 @@ fn is_boot_package(name: &str) -> bool {
     name == "busybox-static" || kernel.iter().any(|start| name.starts_with(start))
 }
 
-/// Debian's metapackages that select a kernel, such as `linux-image-arm64`, and whether each is from backports.
+/// Returns the kernel metapackages, such as `linux-image-arm64`, and whether each comes from
+/// backports.
 fn flavours<'a>(
     recipe: &Recipe,
     packages: impl IntoIterator<Item = &'a LockedPackage>,
@@ -47,8 +49,8 @@ fn flavours<'a>(
         .collect()
 }
 
-/// Puts the boot packages of the `old` lock back, unless the user asked for a different kernel. If that holds an
-/// update back, returns the time at which the snapshot archive has them.
+/// Restores the boot packages from the `old` lock, unless the user requested a different kernel. If
+/// this holds back an update, returns the timestamp of the snapshot that contains them.
 pub(super) fn hold(
     recipe: &Recipe,
     update: &UpdatePolicy,
@@ -79,14 +81,14 @@ pub(super) fn hold(
     })
 }
 
-/// Returns the kernel's metapackage if `new` had to be changed.
+/// Holds back the boot packages of one base. Returns the kernel metapackage if `new` was changed.
 fn hold_in_base(
     recipe: &Recipe,
     old: &Debian,
     base: &BaseSpec,
     new: &mut BasePackages,
 ) -> Option<PackageName> {
-    // The old lock has no set for this base if the recipe's other packages have changed.
+    // The old lock has no package set for this base if the recipe's other packages have changed.
     let mut held = old
         .of(base, recipe.image.board)
         .unwrap_or_else(|_| old.packages.iter().collect());

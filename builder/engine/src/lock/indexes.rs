@@ -173,7 +173,9 @@ fn suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
         (format!("{suite}-updates"), Archive::Main),
         (format!("{suite}-security"), Archive::Security),
     ];
-    let all = usual.into_iter().chain(from_backports.then_some(backports));
-    all.map(|(name, archive)| Ok((name.parse()?, archive)))
+    usual
+        .into_iter()
+        .chain(from_backports.then_some(backports))
+        .map(|(name, archive)| Ok((name.parse()?, archive)))
         .collect()
 }

@@ -86,10 +86,10 @@ pub enum LockingError {
 }
 
 fn lines(tries: &[(Location, InReleaseError)]) -> String {
-    let lines = tries
+    tries
         .iter()
-        .map(|(place, error)| format!("\n  {place}: {}", with_causes(error)));
-    lines.collect()
+        .map(|(place, error)| format!("\n  {place}: {}", with_causes(error)))
+        .collect()
 }
 
 impl Classified for LockingError {
@@ -113,9 +113,10 @@ impl Classified for LockingError {
             Self::Wanted(_) | Self::Resolve(_) => Failure::Recipe.into(),
             Self::NoRelease { tries, .. } => {
                 let mut kinds = tries.iter().map(|(_, error)| error.class().failure);
-                let failure = match kinds.any(|kind| kind == Failure::Verify) {
-                    true => Failure::Verify,
-                    false => Failure::Fetch,
+                let failure = if kinds.any(|kind| kind == Failure::Verify) {
+                    Failure::Verify
+                } else {
+                    Failure::Fetch
                 };
                 failure.hint(if tries.iter().any(|(_, error)| error.is_offline()) {
                     "omit --offline: only mirrors have the newest versions"

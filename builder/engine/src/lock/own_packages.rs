@@ -24,14 +24,19 @@ struct OwnPackage<'a> {
 
 /// Returns the local packages used by any node.
 fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
-    let bases = project.recipe.bases().into_iter();
-    let all: BTreeSet<_> = bases.flat_map(|base| &base.sources).collect();
-    let all = all.into_iter().map(|(name, source)| OwnPackage {
-        name,
-        source,
-        file: project.beside(&source.to_string()),
-    });
-    all.collect()
+    let all: BTreeSet<_> = project
+        .recipe
+        .bases()
+        .into_iter()
+        .flat_map(|base| &base.sources)
+        .collect();
+    all.into_iter()
+        .map(|(name, source)| OwnPackage {
+            name,
+            source,
+            file: project.beside(&source.to_string()),
+        })
+        .collect()
 }
 
 /// Adds the local packages to the store and returns their index, or `None` if there are none.

@@ -98,8 +98,11 @@ impl Site<'_> {
     fn indexes(&self, events: &Events) -> Result<Vec<VerifiedIndex>, AnyError> {
         let release = self.release()?;
         let Repository { name, suite, .. } = self.repository;
-        let called = ["Suite", "Codename"].map(|field| release.field(field));
-        let called: Vec<&str> = called.into_iter().flatten().collect();
+        let called: Vec<&str> = ["Suite", "Codename"]
+            .map(|field| release.field(field))
+            .into_iter()
+            .flatten()
+            .collect();
         let own = suite.to_string();
         if !suite.is_flat() && !called.is_empty() && !called.contains(&own.as_str()) {
             events.warn(format!(
@@ -130,13 +133,14 @@ impl Site<'_> {
                 }
             }
         }
-        let all = all.into_iter().map(|forms| {
-            let (smallest, others) = forms.map_err(|error| self.refused(error))?;
-            let index = self.index(&smallest, &others)?;
-            self.warn_of_skipped(&index, events);
-            Ok(index)
-        });
-        all.collect()
+        all.into_iter()
+            .map(|forms| {
+                let (smallest, others) = forms.map_err(|error| self.refused(error))?;
+                let index = self.index(&smallest, &others)?;
+                self.warn_of_skipped(&index, events);
+                Ok(index)
+            })
+            .collect()
     }
 
     fn warn_of_skipped(&self, index: &VerifiedIndex, events: &Events) {
@@ -194,8 +198,9 @@ impl Site<'_> {
 
     fn get(&self, file: &str) -> Result<Unverified<bytes::Bytes>, FetchError> {
         let what = format!("{file} of the repository {}", self.repository.name);
-        let place = self.place(file);
-        let place = place.map_err(|error| FetchError::Setup(error.to_string()))?;
+        let place = self
+            .place(file)
+            .map_err(|error| FetchError::Setup(error.to_string()))?;
         let (bytes, _) = self
             .resources
             .fetcher
@@ -318,14 +323,18 @@ fn component(name: &str) -> Result<Component, AnyError> {
 pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, events: &Events) {
     for Repository { name, .. } in &recipe.repositories {
         let is_old = |digest| {
-            let mut packages = old.iter().flat_map(|old| &old.debian.packages);
-            packages.any(|package| package.sha256 == digest)
+            old.iter()
+                .flat_map(|old| &old.debian.packages)
+                .any(|package| package.sha256 == digest)
         };
-        let packages = new.debian.packages.iter();
-        let packages =
-            packages.filter(|package| package.origin() == PackageOrigin::Repository(name.as_str()));
-        let packages = packages.filter(|package| !is_old(package.sha256));
-        let names: Vec<&str> = packages.map(|package| package.name.as_str()).collect();
+        let names: Vec<&str> = new
+            .debian
+            .packages
+            .iter()
+            .filter(|package| package.origin() == PackageOrigin::Repository(name.as_str()))
+            .filter(|package| !is_old(package.sha256))
+            .map(|package| package.name.as_str())
+            .collect();
         if !names.is_empty() {
             events.note(format!(
                 "{} from the repository {name}: if it deletes these versions, only a store or cache that has \

@@ -101,9 +101,11 @@ impl Resolver<'_> {
 
     fn lock_of(&self, debian: Debian) -> Result<Lock, LockingError> {
         self.check_names(&debian)?;
-        let sources = self.recipe.etcd_sources().into_iter();
-        let pinned = sources.map(|source| self.etcd(source));
-        let etcds: Vec<EtcdLock> = pinned
+        let etcds: Vec<EtcdLock> = self
+            .recipe
+            .etcd_sources()
+            .into_iter()
+            .map(|source| self.etcd(source))
             .collect::<Result<Vec<_>, LockingError>>()?
             .into_iter()
             .flatten()
@@ -118,9 +120,10 @@ impl Resolver<'_> {
             return Ok(lock.of_same_cluster(self.old));
         };
         if old.etcds().eq(&etcds) && old.check(self.recipe).is_ok() {
-            return Ok(match self.renew {
-                true => old.clone().renewed(self.now),
-                false => old.clone(),
+            return Ok(if self.renew {
+                old.clone().renewed(self.now)
+            } else {
+                old.clone()
             });
         }
         let lock = Lock::new(self.recipe, old.epoch, debian, etcds).renewed(self.now);
@@ -134,8 +137,10 @@ impl Resolver<'_> {
         };
         let old = self.old.map(|lock| &lock.debian);
         let pinned = |name: &str| {
-            let locks = [Some(debian), old].into_iter().flatten();
-            let mut packages = locks.flat_map(|lock| &lock.packages);
+            let mut packages = [Some(debian), old]
+                .into_iter()
+                .flatten()
+                .flat_map(|lock| &lock.packages);
             name == "etcd" || packages.any(|package| package.name.as_str() == name)
         };
         match names.iter().find(|name| !pinned(name)) {
@@ -149,8 +154,11 @@ impl Resolver<'_> {
         let archive = self.archive(&self.recipe.image.components)?;
         let task = self.events.start("resolving packages", None, Unit::Items);
         let indexes = self.parse(&archive)?;
-        let bases = self.recipe.bases().into_iter();
-        let resolved = bases.map(|base| Ok((base, self.packages(&indexes, base)?)));
+        let resolved = self
+            .recipe
+            .bases()
+            .into_iter()
+            .map(|base| Ok((base, self.packages(&indexes, base)?)));
         let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
             Err(error @ LockingError::Resolve(_)) => {
                 return Err(self.in_other_components().unwrap_or(error));
@@ -167,8 +175,11 @@ impl Resolver<'_> {
             )
         });
         let combined = combine(self.recipe.image.board, resolved)?;
-        let records = indexes.iter().flat_map(|index| &index.records);
-        let names = records.map(|record| record.name.to_owned()).collect();
+        let names = indexes
+            .iter()
+            .flat_map(|index| &index.records)
+            .map(|record| record.name.to_owned())
+            .collect();
         task.done();
         let debian = Debian {
             snapshot: snapshot_time(archive.newest)?,
@@ -199,8 +210,10 @@ impl Resolver<'_> {
 
     /// Whether a suite is one of the recipe's third-party repositories.
     fn is_foreign(&self, suite: &SuiteName) -> bool {
-        let mut repositories = self.recipe.repositories.iter();
-        repositories.any(|one| one.name.as_str() == suite.as_str())
+        self.recipe
+            .repositories
+            .iter()
+            .any(|one| one.name.as_str() == suite.as_str())
     }
 
     /// Returns an error naming the missing components, if enabling them would make all packages
@@ -214,17 +227,18 @@ impl Resolver<'_> {
             for package in self.packages(&indexes, base).ok()?.packages {
                 let of = ArchiveComponent::ALL
                     .into_iter()
-                    .find(|one| one.as_str() == package.component.as_str());
-                let of = of.filter(|one| !own.contains(one));
+                    .find(|one| one.as_str() == package.component.as_str())
+                    .filter(|one| !own.contains(one));
                 missing.extend(of.map(|component| (package.name.to_string(), component)));
             }
         }
-        match missing.is_empty() {
-            true => None,
-            false => Some(LockingError::OtherComponent {
+        if missing.is_empty() {
+            None
+        } else {
+            Some(LockingError::OtherComponent {
                 packages: missing,
                 own: own.clone(),
-            }),
+            })
         }
     }
 
@@ -252,10 +266,9 @@ impl Resolver<'_> {
         base: &BaseSpec,
     ) -> Result<BasePackages, LockingError> {
         let selection = selection(self.recipe, base).map_err(LockingError::Selection)?;
-        let of_debian = indexes
+        let essential = indexes
             .iter()
-            .filter(|index| !self.is_foreign(&index.suite));
-        let essential = of_debian
+            .filter(|index| !self.is_foreign(&index.suite))
             .flat_map(|index| &index.records)
             .filter(|record| record.essential);
         let (mut wished, named) = requested_packages(essential, base)?;
@@ -308,9 +321,12 @@ impl Resolver<'_> {
         roots.extend(whole.iter().cloned());
         let wanted: Vec<Dependency> = roots.iter().map(Dependency::from).collect();
         let packages = self.solve(indexes, &wanted, &mut options)?.packages;
-        let told = base.backports.iter().chain(&base.skipped_scripts);
-        let told = told.chain(base.sources.keys());
-        let mut told = told.chain(base.repositories.keys());
+        let mut told = base
+            .backports
+            .iter()
+            .chain(&base.skipped_scripts)
+            .chain(base.sources.keys())
+            .chain(base.repositories.keys());
         let is_there = |name: &PackageName| packages.iter().any(|one| one.name == *name);
         if let Some(name) = told.find(|name| !is_there(name)) {
             return Err(LockingError::NotThere(name.clone()));
@@ -410,7 +426,8 @@ impl Resolver<'_> {
         let resolved = imgbuild_golang::resolve(&request, sources, scratch.path(), self.events)
             .map_err(|source| LockingError::Modules { version, source })?;
         let mut go = resolved.lock;
-        // A proxy that only compresses differently must not change the lock, and with it the images.
+        // A proxy that merely compresses the modules differently must not change the lock, which
+        // would change the images.
         if let Some(EtcdLock::Build(old)) = old
             && old.go.go_sum == go.go_sum
         {
@@ -441,11 +458,15 @@ fn requested_packages<'i>(
     base: &BaseSpec,
 ) -> Result<(Vec<Dependency>, usize), LockingError> {
     let named: BTreeSet<&str> = base.packages.iter().map(|name| name.as_str()).collect();
-    let essential = essential.filter(|_| base.essential);
-    let essential: BTreeSet<&str> = essential.map(|record| record.name).collect();
-    let names = named.iter().chain(essential.difference(&named));
-    let wishes = names.map(|name| name.parse().map(|name| Dependency::from(&name)));
-    let wishes = wishes.collect::<Result<_, _>>();
+    let essential: BTreeSet<&str> = essential
+        .filter(|_| base.essential)
+        .map(|record| record.name)
+        .collect();
+    let wishes = named
+        .iter()
+        .chain(essential.difference(&named))
+        .map(|name| name.parse().map(|name| Dependency::from(&name)))
+        .collect::<Result<_, _>>();
     Ok((wishes.map_err(LockingError::Wanted)?, named.len()))
 }
 

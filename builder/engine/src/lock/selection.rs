@@ -21,8 +21,10 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
         (Feature::Encrypted, recipe.max_encryption().is_on()),
         (Feature::Tpm, recipe.max_encryption() == Encryption::Tpm2),
     ];
-    let asked = all.into_iter().filter(|(_, is_asked)| *is_asked);
-    asked.map(|(feature, _)| feature).collect()
+    all.into_iter()
+        .filter(|(_, is_asked)| *is_asked)
+        .map(|(feature, _)| feature)
+        .collect()
 }
 
 /// Returns the packages that a base layer needs for the recipe's board and features.

@@ -34,13 +34,13 @@ mod tests {
         let first = fs_err::File::create(&path).unwrap().into_parts().0;
         lock(&first, "it", &Events::none()).unwrap();
 
-        let (sender, said) = mpsc::channel();
+        let (sender, message) = mpsc::channel();
         let second = std::thread::spawn(move || {
             let events = Events::new(move |event| sender.send(event).unwrap());
             let file = fs_err::File::open(path).unwrap().into_parts().0;
             lock(&file, "it", &events).unwrap();
         });
-        let event = said.recv_timeout(Duration::from_secs(60)).unwrap();
+        let event = message.recv_timeout(Duration::from_secs(60)).unwrap();
         assert!(
             matches!(&event, Event::Note(text) if text.ends_with("that is writing it")),
             "{event:?}"

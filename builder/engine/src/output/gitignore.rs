@@ -89,8 +89,11 @@ impl CheckoutPath {
 
     /// Whether this exact path matches an ignore pattern, regardless of whether its parents do.
     fn is_matched(&self, path: &Path, is_dir: bool) -> bool {
-        let dirs = path.ancestors().skip(1).map(|dir| self.top.join(dir));
-        let nearest_first = dirs.map(|dir| patterns(&dir, &dir.join(FILE)));
+        let nearest_first = path
+            .ancestors()
+            .skip(1)
+            .map(|dir| self.top.join(dir))
+            .map(|dir| patterns(&dir, &dir.join(FILE)));
         let exclude = patterns(&self.top, &self.git.join("info/exclude"));
         let (own, _) = GitignoreBuilder::new(&self.top).build_global();
         let whole = self.top.join(path);
@@ -107,9 +110,12 @@ impl CheckoutPath {
     /// Returns the `.gitignore` to edit and the line to add. Uses the nearest existing file, or
     /// else one at the checkout root.
     fn file_and_line_to_add(&self) -> (PathBuf, String) {
-        let dirs = self.path.ancestors().skip(1);
-        let with_file = dirs.filter(|dir| self.top.join(dir).join(FILE).exists());
-        let dir = with_file.into_iter().next().unwrap_or(Path::new(""));
+        let dir = self
+            .path
+            .ancestors()
+            .skip(1)
+            .find(|dir| self.top.join(dir).join(FILE).exists())
+            .unwrap_or(Path::new(""));
         let seen = self.path.strip_prefix(dir).unwrap_or(&self.path);
         let line = match (self.is_dir, seen.extension()) {
             (false, Some(kind)) if kind == "secret" => "*.secret".to_owned(),
@@ -137,9 +143,10 @@ impl CheckoutPath {
         text.extend(line.as_bytes());
         text.push(b'\n');
         put_file(file.parent().unwrap_or(&self.top), FILE, &text, mode)?;
-        match self.is_ignored() {
-            true => Ok(()),
-            false => Err(io::Error::other("another pattern overrides it")),
+        if self.is_ignored() {
+            Ok(())
+        } else {
+            Err(io::Error::other("another pattern overrides it"))
         }
     }
 }
@@ -156,12 +163,11 @@ fn resolve(path: &Path) -> Option<PathBuf> {
 /// worktrees, `.git` is a file that points to it (gitrepository-layout(5)).
 fn git_dir(dir: &Path) -> Option<PathBuf> {
     let dot_git = dir.join(".git");
-    let own = match fs_err::metadata(&dot_git).ok()?.is_dir() {
-        true => dot_git,
-        false => {
-            let text = fs_err::read_to_string(&dot_git).ok()?;
-            dir.join(text.strip_prefix("gitdir:")?.trim())
-        }
+    let own = if fs_err::metadata(&dot_git).ok()?.is_dir() {
+        dot_git
+    } else {
+        let text = fs_err::read_to_string(&dot_git).ok()?;
+        dir.join(text.strip_prefix("gitdir:")?.trim())
     };
     // Git also requires this file to recognise a repository.
     own.join("HEAD").exists().then_some(())?;
@@ -230,11 +236,11 @@ mod tests {
 
     /// Calls `keep_out_of_git` and returns the events it emitted.
     fn ignore_and_collect_events(private: PrivateFile<'_>) -> Vec<Event> {
-        let (sender, said) = mpsc::channel();
+        let (sender, message) = mpsc::channel();
         let events = Events::new(move |event| sender.send(event).unwrap());
         keep_out_of_git(private, &events);
         drop(events);
-        said.into_iter().collect()
+        message.into_iter().collect()
     }
 
     #[test]
@@ -267,9 +273,10 @@ mod tests {
                 ("images/x/admin/client.key", false),
             ] {
                 let path = dir.path().join(path);
-                let private = match is_dir {
-                    true => PrivateFile::Directory(&path),
-                    false => PrivateFile::File(&path),
+                let private = if is_dir {
+                    PrivateFile::Directory(&path)
+                } else {
+                    PrivateFile::File(&path)
                 };
                 let place = CheckoutPath::find(private).unwrap();
                 let case = format!("{top:?} {below:?} {exclude:?} {}", path.display());
@@ -301,8 +308,8 @@ mod tests {
                 (PrivateFile::File(&passphrase), &passphrase, false),
             ] {
                 assert!(!git_ignores(path, is_dir));
-                let said = ignore_and_collect_events(private);
-                assert!(matches!(&said[..], [Event::Note(_)]), "{said:?}");
+                let message = ignore_and_collect_events(private);
+                assert!(matches!(&message[..], [Event::Note(_)]), "{message:?}");
                 assert!(git_ignores(path, is_dir), "{before:?}: {}", path.display());
                 assert!(
                     ignore_and_collect_events(private).is_empty(),
@@ -324,7 +331,10 @@ mod tests {
         let secret = dir.path().join("a.secret");
         assert!(ignore_and_collect_events(PrivateFile::File(&secret)).is_empty());
         fs_err::create_dir(dir.path().join(".git")).unwrap();
-        assert!(ignore_and_collect_events(PrivateFile::File(&secret)).is_empty(), "no repository");
+        assert!(
+            ignore_and_collect_events(PrivateFile::File(&secret)).is_empty(),
+            "no repository"
+        );
         assert!(!dir.path().join(FILE).exists());
 
         let main = dir.path().join("main");
@@ -344,11 +354,14 @@ mod tests {
         // `info/exclude` is shared by all worktrees.
         fs_err::write(main.join(".git/info/exclude"), "known.secret\n").unwrap();
         let known = dir.path().join("tree/known.secret");
-        assert!(git_ignores(&known, false) && ignore_and_collect_events(PrivateFile::File(&known)).is_empty());
+        assert!(
+            git_ignores(&known, false)
+                && ignore_and_collect_events(PrivateFile::File(&known)).is_empty()
+        );
         for checkout in [dir.path().join("tree"), other.join("sub")] {
             let secret = checkout.join("a.secret");
-            let said = ignore_and_collect_events(PrivateFile::File(&secret));
-            assert!(matches!(&said[..], [Event::Note(_)]), "{said:?}");
+            let message = ignore_and_collect_events(PrivateFile::File(&secret));
+            assert!(matches!(&message[..], [Event::Note(_)]), "{message:?}");
             assert!(checkout.join(FILE).exists() && git_ignores(&secret, false));
         }
         assert!(!other.join(FILE).exists(), "the submodule has its own");
@@ -360,9 +373,9 @@ mod tests {
         repository(dir.path());
         fs_err::write(dir.path().join("patterns"), "").unwrap();
         std::os::unix::fs::symlink("patterns", dir.path().join(FILE)).unwrap();
-        let said = ignore_and_collect_events(PrivateFile::File(&dir.path().join("a.secret")));
-        let [Event::Warning(text)] = &said[..] else {
-            panic!("{said:?}");
+        let message = ignore_and_collect_events(PrivateFile::File(&dir.path().join("a.secret")));
+        let [Event::Warning(text)] = &message[..] else {
+            panic!("{message:?}");
         };
         assert!(
             text.contains("`*.secret`") && text.contains("a symbolic link"),

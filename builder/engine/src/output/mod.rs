@@ -47,7 +47,7 @@ struct OutputState {
     /// SHA-256 state after the common prefix of the last images written.
     #[serde(default)]
     head: Option<PrefixDigest>,
-    /// The checksums of the long ranges in the last block maps.
+    /// Cached checksums of the long ranges in the most recent block maps.
     #[serde(default)]
     ranges: RangeDigests,
     /// Name template for node files, if it is not the default.

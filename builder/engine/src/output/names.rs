@@ -84,8 +84,8 @@ impl FromStr for NameTemplate {
                 .ok_or_else(|| NameTemplateError::Brace(text.to_owned()))?;
             let known = Placeholder::ALL
                 .into_iter()
-                .find(|known| known.as_str() == word);
-            let known = known.ok_or_else(|| NameTemplateError::Unknown(word.to_owned()))?;
+                .find(|known| known.as_str() == word)
+                .ok_or_else(|| NameTemplateError::Unknown(word.to_owned()))?;
             pieces.extend([
                 TemplatePiece::Text(before.to_owned()),
                 TemplatePiece::Word(known),
@@ -116,15 +116,16 @@ impl fmt::Display for NameTemplate {
 
 impl NameTemplate {
     fn filled(&self, value: impl Fn(Placeholder) -> String) -> String {
-        let pieces = self.0.iter().map(|piece| match piece {
-            TemplatePiece::Text(text) => text.clone(),
-            TemplatePiece::Word(word) => value(*word),
-        });
-        pieces.collect()
+        self.0
+            .iter()
+            .map(|piece| match piece {
+                TemplatePiece::Text(text) => text.clone(),
+                TemplatePiece::Word(word) => value(*word),
+            })
+            .collect()
     }
 
     /// Expands the template for `node`, using `called` for `{node}`.
-    #[must_use]
     pub fn name(&self, recipe: &Recipe, lock: &Lock, node: &Node, called: &str) -> String {
         self.filled(|word| match word {
             Placeholder::Node => called.to_owned(),
@@ -143,9 +144,11 @@ fn etcd(lock: &Lock, node: &Node) -> String {
         Some(Some(version)) => version.to_string(),
         Some(None) => {
             let [server, _] = imgbuild_etcd::debian::PACKAGES;
-            let packages = lock.debian.packages.iter();
-            let mut packages = packages.filter(|package| package.name.as_str() == server);
-            let package = packages.next();
+            let package = lock
+                .debian
+                .packages
+                .iter()
+                .find(|package| package.name.as_str() == server);
             package.map_or_else(
                 || "debian".to_owned(),
                 |package| package.version.to_string(),
@@ -195,8 +198,9 @@ impl OutputNames {
     /// Fails if a name is invalid or shared by two nodes.
     pub fn new(template: NameTemplate, recipe: &Recipe, lock: &Lock) -> Result<Self, AnyError> {
         let name = |node: &Node, called: &str| template.name(recipe, lock, node, called);
-        let nodes = recipe.nodes.iter();
-        let of: BTreeMap<NodeName, String> = nodes
+        let of: BTreeMap<NodeName, String> = recipe
+            .nodes
+            .iter()
             .map(|node| (node.name.clone(), name(node, node.name.as_str())))
             .collect();
         check(of.iter().map(|(node, name)| (name.as_str(), node.as_str())))?;

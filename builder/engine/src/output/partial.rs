@@ -15,9 +15,10 @@ pub fn remove_all() {
 }
 
 fn remove(path: &Path) -> std::io::Result<()> {
-    match fs_err::symlink_metadata(path)?.is_dir() {
-        true => fs_err::remove_dir_all(path),
-        false => fs_err::remove_file(path),
+    if fs_err::symlink_metadata(path)?.is_dir() {
+        fs_err::remove_dir_all(path)
+    } else {
+        fs_err::remove_file(path)
     }
 }
 

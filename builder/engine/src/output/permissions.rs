@@ -23,14 +23,14 @@ pub fn warn_if_shared(path: &Path, events: &Events) {
 pub fn word(path: &Path) -> String {
     let text = path.to_string_lossy();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:,@%".contains(c);
-    match !text.is_empty() && text.chars().all(plain) && !text.starts_with('-') {
-        true => text.into_owned(),
-        false => {
-            let quoted = text.replace('\'', "'\\''");
-            match text.starts_with('-') {
-                true => format!("'./{quoted}'"),
-                false => format!("'{quoted}'"),
-            }
+    if !text.is_empty() && text.chars().all(plain) && !text.starts_with('-') {
+        text.into_owned()
+    } else {
+        let quoted = text.replace('\'', "'\\''");
+        if text.starts_with('-') {
+            format!("'./{quoted}'")
+        } else {
+            format!("'{quoted}'")
         }
     }
 }
@@ -42,11 +42,12 @@ mod tests {
     use std::sync::mpsc;
 
     fn warnings(path: &Path) -> Vec<String> {
-        let (sender, said) = mpsc::channel();
+        let (sender, message) = mpsc::channel();
         let events = Events::new(move |event| sender.send(event).unwrap());
         warn_if_shared(path, &events);
         drop(events);
-        said.into_iter()
+        message
+            .into_iter()
             .filter_map(|event| match event {
                 Event::Warning(text) => Some(text),
                 _ => None,

@@ -1,6 +1,6 @@
 //! Build planning, as a pure function of the recipe and the lock.
 //!
-//! A recipe gives these [`steps`](crate::steps):
+//! A recipe expands to these [`steps`](crate::steps):
 //!
 //! ```text
 //! fetch:PACKAGE ─► unpack:PACKAGE ─┬─► compose ─┬─► base-layer ────┐
@@ -167,9 +167,10 @@ fn root(input: &PlanInput<'_>) -> Result<PlanRoot, PlanError> {
     Ok(PlanRoot {
         owner: input.owner.clone(),
         state: Digest::of(&serde_json::to_vec(input.lock).map_err(PlanError::State)?),
-        coverage: match is_whole {
-            true => Coverage::Whole,
-            false => Coverage::Part,
+        coverage: if is_whole {
+            Coverage::Whole
+        } else {
+            Coverage::Part
         },
     })
 }

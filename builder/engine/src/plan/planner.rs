@@ -146,11 +146,14 @@ impl<'a> Planner<'a> {
             };
             let unpack = UnpackPackage {
                 package: self.graph.add(&name, cost, fetch),
-                keep: Arc::clone(match debian.whole.contains(&package.name) {
-                    _ if is_kernel(&name) => &self.keep_of_kernel,
-                    true => &self.keep_whole,
-                    false if name == FIRMWARE => &self.keep_of_firmware,
-                    false => &self.keep,
+                keep: Arc::clone(if is_kernel(&name) {
+                    &self.keep_of_kernel
+                } else if debian.whole.contains(&package.name) {
+                    &self.keep_whole
+                } else if name == FIRMWARE {
+                    &self.keep_of_firmware
+                } else {
+                    &self.keep
                 }),
             };
             let unpack = self.graph.add(&name, cost, unpack);
@@ -184,14 +187,14 @@ impl<'a> Planner<'a> {
 
     pub(super) fn base(&mut self, node: &Node) -> Result<StepHandle<ComposeBase>, PlanError> {
         let recipe = self.input.recipe;
-        let packages = self
+        let packages: Vec<&LockedPackage> = self
             .input
             .lock
             .debian
             .of(&node.system.base, recipe.image.board)?
-            .into_iter();
-        let packages = packages.filter(|package| !is_etcd(recipe, package));
-        let packages: Vec<&LockedPackage> = packages.collect();
+            .into_iter()
+            .filter(|package| !is_etcd(recipe, package))
+            .collect();
         let compose = ComposeBase {
             board: recipe.image.board,
             arch: recipe.image.arch,
@@ -254,8 +257,9 @@ impl<'a> Planner<'a> {
 
     fn boot(&mut self, node: &Node, base: &StepHandle<ComposeBase>) -> StepHandle<MakeBootFiles> {
         let args = node.system.kernel.args.iter();
-        let encrypt = Some(node.image.encrypt).filter(Encryption::is_on);
-        let encrypt = encrypt.map(|how| format!("imgbuild.encrypt={}", how.as_str()));
+        let encrypt = Some(node.image.encrypt)
+            .filter(Encryption::is_on)
+            .map(|how| format!("imgbuild.encrypt={}", how.as_str()));
         let boot = MakeBootFiles {
             base: base.clone(),
             args: args
@@ -277,12 +281,14 @@ impl<'a> Planner<'a> {
 
     /// Returns the user-supplied device tree overlays that a node's config.txt loads, by name.
     fn device_trees(&self, node: &Node) -> BTreeMap<String, Bytes> {
-        let lines = node.system.config_txt.iter();
-        let own = lines.filter_map(|line| {
-            let bytes = self.input.sources.get(&line.overlay_file()?)?;
-            Some((line.overlay()?.to_owned(), bytes.clone()))
-        });
-        own.collect()
+        node.system
+            .config_txt
+            .iter()
+            .filter_map(|line| {
+                let bytes = self.input.sources.get(&line.overlay_file()?)?;
+                Some((line.overlay()?.to_owned(), bytes.clone()))
+            })
+            .collect()
     }
 
     /// Adds the step for a node's etcd layer, if it has one.
@@ -310,8 +316,10 @@ impl<'a> Planner<'a> {
         let Some(image) = image else {
             return Ok(None);
         };
-        let mut unpacked = self.unpacked.iter();
-        let pause = unpacked.find(|(name, _)| name.as_str() == container::PAUSE_PACKAGE);
+        let pause = self
+            .unpacked
+            .iter()
+            .find(|(name, _)| name.as_str() == container::PAUSE_PACKAGE);
         Ok(Some(EtcdContainer {
             image: image.parse()?,
             pause: match pause {
@@ -330,8 +338,13 @@ impl<'a> Planner<'a> {
             Some(etcd) => programs::provide(&mut self.graph, etcd, arch)?,
             None => {
                 let recipe = self.input.recipe;
-                let packages = self.input.lock.debian.packages.iter();
-                let packages = packages.filter(|package| is_etcd(recipe, package));
+                let packages = self
+                    .input
+                    .lock
+                    .debian
+                    .packages
+                    .iter()
+                    .filter(|package| is_etcd(recipe, package));
                 ProvideEtcd::Debian {
                     packages: packages
                         .filter_map(|package| self.unpacked.get(&package.name).cloned())
@@ -351,12 +364,17 @@ impl<'a> Planner<'a> {
     /// files that it references. Files that are not world-readable on the node are omitted, because
     /// a digest could be used to confirm a guess of their content.
     pub(super) fn node_layer(&mut self, node: &Node) -> Result<Input, PlanError> {
-        let files = node.system.files.iter();
-        let files = files
+        let files = node
+            .system
+            .files
+            .iter()
             .filter(|file| file.mode.is_public())
             .map(|file| &file.content);
-        let units = node.system.units.iter();
-        let units = units.filter_map(|unit| unit.action.content());
+        let units = node
+            .system
+            .units
+            .iter()
+            .filter_map(|unit| unit.action.content());
         let read: BTreeMap<String, String> = files
             .chain(units)
             .filter_map(|content| {
@@ -369,9 +387,10 @@ impl<'a> Planner<'a> {
             node: node.name.clone(),
             source,
         };
-        let sources = match read.is_empty() {
-            true => None,
-            false => Some(serde_json::to_string(&read).map_err(describe)?),
+        let sources = if read.is_empty() {
+            None
+        } else {
+            Some(serde_json::to_string(&read).map_err(describe)?)
         };
         let resolved = serde_json::to_string(node).map_err(describe)?;
         let sources = sources.as_deref();
@@ -399,8 +418,11 @@ fn is_kernel(package: &str) -> bool {
 /// Whether a kernel comes from outside the Debian release. Its drivers may depend on modules that
 /// prune.txt drops.
 fn has_foreign_kernel(input: &PlanInput<'_>) -> bool {
-    let packages = input.lock.debian.packages.iter();
-    packages
+    input
+        .lock
+        .debian
+        .packages
+        .iter()
         .filter(|package| is_kernel(package.name.as_str()))
         .any(|package| match package.origin() {
             PackageOrigin::Debian { release, pocket } => {
@@ -423,10 +445,11 @@ fn modules(recipe: &Recipe, overlays: &Overlays) -> Result<Vec<ModuleName>, Plan
     for node in &recipe.nodes {
         let kernel = &node.system.kernel;
         let is_needed = |name: &&ModuleName| {
-            let early = of_board
+            of_board
                 .iter()
-                .filter(|one| one.stage == kmod::LoadStage::Early);
-            early.into_iter().any(|one| one.name == name.as_str())
+                .filter(|one| one.stage == kmod::LoadStage::Early)
+                .into_iter()
+                .any(|one| one.name == name.as_str())
         };
         if let Some(module) = kernel.blacklist.iter().find(is_needed) {
             return Err(PlanError::Blacklisted {

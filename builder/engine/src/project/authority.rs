@@ -74,11 +74,11 @@ pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<
 /// no difference to the CA.
 pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
     let nodes = recipe.nodes.iter_mut().map(|node| &mut node.pki.leaf);
-    let clients = recipe.pki.clients.iter_mut();
-    let clients = clients.map(|client| &mut client.leaf);
+    let clients = recipe.pki.clients.iter_mut().map(|client| &mut client.leaf);
     let servers = recipe.pki.servers.iter_mut();
-    let leaves = nodes.chain(clients);
-    let leaves = leaves.chain(servers.map(|server| &mut server.leaf));
+    let leaves = nodes
+        .chain(clients)
+        .chain(servers.map(|server| &mut server.leaf));
     for leaf in leaves.chain([&mut recipe.pki.leaf]) {
         leaf.key = KeyKind::P256;
     }

@@ -37,7 +37,7 @@ pub fn of_secret(
             );
             let cert = read_pem(&cert, |inside| (inside.certificate, "crt"))?;
             let key = read_pem(&key, |inside| (inside.key, "key"))?;
-            BootKeys::bring(secret, cluster, &cert, &key)
+            BootKeys::with_external_key(secret, cluster, &cert, &key)
                 .map_err(|error| error.while_doing(doing))?
         }
     };

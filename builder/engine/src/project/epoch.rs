@@ -78,7 +78,6 @@ impl Times {
     }
 
     /// Uses `time` for everything, overriding the lock.
-    #[must_use]
     pub fn at(time: Epoch, lock: &Lock) -> Self {
         Self {
             now: time,
@@ -96,7 +95,6 @@ impl Times {
     }
 
     /// Returns the parameters for issuing certificates at these times.
-    #[must_use]
     pub fn issuance(&self, lock: &Lock) -> Issuance {
         Issuance {
             from: self.certificates,
@@ -141,7 +139,6 @@ pub fn now(events: &Events) -> Result<Epoch, AnyError> {
 
 /// Returns a warning if `SOURCE_DATE_EPOCH` is far from `clock` (in Unix seconds). For use when it
 /// serves to check signatures or as a start time.
-#[must_use]
 pub fn far_from_clock(given: Epoch, clock: u64) -> Option<String> {
     (given.seconds().abs_diff(clock) > MAX_SKEW_DAYS * DAY).then(|| {
         format!(
@@ -178,8 +175,11 @@ fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<
 fn shortest(recipe: &Recipe) -> u32 {
     let nodes = recipe.nodes.iter().map(|node| node.pki.leaf.days);
     let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
-    let all = nodes.chain(others).chain([recipe.pki.leaf.days]);
-    all.min().unwrap_or(recipe.pki.leaf.days)
+    nodes
+        .chain(others)
+        .chain([recipe.pki.leaf.days])
+        .min()
+        .unwrap_or(recipe.pki.leaf.days)
 }
 
 /// Returns a warning if certificates have expired or are about to expire at `now` (in Unix
@@ -243,10 +243,10 @@ mod tests {
     #[test]
     fn warns_about_time_far_from_the_clock() {
         let clock = LOCK.seconds();
-        let said = far_from_clock(Epoch::from_u32(315_532_800), clock).unwrap();
+        let message = far_from_clock(Epoch::from_u32(315_532_800), clock).unwrap();
         assert!(
-            said.contains("1980-01-01") && said.contains("unset"),
-            "{said}"
+            message.contains("1980-01-01") && message.contains("unset"),
+            "{message}"
         );
         assert_eq!(far_from_clock(LOCK, clock + DAY), None);
     }

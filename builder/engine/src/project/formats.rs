@@ -15,8 +15,11 @@ pub(crate) fn all(
     let is_for = |format: &&Format| format.is_for(image.board, image.arch);
     if let Some(format) = formats.iter().find(|format| !is_for(format)) {
         let (board, arch) = (image.board, image.arch);
-        let fit = Format::ALL.iter().filter(is_for);
-        let fit: Vec<&str> = fit.map(|one| one.as_str()).collect();
+        let fit: Vec<&str> = Format::ALL
+            .iter()
+            .filter(is_for)
+            .map(|one| one.as_str())
+            .collect();
         return Err(Failure::Recipe
             .error(format!("{format} is not for the board {board} with {arch}"))
             .hint(format!("it supports {}", fit.join(", "))));

@@ -107,8 +107,9 @@ impl Project {
         let name = &project.recipe.cluster.name;
         let same = imgbuild_recipe::same_cluster(&project.source, name);
         project.recipe.warnings.extend(same);
-        let doubt = imgbuild_recipe::doubt(given, Path::new(""), &project.source);
-        project.recipe.warnings.extend(doubt);
+        let ambiguity_warning =
+            imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
+        project.recipe.warnings.extend(ambiguity_warning);
         Ok(project)
     }
 
@@ -135,7 +136,10 @@ impl Project {
     /// Reloads the recipe for a new lock, so that unset keys get the current defaults rather than
     /// those in the existing lock.
     pub fn with_new_defaults(&self) -> Result<Self, ProjectError> {
-        Self::new(self.source.clone(), self.source.settle_with_current_defaults())
+        Self::new(
+            self.source.clone(),
+            self.source.settle_with_current_defaults(),
+        )
     }
 
     /// Returns a copy of the project that uses `lock`, which need not be on disk.
@@ -172,9 +176,10 @@ impl Project {
     /// Maps errors found in a node's content to their locations in the recipe. Returns `None` if
     /// none of them come from the recipe.
     pub(crate) fn underline(&self, node: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
-        match found.is_empty() {
-            true => None,
-            false => self.source.underline(node, found),
+        if found.is_empty() {
+            None
+        } else {
+            self.source.underline(node, found)
         }
     }
 
@@ -258,8 +263,9 @@ impl Project {
     /// Returns the lock, if any, without checking it against the recipe.
     pub fn lock(&self) -> Result<Option<Lock>, ProjectError> {
         let file = self.lock_file()?;
-        let lock = file.map(|(text, name)| Lock::parse(&text, &name));
-        Ok(lock.transpose()?)
+        Ok(file
+            .map(|(text, name)| Lock::parse(&text, &name))
+            .transpose()?)
     }
 
     /// Returns the lock, which must exist and match the recipe.
@@ -288,8 +294,11 @@ impl Project {
     /// Reads the local files referenced by the recipe.
     pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
         let nodes = self.recipe.nodes.iter();
-        let uploads = self.recipe.snapshots.iter();
-        let uploads = uploads.filter_map(|snapshots| snapshots.upload.as_ref());
+        let uploads = self
+            .recipe
+            .snapshots
+            .iter()
+            .filter_map(|snapshots| snapshots.upload.as_ref());
         let named: BTreeSet<&SourcePath> = nodes
             .flat_map(|node| node.system.sources())
             .chain(uploads.map(|upload| &upload.credentials))

@@ -278,15 +278,14 @@ impl SecretFile {
             return Ok(secret.clone());
         }
         let bytes = self.bytes(events)?;
-        let parsed = match is_sealed(&bytes) {
-            true => {
-                let opened = self.open(&bytes, events)?;
-                ClusterSecret::parse(opened.expose())
-            }
-            false => match std::str::from_utf8(&bytes) {
+        let parsed = if is_sealed(&bytes) {
+            let opened = self.open(&bytes, events)?;
+            ClusterSecret::parse(opened.expose())
+        } else {
+            match std::str::from_utf8(&bytes) {
                 Ok(text) => ClusterSecret::parse(text),
                 Err(_) => Err(SecretError::NoText),
-            },
+            }
         };
         let secret = parsed.map_err(|source| SecretFileError::Parse {
             path: self.path.clone(),
@@ -310,11 +309,13 @@ pub fn identities(
     paths: &[PathBuf],
     events: &Events,
 ) -> Result<Vec<IdentityFile>, SecretFileError> {
-    let files = paths.iter().map(|path| {
-        warn_if_shared(path, events);
-        let content = fs_err::read(path).map_err(SecretFileError::Read)?;
-        let name = path.display().to_string();
-        Ok(IdentityFile::new(name, Zeroizing::new(content)))
-    });
-    files.collect()
+    paths
+        .iter()
+        .map(|path| {
+            warn_if_shared(path, events);
+            let content = fs_err::read(path).map_err(SecretFileError::Read)?;
+            let name = path.display().to_string();
+            Ok(IdentityFile::new(name, Zeroizing::new(content)))
+        })
+        .collect()
 }

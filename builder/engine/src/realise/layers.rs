@@ -69,8 +69,8 @@ pub fn packages(
     let run = Realisation::new(resources, events);
     let goals = plan.packages.iter().map(|step| step.key().clone());
     run.realise(&plan.graph, &goals.collect())?;
-    let steps = plan.packages.iter();
-    steps
+    plan.packages
+        .iter()
         .map(|step| {
             let locked = step.work().package.work().package.clone();
             Ok((locked, run.package(step)?))

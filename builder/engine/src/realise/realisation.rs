@@ -131,8 +131,9 @@ impl Realisation {
         step: &StepHandle<W>,
     ) -> Result<VerifiedObject, StepError> {
         let (digest, len) = step.work().expected()?;
-        let fetched = self.fetched.lock();
-        let fetched = fetched
+        let fetched = self
+            .fetched
+            .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .remove(&digest);
         if let Some(object) = fetched {

@@ -26,10 +26,12 @@ impl Realisation {
             let mut offers = BTreeMap::new();
             let needed = graph.needed(goals, |steps| {
                 let mut at_hand = self.are_at_hand(steps)?;
-                let missing = steps.iter().zip(&at_hand).filter(|(_, at_hand)| !**at_hand);
-                let missing = missing.map(|(step, _)| step.view());
-                let missing = missing.filter(|step| step.kind().is_shared());
-                let missing: Vec<&StepKey> = missing
+                let missing: Vec<&StepKey> = steps
+                    .iter()
+                    .zip(&at_hand)
+                    .filter(|(_, at_hand)| !**at_hand)
+                    .map(|(step, _)| step.view())
+                    .filter(|step| step.kind().is_shared())
                     .map(|step| step.key)
                     .filter(|key| asked.insert((*key).clone()))
                     .collect();
@@ -42,9 +44,10 @@ impl Realisation {
             })?;
             if offers.is_empty() {
                 let needed = self.may_be_made(needed)?;
-                return match self.take_inputs(cache, &needed)? {
-                    true => graph.needed(goals, |steps| self.are_at_hand(steps)),
-                    false => Ok(needed),
+                return if self.take_inputs(cache, &needed)? {
+                    graph.needed(goals, |steps| self.are_at_hand(steps))
+                } else {
+                    Ok(needed)
                 };
             }
             self.take_over(cache, &offers)?;
@@ -148,14 +151,16 @@ impl NamedInput {
 
 /// Returns the pinned files among `steps`.
 fn inputs(steps: &[&dyn SharedStep]) -> Vec<NamedInput> {
-    let inputs = steps.iter().filter_map(|step| match step.stored_as() {
-        StoredAs::Object { digest, .. } | StoredAs::ObjectOrEquivalent { digest, .. } => {
-            Some(NamedInput {
-                name: step.view().name.to_string(),
-                digest,
-            })
-        }
-        StoredAs::Result | StoredAs::Nothing => None,
-    });
-    inputs.collect()
+    steps
+        .iter()
+        .filter_map(|step| match step.stored_as() {
+            StoredAs::Object { digest, .. } | StoredAs::ObjectOrEquivalent { digest, .. } => {
+                Some(NamedInput {
+                    name: step.view().name.to_string(),
+                    digest,
+                })
+            }
+            StoredAs::Result | StoredAs::Nothing => None,
+        })
+        .collect()
 }

@@ -24,7 +24,7 @@ const LOADER: &str = "loader";
 /// Name of the value that holds the digest of the boot file tree.
 const BOOT_TREE: &str = "tree";
 
-/// The name of the supported Raspberry Pi models among the step's values.
+/// Key of the step value that describes the supported Raspberry Pi models.
 const BOARDS: &str = "boards";
 
 /// Builds a board's boot files. The board, the built-in files and the timestamp are taken from the
@@ -44,8 +44,9 @@ pub struct MakeBootFiles {
 impl Step for MakeBootFiles {
     const KIND: Kind = Kind {
         name: "boot",
-        // 2: with the digest of the files' tree. 3: kernel and initramfs are two files. 4: the initramfs and
-        // GRUB are compressed less. 5: a Raspberry Pi's firmware files follow config.txt.
+        // Version 2 adds the digest of the file tree. Version 3 stores the kernel and initramfs as
+        // separate files. Version 4 compresses the initramfs and GRUB less. Version 5 selects a
+        // Raspberry Pi's firmware files based on config.txt.
         version: 5,
         doing: ("building the boot files", "building the boot files for {}"),
         kept: ResultStorage::Store,
@@ -58,8 +59,10 @@ impl Step for MakeBootFiles {
             .list("args", &self.args)
             .list("compressors", compressors::boot_files());
         if !self.config.is_empty() {
-            let trees = self.device_trees.iter();
-            let trees = trees.map(|(name, bytes)| format!("{name} {}", Digest::of(bytes)));
+            let trees = self
+                .device_trees
+                .iter()
+                .map(|(name, bytes)| format!("{name} {}", Digest::of(bytes)));
             facts
                 .list("config", &self.config)
                 .list("device-trees", trees);
@@ -134,7 +137,7 @@ impl Realisation {
         Ok(packed_tree::decode(object.bytes())?)
     }
 
-    /// The Raspberry Pi models that the boot files support, in words.
+    /// Returns a description of the Raspberry Pi models that the boot files support.
     pub(crate) fn boards(
         &self,
         step: &StepHandle<MakeBootFiles>,

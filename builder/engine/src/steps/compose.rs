@@ -114,8 +114,8 @@ impl Realisation {
                 modules: &work.modules,
                 all_modules: work.all_modules,
             };
-            let base = timed(&self.events, step.name(), || compose(&request));
-            let base = base.map_err(|error| StepError::from(error).doing(step.name().doing()))?;
+            let base = timed(&self.events, step.name(), || compose(&request))
+                .map_err(|error| StepError::from(error).doing(step.name().doing()))?;
             let problems = base.problems.iter().map(ScriptProblem::of);
             for problem in problems.filter(|problem| !work.known_problems.contains(problem)) {
                 self.events.warn(problem.to_string());

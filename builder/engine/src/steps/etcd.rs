@@ -143,8 +143,10 @@ impl StoredStep for ProvideEtcd {
             },
             Self::Debian { packages, .. } => {
                 let unpacked = run.packages(packages)?;
-                let locked = packages.iter().map(|step| step.work().package.work());
-                let locked = locked.map(|fetch| fetch.package.clone());
+                let locked = packages
+                    .iter()
+                    .map(|step| step.work().package.work())
+                    .map(|fetch| fetch.package.clone());
                 EtcdInputs::Debian(locked.zip(unpacked).collect())
             }
         })
@@ -223,12 +225,14 @@ impl Realisation {
         step: &StepHandle<ProvideEtcd>,
     ) -> Result<Arc<EtcdBinaries>, StepError> {
         self.programs.get_or_make(step.key(), || {
-            let programs = PROGRAMS.into_iter().map(|name| {
-                let object = self.object(step, name)?;
-                let body = Body::known(object.bytes().clone(), object.digest());
-                Ok((name.to_owned(), body))
-            });
-            let programs = programs.collect::<Result<_, StepError>>()?;
+            let programs = PROGRAMS
+                .into_iter()
+                .map(|name| {
+                    let object = self.object(step, name)?;
+                    let body = Body::known(object.bytes().clone(), object.digest());
+                    Ok((name.to_owned(), body))
+                })
+                .collect::<Result<_, StepError>>()?;
             let origin = serde_json::from_slice(self.object(step, ORIGIN)?.bytes())?;
             let binaries = EtcdBinaries::from_hashed(step.work().arch(), programs, origin)?;
             Ok(Arc::new(binaries))

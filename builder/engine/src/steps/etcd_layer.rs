@@ -97,8 +97,11 @@ impl StoredStep for WriteEtcdLayer {
         } = inputs;
         let mut tree = binaries.layer_tree(&self.bin_dir, epoch)?;
         if let Some((image, pause)) = container {
-            let pause = pause.tree().file(container::PAUSE_PROGRAM).cloned();
-            let pause = pause.ok_or(StepError::NoPauseProgram)?;
+            let pause = pause
+                .tree()
+                .file(container::PAUSE_PROGRAM)
+                .cloned()
+                .ok_or(StepError::NoPauseProgram)?;
             tree.merge(container::store(&binaries, &pause, image, epoch)?)?;
         }
         let layer = run.squash(&tree, self.squash)?;

@@ -42,7 +42,8 @@ impl Step for FetchPackage {
     }
 }
 
-/// The package that a step downloads, if any. All packages are fetched together, while other steps compute.
+/// Returns the package that a step downloads, if any. Packages are fetched in one batch while other
+/// steps run.
 pub fn package_of(step: &dyn SharedStep) -> Option<&LockedPackage> {
     let fetch: &FetchPackage = step.work().downcast_ref()?;
     Some(&fetch.package)

@@ -75,8 +75,9 @@ impl FixedOutput for FetchToolchain {
 
 /// Fetches the pinned Go modules.
 ///
-/// The lock's `go.sum` pins their contents. Its digest of their bundle only matches if the archives are
-/// compressed as they were when locking. Any other bundle is recorded under [`equivalent_key`].
+/// The lock's `go.sum` pins their contents. The bundle digest in the lock only matches if the
+/// archives are compressed the same way as at lock time. Any other bundle is recorded under
+/// [`equivalent_key`].
 #[derive(Debug)]
 pub struct FetchModules {
     /// The module list and its digest.
@@ -131,7 +132,7 @@ impl FetchModules {
 }
 
 impl Realisation {
-    /// A bundle of the pinned modules, from a store or downloaded.
+    /// Returns a bundle of the pinned modules from a store, or downloads it.
     pub(crate) fn go_modules(
         &self,
         step: &StepHandle<FetchModules>,
@@ -146,7 +147,7 @@ impl Realisation {
             return store_modules(self.store(), lock, &bundle_file(&object));
         }
         let _guard = self.store().lock(step.key(), &what)?;
-        // Another imgbuild may have downloaded them while this one waited.
+        // Another imgbuild process may have downloaded them while we waited for the lock.
         if let Some(object) = stored_modules(self.store(), lock, &what)? {
             return Ok(object);
         }
@@ -155,10 +156,10 @@ impl Realisation {
     }
 }
 
-/// The name of the bundle in the record under [`equivalent_key`].
+/// Output name of the bundle in the result stored under [`equivalent_key`].
 const BUNDLE: &str = "bundle";
 
-/// The key of a bundle that has the lock's modules, however they are compressed.
+/// Returns the store key for a bundle of the locked modules, regardless of their compression.
 fn equivalent_key(lock: &GoLock) -> StepKey {
     let go_sum = Digest::of(lock.go_sum.to_string().as_bytes());
     StepKey::new(FetchModules::KIND.store_kind(), go_sum)
@@ -217,11 +218,12 @@ fn pinned_here(step: &FetchToolchain) -> Result<(HostPlatform, Digest), StepErro
 
 /// Fails if `what` would have to be fetched in offline mode.
 pub(crate) fn online(resources: &Resources, what: &str) -> Result<(), StepError> {
-    match resources.offline {
-        false => Ok(()),
-        true => Err(StepError::Offline {
+    if resources.offline {
+        Err(StepError::Offline {
             what: what.to_owned(),
-        }),
+        })
+    } else {
+        Ok(())
     }
 }
 

@@ -267,13 +267,15 @@ impl Realisation {
         &self,
         step: &StepHandle<CompileAsUpstream>,
     ) -> Result<Vec<CompiledProgram>, StepError> {
-        let programs = MAIN_MODULES.into_iter().map(|module| {
-            let object = self.object(step, module.name)?;
-            Ok(CompiledProgram {
-                name: module.name.to_owned(),
-                bytes: object.bytes().to_vec(),
+        MAIN_MODULES
+            .into_iter()
+            .map(|module| {
+                let object = self.object(step, module.name)?;
+                Ok(CompiledProgram {
+                    name: module.name.to_owned(),
+                    bytes: object.bytes().to_vec(),
+                })
             })
-        });
-        programs.collect()
+            .collect()
     }
 }

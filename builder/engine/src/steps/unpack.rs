@@ -104,6 +104,9 @@ impl Realisation {
 
 /// Returns the timestamp of the newest package.
 pub(crate) fn newest<'p>(packages: impl IntoIterator<Item = &'p UnpackedDeb>) -> Epoch {
-    let times = packages.into_iter().map(UnpackedDeb::newest);
-    times.max().unwrap_or(Epoch::ZERO)
+    packages
+        .into_iter()
+        .map(UnpackedDeb::newest)
+        .max()
+        .unwrap_or(Epoch::ZERO)
 }

@@ -12,7 +12,6 @@ const LENGTHS: std::ops::RangeInclusive<usize> = 7..=12;
 /// Finds the short hash in `program`. If the full hash `revision` is known, looks for a prefix of
 /// it. Otherwise looks for the only candidate that is absent from `other`, a binary that does not
 /// use the variable. Returns `None` unless exactly one candidate matches.
-#[must_use]
 pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Option<String> {
     let found = candidates(program);
     let mut fit: Vec<String> = match revision {

@@ -124,7 +124,6 @@ impl Upstream {
 
     /// Returns the `go build` flags exactly as upstream's scripts pass them. The spelling matters,
     /// because linker flags are part of the build ID.
-    #[must_use]
     pub fn flags(&self) -> Vec<String> {
         let mut linker = "-ldflags=-s -w".to_owned();
         if let Some(sha) = &self.git_sha {
@@ -139,7 +138,6 @@ impl Upstream {
 
     /// Returns the repository's root module, if go used it to derive the versions of the binaries'
     /// main modules.
-    #[must_use]
     pub fn top(&self) -> Option<&'static str> {
         let versions = self.infos.values().map(|info| info.main.version.as_str());
         let found = |version: &str| !version.is_empty() && version != DEVEL;
@@ -147,7 +145,6 @@ impl Upstream {
     }
 
     /// Lists the aspects of upstream's build that cannot be reproduced here.
-    #[must_use]
     pub fn limits(&self) -> Vec<String> {
         let mut limits = Vec::new();
         if self.git_sha.is_none() {
@@ -156,12 +153,16 @@ impl Upstream {
                     .to_owned(),
             );
         }
-        let modules = self.infos.values().flat_map(|info| info.modules.values());
-        let workspace = modules.into_iter().any(|one| {
-            one.module.path.starts_with(MODULE_PREFIX)
-                && one.module.version == DEVEL
-                && one.replaced.is_none()
-        });
+        let workspace = self
+            .infos
+            .values()
+            .flat_map(|info| info.modules.values())
+            .into_iter()
+            .any(|one| {
+                one.module.path.starts_with(MODULE_PREFIX)
+                    && one.module.version == DEVEL
+                    && one.replaced.is_none()
+            });
         if workspace {
             limits.push(
                 "upstream used a Go workspace (go.work), which module proxies do not serve: each \
@@ -237,6 +238,9 @@ mod tests {
         upstream.infos.insert("etcd", info);
         upstream.git_sha = None;
         assert_eq!(upstream.flags()[2], "-ldflags=-s -w");
-        assert_eq!((upstream.top(), upstream.limits().len()), (Some(ROOT_MODULE), 2));
+        assert_eq!(
+            (upstream.top(), upstream.limits().len()),
+            (Some(ROOT_MODULE), 2)
+        );
     }
 }

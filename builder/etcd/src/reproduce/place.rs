@@ -17,7 +17,6 @@ pub struct FirstDifference {
 
 /// Finds the first difference between two files, or `None` if they are identical. Non-ELF files
 /// have no sections.
-#[must_use]
 pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
     let mut bytes = first.iter().zip(second);
     let at = bytes.position(|(first, second)| first != second);

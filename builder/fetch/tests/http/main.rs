@@ -297,8 +297,8 @@ fn abandons_a_slow_mirror() {
             ..options()
         },
         &Events::none(),
-    );
-    let fetcher = fetcher.unwrap();
+    )
+    .unwrap();
     let found = fetcher.fetch_bytes(vec![item(vec![server.at("slow"), server.at("fox")])]);
     assert_eq!(found.unwrap(), [BODY]);
     assert_eq!(server.paths(), ["/slow", "/fox"]);

@@ -1,24 +1,24 @@
-//! Boot attempts, as the boot loaders record them.
+//! Boot attempt counters, as recorded by the boot loaders.
 
-/// The number of times that a generation may still be booted.
+/// The number of boot attempts that a generation has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BootAttempts {
     /// It was confirmed as healthy.
     Unlimited,
-    /// It is on trial. With no attempts left, it is either running now or has failed.
+    /// The generation is on trial. With no attempts left, it is either running now or has failed.
     Some(u32),
 }
 
-/// The boot selection of GRUB or a Raspberry Pi, which have no entry for each generation.
+/// The boot selection for GRUB or a Raspberry Pi, neither of which has per-generation entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Choice {
     /// The last generation that was confirmed as healthy.
     pub good: u32,
     /// The generation on trial, or `good` if there is none.
     pub next: u32,
-    /// The boot attempts that `next` has left.
+    /// Remaining boot attempts for `next`.
     pub tries: u32,
-    /// The time that `next` has to become healthy.
+    /// Time limit for `next` to become healthy.
     pub trial_seconds: Option<u64>,
 }
 
@@ -33,7 +33,7 @@ impl Choice {
         }
     }
 
-    /// The boot attempts of the one or two generations that it names.
+    /// Returns the remaining boot attempts for `good` and, if different, `next`.
     pub fn attempts(&self) -> impl Iterator<Item = (u32, BootAttempts)> + use<> {
         let trial = (self.next != self.good).then_some((self.next, BootAttempts::Some(self.tries)));
         std::iter::once((self.good, BootAttempts::Unlimited)).chain(trial)

@@ -4,7 +4,7 @@ use super::attempts::Choice;
 
 /// The path of the environment block.
 pub const ENVIRONMENT: &str = "loader/grubenv";
-/// One sector, so that writing it is atomic.
+/// The block fills exactly one sector, so writing it is atomic.
 const ENVIRONMENT_SIZE: usize = 512;
 
 /// A kernel option with a quote or a backslash, which GRUB would pass on with an extra backslash.
@@ -15,7 +15,7 @@ const ENVIRONMENT_SIZE: usize = 512;
 )]
 pub struct OptionError(String);
 
-/// The script that boots a kernel. `grub.cfg` sets `$generation` and `$trial`.
+/// Returns the GRUB script that boots a kernel. `grub.cfg` sets `$generation` and `$trial`.
 pub fn start_file(
     kernel: &str,
     initramfs: &str,
@@ -33,7 +33,8 @@ pub fn start_file(
     ))
 }
 
-/// The environment block for a choice and the start files of its generations (GRUB manual, "Environment block").
+/// Renders the environment block for `choice` and its generations' start files (GRUB manual,
+/// "Environment block").
 pub fn environment(choice: &Choice, good_start: &str, next_start: &str) -> String {
     let Choice {
         good, next, tries, ..
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn environment_of_an_older_image_is_parsed() {
+    fn parses_environment_of_older_image() {
         let text = "# GRUB Environment Block\ngood=0\ngood_start=loader/factory.cfg\ntries=0\n###";
         assert_eq!(parse_environment(text), Some(Choice::confirmed(0)));
     }

@@ -1,4 +1,4 @@
-//! A generation's list of files.
+//! A generation's file list.
 
 use super::paths::{
     FIRST_START, INITRAMFS, KERNEL, LAYERS, PI_COMMAND_LINE, PRIVATE, VM_COMMAND_LINE,
@@ -14,13 +14,14 @@ const RELEASE_LINE: &str = "release";
 /// The purpose of a file in a generation. Lists are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileRole {
-    /// The kernel. A unified kernel image includes the initramfs. A Raspberry Pi's device trees follow it.
+    /// The kernel. A unified kernel image includes the initramfs. On a Raspberry Pi, the device
+    /// trees are listed after the kernel.
     Kernel,
     Initramfs,
     CommandLine,
-    /// Tells GRUB or a Raspberry Pi's firmware how to boot the other files.
+    /// The start file, which configures GRUB or a Raspberry Pi's firmware to boot the other files.
     Start,
-    /// A layer of the root file system. The lowest comes first.
+    /// A layer of the root file system. Layers are listed lowest first.
     Layer,
 }
 
@@ -33,7 +34,7 @@ impl FileRole {
         Self::Layer,
     ];
 
-    /// The first word of its lines in a list.
+    /// Returns the keyword that starts this role's lines in a file list.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Kernel => "kernel",
@@ -49,7 +50,7 @@ impl FileRole {
         Self::ALL.into_iter().find(|role| role.name() == name)
     }
 
-    /// The role of a file in generation 0, which has no list.
+    /// Infers the role of a file in generation 0, which has no file list.
     pub fn of_first(path: &str) -> Option<Self> {
         match path {
             KERNEL => Some(Self::Kernel),
@@ -73,14 +74,14 @@ pub type ListedFile = (FileRole, Digest, String);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GenerationList {
     pub files: Vec<ListedFile>,
-    /// Whether `imgbuild deploy` created it to return to an earlier generation.
+    /// Whether `imgbuild deploy` created this generation to roll back to an earlier one.
     pub is_rollback: bool,
-    /// For an automatic update, the rest of the line that names its release.
+    /// The rest of the `release` line, which identifies the release of an automatic update.
     pub release: Option<String>,
 }
 
 impl GenerationList {
-    /// Returns `None` if the list is damaged. Lines of unknown kinds are ignored.
+    /// Parses a file list, ignoring unknown line types. Returns `None` if the list is corrupt.
     pub fn parse(text: &str) -> Option<Self> {
         let (body, end) = text.split_at(text.rfind("end ")?);
         let expected: Digest = end.strip_prefix("end ")?.trim_end().parse().ok()?;
@@ -102,7 +103,7 @@ impl GenerationList {
         Some(list)
     }
 
-    /// The digests and paths of the files with this role.
+    /// Returns the digests and paths of the files with this role.
     pub fn files_of(&self, role: FileRole) -> impl Iterator<Item = (Digest, &str)> {
         self.files
             .iter()
@@ -110,7 +111,7 @@ impl GenerationList {
             .map(|(_, digest, path)| (*digest, path.as_str()))
     }
 
-    /// The path of the first file with this role.
+    /// Returns the path of the first file with this role.
     pub fn path_of(&self, role: FileRole) -> Option<&str> {
         self.files_of(role).next().map(|(_, path)| path)
     }
@@ -150,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn list_ends_with_the_digest_of_its_other_lines() {
+    fn list_ends_with_digest_of_preceding_lines() {
         let (one, two) = (Digest::of(b"1"), Digest::of(b"2"));
         let body =
             format!("kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\n");

@@ -19,17 +19,18 @@ pub const FIRST_START: &str = "loader/factory.cfg";
 pub const LAYERS: &str = "layers";
 /// The directory with the files of later generations.
 pub const STORE: &str = "store";
-/// The directory with the node layers of an encrypted node. It is in the encrypted state, although lists name it
-/// like a directory of the boot partition.
+/// The directory with the node layers of an encrypted node. It lives on the encrypted state
+/// partition, although file lists refer to it as if it were on the boot partition.
 pub const PRIVATE: &str = "private";
 
-/// The prefixes of the shared layers' names in generation 0, which determine their order.
+/// Name prefixes of the shared layers in generation 0. They determine the stacking order.
 pub const BASE_LAYER: &str = "00-base";
 pub const MODULES_LAYER: &str = "05-modules";
 pub const ETCD_LAYER: &str = "10-etcd";
-/// The prefix of the node layer's name in generation 0. It sorts after those of all shared layers.
+/// Name prefix of the node layer in generation 0. It sorts after all shared layers.
 pub const NODE_LAYER_PREFIX: &str = "20-";
-/// The extension of a layer with only renewed certificates, which is stacked on top of the node layer.
+/// File extension of a layer that contains only renewed certificates and is stacked on top of the
+/// node layer.
 pub const CERTIFICATES_EXTENSION: &str = "certificates.squashfs";
 
 /// Whether `name` is the file name of generation 0's node layer.
@@ -37,12 +38,12 @@ pub fn is_node_layer(name: &str) -> bool {
     name.starts_with(NODE_LAYER_PREFIX)
 }
 
-/// The path of a generation's list. Generation 0 has none.
+/// Returns the path of a generation's file list. Generation 0 has none.
 pub fn list_path(generation: u32) -> String {
     format!("generations/{generation}")
 }
 
-/// The path of a new file in [`STORE`] or [`PRIVATE`].
+/// Returns the path for a new file in [`STORE`] or [`PRIVATE`].
 pub fn stored_path(directory: &str, digest: Digest, extension: &str) -> String {
     format!("{directory}/{:.20}.{extension}", digest.to_string())
 }

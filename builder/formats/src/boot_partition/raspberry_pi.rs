@@ -10,13 +10,15 @@ pub const CHOSEN: &str = "generations/chosen";
 const CHOSEN_SIZE: usize = 32;
 const START_FILE_SIZE: usize = 256;
 
-/// The first lines of `config.txt`, which select these files. Later lines of `config.txt` can override them.
+/// Returns the first lines of `config.txt`, which select the given files. Later lines can override
+/// them.
 pub fn start_file(kernel: &str, initramfs: &str, command_line: &str) -> String {
     start_file_with_prefix(None, kernel, initramfs, command_line)
 }
 
-/// Like [`start_file`]. The firmware puts `os_prefix` before these names and before the name of the board's device
-/// tree. Overlays stay shared, as long as there is no file `overlays/README` with that prefix.
+/// Like [`start_file`], but with an `os_prefix`, which the firmware prepends to these file names
+/// and to that of the board's device tree. Overlays stay shared as long as no `overlays/README`
+/// exists under the prefix.
 pub fn start_file_with_prefix(
     os_prefix: Option<&str>,
     kernel: &str,
@@ -28,11 +30,11 @@ pub fn start_file_with_prefix(
         "# `imgbuild deploy` overwrites the first 256 bytes. Add your own lines below.\n{prefix}kernel={kernel}\n\
          initramfs {initramfs} followkernel\ncmdline={command_line}\n"
     );
-    // The padding is a comment.
+    // Pad with a comment line.
     format!("{lines:#<width$}\n", width = START_FILE_SIZE - 1)
 }
 
-/// The content of [`CHOSEN`].
+/// Renders the contents of [`CHOSEN`].
 pub fn chosen(choice: &Choice) -> String {
     let Choice {
         good, next, tries, ..

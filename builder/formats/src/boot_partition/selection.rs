@@ -1,9 +1,9 @@
-//! Which generation boots next.
+//! Selection of the generation to boot.
 
 use super::attempts::BootAttempts;
 use super::{grub, raspberry_pi, systemd_boot};
 
-/// The generation that boots next: the newest one with attempts left.
+/// Returns the generation that boots next: the newest one with attempts left.
 pub fn next_generation(attempts: impl IntoIterator<Item = (u32, BootAttempts)>) -> Option<u32> {
     attempts
         .into_iter()
@@ -12,11 +12,11 @@ pub fn next_generation(attempts: impl IntoIterator<Item = (u32, BootAttempts)>) 
         .max()
 }
 
-/// The generation that a disk boots once any trial has ended without confirmation, given the content of
-/// [`raspberry_pi::CHOSEN`] and [`grub::ENVIRONMENT`], and the paths of all files.
+/// Returns the generation that a disk falls back to if a trial ends unconfirmed. Takes the contents
+/// of [`raspberry_pi::CHOSEN`] and [`grub::ENVIRONMENT`], and the paths of all files.
 ///
-/// On a disk for both BIOS and UEFI, older agents updated only the active boot loader, so the newer of the two
-/// selections counts.
+/// On disks that support both BIOS and UEFI, older agents updated only the active boot loader, so
+/// the newer of the two selections wins.
 pub fn confirmed_generation<'a>(
     chosen: Option<&str>,
     environment: Option<&str>,

@@ -15,11 +15,12 @@ pub enum KernelFiles<'a> {
         kernel: &'a str,
         initramfs: &'a str,
     },
-    /// A unified kernel image: used with the cluster's own keys, and by images that predate Secure Boot support.
+    /// A unified kernel image, used with the cluster's own keys and by images that predate Secure
+    /// Boot support.
     Unified(&'a str),
 }
 
-/// The content of a generation's entry.
+/// Renders the boot entry for a generation.
 pub fn entry(generation: u32, kernel: KernelFiles<'_>, command_line: &str) -> String {
     let files = match kernel {
         KernelFiles::Separate { kernel, initramfs } => {
@@ -33,7 +34,7 @@ pub fn entry(generation: u32, kernel: KernelFiles<'_>, command_line: &str) -> St
     )
 }
 
-/// Appends the options that tell the initramfs which generation it boots, and how long a trial lasts.
+/// Appends the options that pass the generation number and trial duration to the initramfs.
 pub fn with_generation_options(command_line: &str, generation: u32, trial: Duration) -> String {
     let seconds = trial.as_secs();
     format!("{command_line} {GENERATION_OPTION}{generation} {TRIAL_OPTION}{seconds}")
@@ -48,7 +49,8 @@ pub fn without_generation_options(options: &str) -> String {
     options.join(" ")
 }
 
-/// The path of a new entry. systemd-boot counts attempts by renaming it (systemd-boot(7), "Boot counting").
+/// Returns the path for a new entry. systemd-boot counts attempts by renaming the file
+/// (systemd-boot(7), "Boot counting").
 pub fn entry_path(generation: u32, attempts: BootAttempts) -> String {
     match attempts {
         BootAttempts::Unlimited => format!("{ENTRIES}{generation}.conf"),
@@ -56,7 +58,8 @@ pub fn entry_path(generation: u32, attempts: BootAttempts) -> String {
     }
 }
 
-/// Parses `3.conf`, `3+2.conf` or `3+2-1.conf`. Returns `None` for an entry that is not a generation's.
+/// Parses `3.conf`, `3+2.conf` or `3+2-1.conf`. Returns `None` if the entry does not belong to a
+/// generation.
 pub fn parse_entry_name(name: &str) -> Option<(u32, BootAttempts)> {
     let name = name.strip_suffix(".conf")?;
     let (generation, attempts) = match name.split_once('+') {
@@ -79,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entry_names_separate_or_unified_kernel_files() {
+    fn entry_supports_separate_and_unified_kernels() {
         let kernel = KernelFiles::Separate {
             kernel: "store/a.img",
             initramfs: "store/b.img",

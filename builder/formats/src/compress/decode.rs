@@ -11,7 +11,6 @@ const MAX_WINDOW_LOG: u32 = 27;
 
 impl Codec {
     /// Detects the codec from a file's magic bytes. Returns `None` if the file is not compressed.
-    #[must_use]
     pub fn of(head: &[u8]) -> Option<Self> {
         match head {
             [0x28, 0xB5, 0x2F, 0xFD, ..] => Some(Self::Zstd),
@@ -42,7 +41,6 @@ impl Codec {
 }
 
 /// Whether `error` means that the file needs more memory than the decoder allows.
-#[must_use]
 pub fn exceeds_memory_limit(error: &io::Error) -> bool {
     let inner = error.get_ref();
     let xz = inner.and_then(|inner| inner.downcast_ref::<liblzma::stream::Error>());

@@ -78,7 +78,6 @@ impl Codec {
 
     /// Describes everything other than the input that affects the output: the level, block size and
     /// library version. This must be part of a compressed image's cache key.
-    #[must_use]
     pub fn version(self) -> String {
         match self {
             Self::Zstd => format!("level 9, 8 MiB, {}", Library::Zstd.version()),
@@ -168,11 +167,13 @@ fn flush<W: Write + Send>(
     let places: Vec<usize> = waiting
         .iter()
         .map(|one| {
-            let known = distinct.iter().position(|other| **other == one.window);
-            known.unwrap_or_else(|| {
-                distinct.push(&one.window);
-                distinct.len() - 1
-            })
+            distinct
+                .iter()
+                .position(|other| **other == one.window)
+                .unwrap_or_else(|| {
+                    distinct.push(&one.window);
+                    distinct.len() - 1
+                })
         })
         .collect();
     let packed: Vec<CompressedBlock> = distinct

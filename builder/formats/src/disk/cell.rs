@@ -23,7 +23,6 @@ impl DiskImage {
 }
 
 /// Whether `bytes` is non-empty and all zeros.
-#[must_use]
 pub fn is_zero(bytes: &[u8]) -> bool {
     bytes.first() == Some(&0) && bytes[1..] == bytes[..bytes.len() - 1]
 }

@@ -30,7 +30,6 @@ enum DiskPiece<'a> {
 ///
 /// `known` is the prefix state from an earlier call, which avoids hashing the prefix again. The
 /// state for the next call is returned along with the digests.
-#[must_use]
 pub fn digests(
     images: &[(&DiskImage, u64)],
     known: Option<&PrefixDigest>,
@@ -50,8 +49,9 @@ pub fn digests(
     let heads: BTreeMap<Digest, SparseHasher> = different
         .into_par_iter()
         .map(|(key, (image, end))| {
-            let known = known.filter(|head| head.key == key);
-            let hasher = known.and_then(|head| SparseHasher::restore(&head.state));
+            let hasher = known
+                .filter(|head| head.key == key)
+                .and_then(|head| SparseHasher::restore(&head.state));
             let hasher = hasher.unwrap_or_else(|| {
                 let mut hasher = SparseHasher::new();
                 add(&mut hasher, image, 0..end);
@@ -60,7 +60,8 @@ pub fn digests(
             (key, hasher)
         })
         .collect();
-    // Side by side, images take longer than one alone: that only pays where they would wait for a processor.
+    // Hashing several images in vector lanes is slower than hashing one, so only do it when there
+    // are more images than threads.
     let together = if images.len() > rayon::current_num_threads() {
         SparseHasher::lanes()
     } else {
@@ -133,7 +134,6 @@ fn add(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
 
 impl DiskImage {
     /// Returns the SHA-256 of the whole image, treating holes as zeros.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = SparseHasher::new();
         add(&mut hasher, self, 0..self.size().get());
@@ -168,8 +168,8 @@ impl DiskImage {
             .map_or(limit, |extent| extent.offset)
     }
 
-    /// Identifies the content of a range by the place, length and digest of its extents, without reading
-    /// the files among them. No extent may reach across either end.
+    /// Returns a key for the content of `range`, based on the offset, length and digest of its
+    /// extents, without reading file contents. No extent may straddle either end of the range.
     pub(crate) fn key(&self, range: Range<u64>) -> Digest {
         let mut hasher = Hasher::new();
         hasher

@@ -10,7 +10,6 @@ pub struct DiskReader<'a> {
 
 impl DiskImage {
     /// Returns a reader positioned at the start of the disk.
-    #[must_use]
     pub const fn reader(&self) -> DiskReader<'_> {
         DiskReader {
             image: self,

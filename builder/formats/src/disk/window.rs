@@ -32,14 +32,14 @@ impl PartialEq for WindowContent<'_> {
 
 impl DiskImage {
     /// Returns a window over `range`, clamped to the size of the disk.
-    #[must_use]
     pub fn window(&self, range: Range<u64>) -> DiskWindow<'_> {
         let end = range.end.min(self.size.get());
         let first = self
             .extents
             .partition_point(|extent| extent.end() <= range.start);
-        let within = self.extents[first..].iter();
-        let within = within.take_while(|extent| extent.offset < end);
+        let within = self.extents[first..]
+            .iter()
+            .take_while(|extent| extent.offset < end);
         let parts = within.filter_map(|extent| {
             let from = extent.offset.max(range.start);
             let to = extent.end().min(end);
@@ -65,7 +65,6 @@ impl<'a> DiskWindow<'a> {
     }
 
     /// Returns the length in bytes.
-    #[must_use]
     pub const fn length(&self) -> u64 {
         self.length
     }
@@ -81,7 +80,6 @@ impl<'a> DiskWindow<'a> {
     }
 
     /// Returns the SHA-256 of the window's bytes.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = SparseHasher::new();
         let mut at = 0;
@@ -95,7 +93,7 @@ impl<'a> DiskWindow<'a> {
     }
 }
 
-/// Appends zeros until there are `length` bytes.
+/// Pads `bytes` with zeros up to `length`.
 pub(crate) fn pad(bytes: &mut Vec<u8>, length: u64) {
     while let missing @ 1.. = length.saturating_sub(bytes.len() as u64) {
         let step = usize::try_from(missing).map_or(ZEROS.len(), |n| n.min(ZEROS.len()));

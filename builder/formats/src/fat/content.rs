@@ -11,7 +11,6 @@ pub struct Stretches(pub(super) Vec<Range<u64>>);
 
 impl Stretches {
     /// Returns the file size.
-    #[must_use]
     pub fn size(&self) -> ByteSize {
         ByteSize::bytes(self.0.iter().map(|part| part.end - part.start).sum())
     }

@@ -48,7 +48,9 @@ impl Geometry {
         let fat = (4 * (area + 2 * spc)).div_ceil(SECTOR * spc + 8);
         let data = (RESERVED + 2 * fat).next_multiple_of(ALIGN);
         let clusters = total.checked_sub(data)? / spc;
-        (MIN_CLUSTERS..0x0FFF_FFF0).contains(&clusters).then_some(())?;
+        (MIN_CLUSTERS..0x0FFF_FFF0)
+            .contains(&clusters)
+            .then_some(())?;
         Some(Self {
             total: u32::try_from(total).ok()?,
             reserved: u16::try_from(data - 2 * fat).ok()?,

@@ -67,9 +67,10 @@ pub(super) fn assign(names: &[&str]) -> Vec<StoredName> {
         .map(|(name, plain)| {
             let short = plain.unwrap_or_else(|| numbered(name));
             let same = plain.is_some() && !name.bytes().any(|byte| byte.is_ascii_lowercase());
-            let long = match same {
-                true => Vec::new(),
-                false => name.encode_utf16().collect(),
+            let long = if same {
+                Vec::new()
+            } else {
+                name.encode_utf16().collect()
             };
             StoredName { short, long }
         })

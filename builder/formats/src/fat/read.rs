@@ -283,8 +283,10 @@ impl LongName {
             return;
         }
         self.left = number;
-        let places = (1..11).chain(14..26).chain(28..32).step_by(2);
-        let units: Vec<u16> = places
+        let units: Vec<u16> = (1..11)
+            .chain(14..26)
+            .chain(28..32)
+            .step_by(2)
             .map(|at| u16_at(entry, at))
             .take_while(|&unit| unit != 0)
             .collect();
@@ -315,8 +317,9 @@ fn short_name(entry: &[u8]) -> String {
     };
     let base = part(&entry[..8], entry[12] & 0x08 != 0);
     let extension = part(&entry[8..11], entry[12] & 0x10 != 0);
-    match extension.is_empty() {
-        true => base,
-        false => format!("{base}.{extension}"),
+    if extension.is_empty() {
+        base
+    } else {
+        format!("{base}.{extension}")
     }
 }

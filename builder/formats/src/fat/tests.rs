@@ -173,10 +173,9 @@ fn round_trips_without_copying_file_contents() {
     let whole = Bytes::from(bytes(&volume));
     let found = read(&whole).unwrap();
     let contents = |tree: &Tree| -> Vec<(TreePath, Kind)> {
-        let entries = tree
-            .iter()
-            .map(|(path, entry)| (path.clone(), entry.kind.clone()));
-        entries.collect()
+        tree.iter()
+            .map(|(path, entry)| (path.clone(), entry.kind.clone()))
+            .collect()
     };
     assert_eq!(contents(&found), contents(&tree));
     assert!(found.iter().all(|(_, entry)| entry.meta.mtime == EPOCH));

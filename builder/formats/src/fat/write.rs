@@ -114,8 +114,10 @@ impl<'a> VolumePlan<'a> {
 
     /// Returns the number of clusters needed with a cluster size of `cluster` bytes.
     pub(super) fn clusters(&self, cluster: u64) -> u64 {
-        let lengths = self.nodes.iter().map(|node| node.length.div_ceil(cluster));
-        lengths.sum()
+        self.nodes
+            .iter()
+            .map(|node| node.length.div_ceil(cluster))
+            .sum()
     }
 
     pub(super) fn emit(

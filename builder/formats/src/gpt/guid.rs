@@ -28,7 +28,6 @@ impl Guid {
     pub const LINUX_VAR: Self = Self::from_u128(0x4d21b016_b534_45c2_a9fb_5c16e091fd2d);
 
     /// Creates a GUID from its 128 bits in textual order.
-    #[must_use]
     pub const fn from_u128(bits: u128) -> Self {
         Self(bits.to_be_bytes())
     }
@@ -36,7 +35,6 @@ impl Guid {
     /// Derives a deterministic GUID. It is the SHA-256 of the fields `guid`, `label` and `digest`,
     /// encoded with [`Hasher::field`] and truncated to 128 bits, with the version 8 and variant
     /// bits of RFC 9562 section 5.8.
-    #[must_use]
     pub fn derived(label: &str, digest: Digest) -> Self {
         let mut hasher = Hasher::new();
         hasher.field("guid").field(label).field(digest.as_bytes());
@@ -49,13 +47,11 @@ impl Guid {
     }
 
     /// Returns the 16 bytes in textual order.
-    #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0
     }
 
     /// Returns the bytes in on-disk order.
-    #[must_use]
     pub fn to_disk(self) -> [u8; 16] {
         let mut bytes = self.0;
         bytes[..4].reverse();
@@ -65,7 +61,6 @@ impl Guid {
     }
 
     /// Creates a GUID from bytes in on-disk order.
-    #[must_use]
     pub fn from_disk(bytes: [u8; 16]) -> Self {
         // Swapping is its own inverse.
         Self(Self(bytes).to_disk())

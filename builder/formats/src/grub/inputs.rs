@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 pub type GrubFiles<'a> = BTreeMap<&'a str, &'a [u8]>;
 
 pub(super) fn file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], GrubError> {
-    let found = files.get(name).copied();
-    found.ok_or_else(|| GrubError::Missing(name.to_owned()))
+    files
+        .get(name)
+        .copied()
+        .ok_or_else(|| GrubError::Missing(name.to_owned()))
 }
 
 /// A loader's modules, commands and location on disk.

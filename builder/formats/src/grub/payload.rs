@@ -151,8 +151,9 @@ fn add_module<'a>(
             what: "the modules have a dependency cycle",
         });
     }
-    let below = needs.get(name);
-    let below = below.ok_or_else(|| GrubError::Missing(format!("module {name} in moddep.lst")))?;
+    let below = needs
+        .get(name)
+        .ok_or_else(|| GrubError::Missing(format!("module {name} in moddep.lst")))?;
     above.push(name);
     for module in below.split_whitespace() {
         add_module(needs, module, above, order)?;
@@ -185,9 +186,11 @@ pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubEr
         let (kind, size) = number(at)
             .zip(number(at + 4))
             .ok_or(damaged("a record is cut off"))?;
-        let end = at.checked_add(size).filter(|&end| end <= payload.len());
-        let end = end.filter(|_| size >= RECORD_HEADER);
-        let end = end.ok_or(damaged("a record has an impossible size"))?;
+        let end = at
+            .checked_add(size)
+            .filter(|&end| end <= payload.len())
+            .filter(|_| size >= RECORD_HEADER)
+            .ok_or(damaged("a record has an impossible size"))?;
         records.push(PayloadRecord {
             kind: RecordKind::of(u32::try_from(kind).unwrap_or(u32::MAX)),
             bytes: payload.slice(at + RECORD_HEADER..end),

@@ -19,17 +19,18 @@ const FEATURES: LoaderFeatures<'_> = LoaderFeatures {
 
 fn folder() -> BTreeMap<String, Vec<u8>> {
     let entries = fs_err::read_dir(FOLDER).unwrap();
-    let files = entries.map(|entry| {
-        let path = entry.unwrap().path();
-        let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-        (name, fs_err::read(path).unwrap())
-    });
-    files.collect()
+    entries
+        .map(|entry| {
+            let path = entry.unwrap().path();
+            let name = path.file_name().unwrap().to_str().unwrap().to_owned();
+            (name, fs_err::read(path).unwrap())
+        })
+        .collect()
 }
 
 fn borrowed(folder: &BTreeMap<String, Vec<u8>>) -> GrubFiles<'_> {
-    let files = folder.iter();
-    files
+    folder
+        .iter()
         .map(|(name, bytes)| (name.as_str(), bytes.as_slice()))
         .collect()
 }
@@ -79,8 +80,11 @@ fn core_matches_grub_mkimage() {
     assert!(same(512 + 16..512 + decompressor), "the decompressor");
 
     let text = |kind| {
-        let mut records = our.records.iter();
-        let record = records.find(|record| record.kind == kind).unwrap();
+        let record = our
+            .records
+            .iter()
+            .find(|record| record.kind == kind)
+            .unwrap();
         String::from_utf8(record.bytes.to_vec()).unwrap()
     };
     assert_eq!(text(RecordKind::Commands).trim_end_matches('\0'), COMMANDS);

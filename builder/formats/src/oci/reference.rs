@@ -13,7 +13,6 @@ pub struct ImageReference(String);
 pub struct ReferenceError(String);
 
 impl ImageReference {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -73,8 +73,10 @@ fn write_over<W: Write + Seek>(
 /// Returns the indices of the clusters that overlap an extent in either image.
 fn clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item = u64> {
     let end = image.size().get().div_ceil(CLUSTER_BYTES);
-    let images = [Some(image), base].into_iter().flatten();
-    let touched = images.flat_map(|image| image.mapped_blocks(CLUSTER_BLOCK));
+    let touched = [Some(image), base]
+        .into_iter()
+        .flatten()
+        .flat_map(|image| image.mapped_blocks(CLUSTER_BLOCK));
     joined(touched.collect())
         .into_iter()
         .flatten()

@@ -39,11 +39,14 @@ impl Attributes {
         &mut self,
         capabilities: FileCapabilities,
     ) -> Result<u32, SquashWriteError> {
-        let found = self.known.iter().position(|known| *known == capabilities);
-        let index = found.unwrap_or_else(|| {
-            self.known.push(capabilities);
-            self.known.len() - 1
-        });
+        let index = self
+            .known
+            .iter()
+            .position(|known| *known == capabilities)
+            .unwrap_or_else(|| {
+                self.known.push(capabilities);
+                self.known.len() - 1
+            });
         u32::try_from(index).map_err(|_| SquashWriteError::TooMany {
             what: "different capabilities",
             limit: u32::MAX.into(),

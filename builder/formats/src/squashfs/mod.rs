@@ -75,7 +75,6 @@ pub struct SquashOptions {
 impl SquashOptions {
     /// Uses 256 KiB blocks and zstd level 9. On a Debian root, that is six times as fast as level
     /// 15 and 4% larger.
-    #[must_use]
     pub const fn new(epoch: Epoch) -> Self {
         Self {
             block_size: BlockSize(18),
@@ -103,7 +102,6 @@ impl BlockSize {
     }
 
     /// Returns the size in bytes.
-    #[must_use]
     pub const fn bytes(self) -> u32 {
         1 << self.0
     }
@@ -131,7 +129,6 @@ impl Level {
     }
 
     /// Returns the level as the `i32` that zstd expects.
-    #[must_use]
     pub const fn get(self) -> i32 {
         self.0 as i32
     }

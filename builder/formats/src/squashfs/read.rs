@@ -282,23 +282,26 @@ impl<'a> SquashReader<'a> {
 
     fn meta(&self, inode: &Inode<'_>) -> Result<Meta, SquashReadError> {
         let id = |index: u16| {
-            let id = self.ids.get(usize::from(index)).copied();
-            id.ok_or(SquashReadError::Astray {
-                what: "an owner",
-                at: index.into(),
-            })
+            self.ids
+                .get(usize::from(index))
+                .copied()
+                .ok_or(SquashReadError::Astray {
+                    what: "an owner",
+                    at: index.into(),
+                })
         };
         let capabilities = match inode.node {
             InodeKind::File {
                 attributes: Some(index),
                 ..
-            } => {
-                let found = self.capabilities.get(self::index(index.into())).copied();
-                found.ok_or(SquashReadError::Astray {
+            } => self
+                .capabilities
+                .get(self::index(index.into()))
+                .copied()
+                .ok_or(SquashReadError::Astray {
                     what: "a file's capabilities",
                     at: index.into(),
-                })?
-            }
+                })?,
             _ => None,
         };
         Ok(Meta {

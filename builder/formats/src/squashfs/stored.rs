@@ -69,11 +69,12 @@ impl<'a> StoredImageBytes<'a> {
         length: usize,
         what: &'static str,
     ) -> Result<Vec<u8>, SquashReadError> {
-        let bytes = self.image.bytes(at, length);
-        bytes.map_err(|error| match error.kind() {
-            std::io::ErrorKind::UnexpectedEof => SquashReadError::Astray { what, at },
-            _ => medium(at, &error),
-        })
+        self.image
+            .bytes(at, length)
+            .map_err(|error| match error.kind() {
+                std::io::ErrorKind::UnexpectedEof => SquashReadError::Astray { what, at },
+                _ => medium(at, &error),
+            })
     }
 
     /// Decompresses a block into at most `most` bytes.

@@ -466,10 +466,11 @@ fn rejects_directory_cycles() {
     read(&image).unwrap();
     // A directory entry consists of the inode offset, inode number, type, name length and name.
     let entry = |image: &[u8], name: &str| {
-        let found = image
+        image
             .windows(name.len())
-            .position(|text| text == name.as_bytes());
-        found.unwrap() - 8
+            .position(|text| text == name.as_bytes())
+            .unwrap()
+            - 8
     };
     let (outer, inner) = (entry(&image, "outer-dir"), entry(&image, "inner-dir"));
     image.copy_within(outer..outer + 2, inner);

@@ -62,8 +62,9 @@ pub fn write<W: Write + Seek>(
 
     let mut fragment_table = NONE_64;
     let inodes = usize::try_from(tables.count).unwrap_or(usize::MAX);
-    let unused = inodes.saturating_sub(data.fragments.len());
-    let unused = unused.min(UNUSED_FRAGMENTS);
+    let unused = inodes
+        .saturating_sub(data.fragments.len())
+        .min(UNUSED_FRAGMENTS);
     if !data.fragments.is_empty() {
         let mut entries = Vec::new();
         for fragment in &data.fragments {
@@ -157,10 +158,11 @@ impl IdTable {
     /// IDs past the end of that short block, so Linux reports an error instead. unsquashfs accepts
     /// at most two entries per inode.
     fn new(tree: &Tree) -> Self {
-        let owners = tree
+        let different: BTreeSet<u32> = tree
             .iter()
-            .flat_map(|(_, entry)| [entry.meta.uid, entry.meta.gid]);
-        let different: BTreeSet<u32> = owners.chain([0]).collect();
+            .flat_map(|(_, entry)| [entry.meta.uid, entry.meta.gid])
+            .chain([0])
+            .collect();
         let room = (2 * (tree.len() + 1)).saturating_sub(different.len());
         Self {
             ids: vec![0; room.min(Self::MOST_UNUSED)],

@@ -44,7 +44,6 @@ pub struct ContentId([u8; 16]);
 impl ContentId {
     /// Derives the ID from the first 128 bits of the disk's SHA-256, avoiding the two reserved CIDs
     /// that mean "none" and "not yet written to".
-    #[must_use]
     pub fn derived(disk: Digest) -> Self {
         let mut bytes = [0; 16];
         bytes.copy_from_slice(&disk.as_bytes()[..16]);

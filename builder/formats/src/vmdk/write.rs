@@ -14,7 +14,6 @@ use std::io::Write;
 const LARGEST: u64 = (1 << 41) - GRAIN as u64;
 
 /// Rounds a disk size up to a whole number of grains, with a minimum of one.
-#[must_use]
 pub fn rounded(size: ByteSize) -> ByteSize {
     let grain = GRAIN as u64;
     ByteSize::bytes(size.get().div_ceil(grain).max(1).saturating_mul(grain))
@@ -108,7 +107,8 @@ impl<W: Write> VmdkWriter<'_, W> {
 
     fn close_table(&mut self) -> Result<(), VmdkWriteError> {
         if let Some((number, entries)) = self.table.take() {
-            self.directory[number] = self.append_with_marker(Marker::GrainTable, &numbers(&entries))?;
+            self.directory[number] =
+                self.append_with_marker(Marker::GrainTable, &numbers(&entries))?;
         }
         Ok(())
     }
@@ -122,7 +122,11 @@ impl<W: Write> VmdkWriter<'_, W> {
     }
 
     /// Writes a marker followed by `content`, padded to whole sectors.
-    fn append_with_marker(&mut self, marker: Marker, content: &[u8]) -> Result<u32, VmdkWriteError> {
+    fn append_with_marker(
+        &mut self,
+        marker: Marker,
+        content: &[u8],
+    ) -> Result<u32, VmdkWriteError> {
         let mut content = content.to_vec();
         content.resize(content.len().next_multiple_of(SECTOR), 0);
         self.append(&marker.encode((content.len() / SECTOR) as u64))?;

@@ -58,14 +58,14 @@ fn external_tools_accept_the_appliance() {
         let list = dir.path().join("sums");
         fs_err::write(&list, sums.collect::<Vec<_>>().join("\n") + "\n").unwrap();
         let mut check = Command::new("sha256sum");
-        let said = run(check
+        let output = run(check
             .args(["--strict", "-c", "sums"])
             .current_dir(dir.path()));
-        assert_eq!(said, "node-1.ovf: OK\nnode-1-disk1.vmdk: OK\n", "{name}");
+        assert_eq!(output, "node-1.ovf: OK\nnode-1-disk1.vmdk: OK\n", "{name}");
 
         let disk = dir.path().join("node-1-disk1.vmdk");
-        let said = qemu_img(&["check", "-f", "vmdk"], &[&disk]);
-        assert!(said.contains("No errors were found"), "{name}: {said}");
+        let output = qemu_img(&["check", "-f", "vmdk"], &[&disk]);
+        assert!(output.contains("No errors were found"), "{name}: {output}");
         let size = vmdk::rounded(image.size()).get();
         assert_reads_as(&disk, "vmdk", &image, size);
 

@@ -29,8 +29,8 @@ fn thin_bytes(base: &DiskImage, name: &FileName, image: &DiskImage) -> Vec<u8> {
 fn checked(dir: &Path, name: &str, bytes: &[u8]) -> PathBuf {
     let path = dir.join(name);
     fs_err::write(&path, bytes).unwrap();
-    let said = qemu_img(&["check", "-f", "qcow2"], &[&path]);
-    assert!(said.contains("No errors were found"), "{said}");
+    let output = qemu_img(&["check", "-f", "qcow2"], &[&path]);
+    assert!(output.contains("No errors were found"), "{output}");
     path
 }
 

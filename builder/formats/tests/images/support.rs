@@ -124,8 +124,8 @@ pub(crate) fn qemu_img(arguments: &[&str], files: &[&Path]) -> String {
 
 /// Returns the JSON output of `qemu-img info`.
 pub(crate) fn info(format: &str, file: &Path) -> serde_json::Value {
-    let said = qemu_img(&["info", "--output=json", "-f", format], &[file]);
-    serde_json::from_str(&said).unwrap()
+    let printed = qemu_img(&["info", "--output=json", "-f", format], &[file]);
+    serde_json::from_str(&printed).unwrap()
 }
 
 /// Asserts that qemu-img reads `file` as the contents of `image`, zero-padded to `length`.

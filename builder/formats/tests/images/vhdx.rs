@@ -24,8 +24,8 @@ fn bytes(image: &DiskImage) -> Vec<u8> {
 fn checked(dir: &Path, image: &DiskImage) -> PathBuf {
     let path = dir.join("disk.vhdx");
     fs_err::write(&path, bytes(image)).unwrap();
-    let said = qemu_img(&["check", "-f", "vhdx"], &[&path]);
-    assert!(said.contains("No errors were found"), "{said}");
+    let output = qemu_img(&["check", "-f", "vhdx"], &[&path]);
+    assert!(output.contains("No errors were found"), "{output}");
     path
 }
 

@@ -25,8 +25,8 @@ fn bytes(image: &DiskImage) -> Vec<u8> {
 fn checked(dir: &Path, bytes: &[u8]) -> PathBuf {
     let path = dir.join("disk.vmdk");
     fs_err::write(&path, bytes).unwrap();
-    let said = qemu_img(&["check", "-f", "vmdk"], &[&path]);
-    assert!(said.contains("No errors were found"), "{said}");
+    let output = qemu_img(&["check", "-f", "vmdk"], &[&path]);
+    assert!(output.contains("No errors were found"), "{output}");
     path
 }
 

@@ -53,13 +53,11 @@ impl Commit {
         }))
     }
 
-    #[must_use]
     pub fn revision(&self) -> &str {
         &self.revision
     }
 
     /// Generates the source of the git stub, which is go's only information about the commit.
-    #[must_use]
     pub fn git(&self) -> String {
         let changed = if self.modified { " M file\\n" } else { "" };
         let tags: Vec<String> = self.tags.iter().map(|tag| format!("{tag:?}")).collect();

@@ -292,8 +292,9 @@ pub fn build(
         }
         None => flags.push("-buildvcs=false"),
     }
-    let programs = request.programs.iter();
-    programs
+    request
+        .programs
+        .iter()
         .map(|one| compiler.build(one.name, &format!("{DIR}/{}", one.dir), ".", &flags, events))
         .collect()
 }
@@ -308,8 +309,14 @@ mod tests {
             resolve_relative("server", "../client/v3").as_deref(),
             Some("client/v3")
         );
-        assert_eq!(resolve_relative("client/v3", "../../api").as_deref(), Some("api"));
-        assert_eq!(resolve_relative("server", "./x").as_deref(), Some("server/x"));
+        assert_eq!(
+            resolve_relative("client/v3", "../../api").as_deref(),
+            Some("api")
+        );
+        assert_eq!(
+            resolve_relative("server", "./x").as_deref(),
+            Some("server/x")
+        );
         for out in ["..", "../..", "../../x", "../../../x"] {
             assert_eq!(resolve_relative("server", out), None, "{out}");
         }

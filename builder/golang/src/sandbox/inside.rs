@@ -3,8 +3,8 @@
 
 use super::filter::{self, FileConfinement};
 use super::{
-    Confinement, HELPER_ARG, Mount, MountAccess, Namespaces, Sandbox, SandboxReport, SandboxRequest,
-    expand,
+    Confinement, HELPER_ARG, Mount, MountAccess, Namespaces, Sandbox, SandboxReport,
+    SandboxRequest, expand,
 };
 use landlock::{
     ABI, Access as _, AccessFs, AccessNet, BitFlags, CompatLevel, Compatible as _, Ruleset,
@@ -31,7 +31,10 @@ const DEVICES: [&str; 3] = ["/dev/null", "/dev/zero", "/dev/urandom"];
 /// Entry point of the sandbox helper. Returns immediately in a normal process and never returns in
 /// the helper. Call it first in `main`, before spawning any threads.
 pub fn sandbox_main() {
-    if std::env::args_os().nth(1).is_none_or(|arg| arg != HELPER_ARG) {
+    if std::env::args_os()
+        .nth(1)
+        .is_none_or(|arg| arg != HELPER_ARG)
+    {
         return;
     }
     let code = match serve() {

@@ -88,7 +88,6 @@ pub enum Confinement {
 
 impl Confinement {
     /// Returns a warning for the user if confinement was incomplete.
-    #[must_use]
     pub const fn warning(self) -> Option<&'static str> {
         match self {
             Self::Namespaces { filter: true, .. } => None,
@@ -123,7 +122,7 @@ pub struct SandboxOutput {
 #[derive(Serialize, Deserialize)]
 enum SandboxReport {
     Confined(Confinement),
-    /// The host denies namespaces, and landlock failed for this reason. Nothing was run.
+    /// Namespaces are denied and landlock failed with the given error, so the program was not run.
     Unsupported(String),
     Failed(String),
 }
@@ -206,8 +205,9 @@ fn refused(why: &str) -> AnyError {
     Failure::Other.error(format!("confining the program: {why}"))
 }
 
-/// Docker's default seccomp profile denies `unshare`, and its AppArmor profile denies `mount`
-/// (moby/profiles, `seccomp/default.json` and `apparmor/template.go`). No sysctl changes that.
+/// Creates the error for a host that allows no sandbox. Docker's default seccomp profile denies
+/// `unshare`, and its AppArmor profile denies `mount` (moby/profiles, `seccomp/default.json` and
+/// `apparmor/template.go`). No sysctl can override that.
 fn unsupported(landlock: &str) -> AnyError {
     let error = Failure::Other.error(format!(
         "cannot sandbox the Go compiler: user namespaces are denied, and landlock is not available \
@@ -231,13 +231,13 @@ fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process
             read.map(|_| bytes)
         };
         let stdout = scope.spawn(collect);
-        let mut said = Vec::new();
+        let mut message = Vec::new();
         if let Some(pipe) = stderr {
             let mut pipe = BufReader::new(pipe);
             let mut begins = 0;
-            while pipe.read_until(b'\n', &mut said)? > 0 {
-                told(String::from_utf8_lossy(&said[begins..]).trim_end());
-                begins = said.len();
+            while pipe.read_until(b'\n', &mut message)? > 0 {
+                told(String::from_utf8_lossy(&message[begins..]).trim_end());
+                begins = message.len();
             }
         }
         let stdout = match stdout.join() {
@@ -247,7 +247,7 @@ fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process
         Ok(std::process::Output {
             status: child.wait()?,
             stdout,
-            stderr: said,
+            stderr: message,
         })
     })
 }
@@ -274,9 +274,10 @@ impl fmt::Display for Confinement {
             Self::Landlock { filter } => ("landlock", filter),
         };
         f.write_str(main)?;
-        match filter {
-            true => f.write_str(", filtered system calls"),
-            false => Ok(()),
+        if *filter {
+            f.write_str(", filtered system calls")
+        } else {
+            Ok(())
         }
     }
 }

@@ -94,8 +94,9 @@ fn sandbox(dir: &Path, outside: &Outside, namespaces: Namespaces) -> Sandbox {
             mounts.push(mount(dir, dir.into(), dir, MountAccess::Read));
         }
     }
-    let home = nix::unistd::User::from_uid(nix::unistd::geteuid()).unwrap();
-    let home = home.map_or_else(|| "/root".into(), |user| user.dir);
+    let home = nix::unistd::User::from_uid(nix::unistd::geteuid())
+        .unwrap()
+        .map_or_else(|| "/root".into(), |user| user.dir);
     Sandbox {
         mounts,
         root,
@@ -283,13 +284,13 @@ fn in_a_container(dir: &Path) {
     let sandbox = sandbox(dir, &outside(dir), Namespaces::Try);
     let made = dir.join("scratch/made");
 
-    // Docker's default without CAP_SYS_ADMIN (moby/profiles, seccomp/default.json).
+    // Simulate Docker's default without CAP_SYS_ADMIN (moby/profiles, seccomp/default.json).
     deny(libc::SYS_unshare, libc::EPERM);
     let output = sandbox.run(&Events::none()).unwrap();
     assert_eq!(output.confinement, Confinement::Landlock { filter: true });
     fs_err::remove_file(&made).unwrap();
 
-    // A kernel without CONFIG_SECURITY_LANDLOCK (kernel/sys_ni.c).
+    // Simulate a kernel without CONFIG_SECURITY_LANDLOCK (kernel/sys_ni.c).
     deny(libc::SYS_landlock_create_ruleset, libc::ENOSYS);
     let error = sandbox.run(&Events::none()).unwrap_err();
     assert!(error.to_string().contains("cannot sandbox"), "{error}");

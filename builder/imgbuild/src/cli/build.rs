@@ -171,9 +171,10 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     }
     text.extend(next);
     let usual = Path::new("images").join(&built.name);
-    let out = match built.out == usual {
-        true => String::new(),
-        false => format!("--out {} ", quoted(&built.out)),
+    let out = if built.out == usual {
+        String::new()
+    } else {
+        format!("--out {} ", quoted(&built.out))
     };
     let look = match built.facts.quorum.members() {
         0 => format!("status {out}NAME"),

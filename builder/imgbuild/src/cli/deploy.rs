@@ -29,9 +29,10 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {
     with_source(terminal, global, &args.nodes, |source| {
         let report: Report<'_> = &|done| stage::print(terminal, done);
-        match args.boot_key {
-            true => renew::boot_key(source, args.yes, report),
-            false => renew::run(source, args.options(), report),
+        if args.boot_key {
+            renew::boot_key(source, args.yes, report)
+        } else {
+            renew::run(source, args.options(), report)
         }
     })
 }
@@ -84,8 +85,7 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
     let recipe = &request.project.recipe;
     confirm(terminal, args, recipe.cluster.name.as_str())?;
     restore::run(&request, source, &|done| stage::print(terminal, done))?;
-    let members = recipe.members();
-    let members: Vec<String> = members.map(|node| node.name.to_string()).collect();
+    let members: Vec<String> = recipe.members().map(|node| node.name.to_string()).collect();
     terminal.summary(&format!(
         "restored the snapshot on {}",
         counted(members.len(), "member")
@@ -96,8 +96,8 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
 
 /// Requires the cluster's name as confirmation, either at a prompt or with `--confirm`.
 fn confirm(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
-    let said = match &args.confirm {
-        Some(said) => Some(said.clone()),
+    let message = match &args.confirm {
+        Some(message) => Some(message.clone()),
         None if terminal.can_ask() => {
             let question = format!(
                 "This replaces the members' current data. To continue, type the cluster's name \
@@ -107,12 +107,10 @@ fn confirm(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
         }
         None => None,
     };
-    match said.as_deref() == Some(name) {
-        true => Ok(()),
-        false => {
-            let error =
-                Failure::Usage.error(format!("this would replace the current data of {name}"));
-            Err(error.hint(format!("to confirm, pass --confirm {name}")))
-        }
+    if message.as_deref() == Some(name) {
+        Ok(())
+    } else {
+        let error = Failure::Usage.error(format!("this would replace the current data of {name}"));
+        Err(error.hint(format!("to confirm, pass --confirm {name}")))
     }
 }

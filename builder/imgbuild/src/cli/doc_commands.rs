@@ -92,9 +92,10 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
             in_block = !in_block;
             continue;
         }
-        let candidates: Vec<&str> = match in_block {
-            true => vec![line],
-            false => line.split('`').skip(1).step_by(2).collect(),
+        let candidates: Vec<&str> = if in_block {
+            vec![line]
+        } else {
+            line.split('`').skip(1).step_by(2).collect()
         };
         found.extend(
             candidates

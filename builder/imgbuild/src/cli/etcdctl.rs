@@ -38,13 +38,14 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
         )
         .env("ETCDCTL_KEY", file("client.key", &credentials.key)?)
         .args(&args.words)
-        .status();
-    let status = status.map_err(|error| {
-        Failure::Other.error(format!("starting {}: {error}", program.display()))
-    })?;
-    match status.success() {
-        true => Ok(()),
-        false => Err(Failure::Cluster.error(format!("etcdctl exited with {status}"))),
+        .status()
+        .map_err(|error| {
+            Failure::Other.error(format!("starting {}: {error}", program.display()))
+        })?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(Failure::Cluster.error(format!("etcdctl exited with {status}")))
     }
 }
 
@@ -73,8 +74,9 @@ fn program(
 
 fn installed() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
-    let mut places = std::env::split_paths(&path).map(|dir| dir.join("etcdctl"));
-    places.find(|program| program.is_file())
+    std::env::split_paths(&path)
+        .map(|dir| dir.join("etcdctl"))
+        .find(|program| program.is_file())
 }
 
 /// Writes a file that only the current user can read.

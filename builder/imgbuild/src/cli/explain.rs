@@ -31,9 +31,10 @@ pub(crate) fn show(
     let complete = imgbuild_recipe::complete(project.text(), &file, &places, project.defaults())?;
     let complete =
         imgbuild_recipe::masked_text(&complete).map_err(|error| Failure::Recipe.error(error))?;
-    let written = match places.is_empty() {
-        true => "",
-        false => ", and the source of every other value",
+    let written = if places.is_empty() {
+        ""
+    } else {
+        ", and the source of every other value"
     };
     let mut text = format!("# {file}, with every default{written}\n{complete}\n");
     let recipe = project.recipe.clone().masked();
@@ -114,8 +115,9 @@ pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> 
             drawing::steps::svg(name, &plan.graph, |kind| history.last(kind))
         }
     });
-    let steps = summary::records(&plan).into_iter();
-    let steps = steps.map(|(name, record)| (name, shown(record)));
+    let steps = summary::records(&plan)
+        .into_iter()
+        .map(|(name, record)| (name, shown(record)));
     terminal.message(&Message::Graph(steps.collect()));
     Ok(())
 }
@@ -144,8 +146,11 @@ fn dot(request: &Request, plan: &Plan) -> Result<String> {
 pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<()> {
     let plan = request.plan()?;
     let step = plan.graph.find(name).ok_or_else(|| {
-        let mut names = plan.graph.views().map(|step| step.name.to_string());
-        let near = names.find(|known| known.contains(name));
+        let near = plan
+            .graph
+            .views()
+            .map(|step| step.name.to_string())
+            .find(|known| known.contains(name));
         let near = near.map_or_else(String::new, |near| format!("did you mean {near}? "));
         let recipe = request.project.name();
         let error = Failure::Usage.error(format!("the build of {recipe} has no step {name:?}"));

@@ -148,14 +148,15 @@ impl Session<'_> {
     fn disks(&self, global: &GlobalArgs, name: &str, build: &BuildArgs) -> Result<Vec<SourceDisk>> {
         let request = request(self.terminal, global, name, build)?;
         if let Some(device) = &self.device {
-            let sizes = request
+            let largest = request
                 .nodes()
                 .into_iter()
                 .map(|node| match node.image.size {
                     DiskSize::Exactly(size) | DiskSize::AtLeast(size) => Some(size),
                     DiskSize::Fit => None,
-                });
-            let largest = sizes.max().flatten();
+                })
+                .max()
+                .flatten();
             flash::check(&self.host, device, largest, self.args.allow_fixed)?;
         }
         let source = |node: &Node, content: Box<dyn DiskContent>| SourceDisk {
@@ -172,17 +173,20 @@ impl Session<'_> {
             },
         };
         if let Some(images) = previous_images::images(&request)? {
-            let nodes = request.nodes().into_iter().zip(images);
-            let opened = nodes.map(|(node, path)| {
-                let note = format!(
-                    "using {}: the store no longer has its parts",
-                    path.display()
-                );
-                self.terminal.events().note(note);
-                let file = ImageFile::open(&path, LARGEST)?;
-                Ok(source(node, Box::new(file)))
-            });
-            return opened.collect();
+            return request
+                .nodes()
+                .into_iter()
+                .zip(images)
+                .map(|(node, path)| {
+                    let note = format!(
+                        "using {}: the store no longer has its parts",
+                        path.display()
+                    );
+                    self.terminal.events().note(note);
+                    let file = ImageFile::open(&path, LARGEST)?;
+                    Ok(source(node, Box::new(file)))
+                })
+                .collect();
         }
         let disks = build::node_disks(&request)?;
         disks
@@ -272,9 +276,10 @@ impl Session<'_> {
             PathKind::Disk(disk) => format!(" ({})", holds(disk)),
             _ => String::new(),
         };
-        let fate = match self.args.keep_state {
-            true => "The node's data in /var is kept.",
-            false => "All data on it will be lost.",
+        let fate = if self.args.keep_state {
+            "The node's data in /var is kept."
+        } else {
+            "All data on it will be lost."
         };
         let question = format!(
             "Write {what} ({}) to {}{about}? {fate} [y/N] ",

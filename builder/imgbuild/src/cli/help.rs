@@ -49,10 +49,11 @@ pub(super) fn is_wanted(args: &[OsString]) -> bool {
 
 /// Returns `grammar` with compact help.
 pub(super) fn on_one_screen(grammar: Command) -> Command {
-    let shared = grammar
+    let shared: Vec<Arg> = grammar
         .get_arguments()
-        .filter(|option| option.is_global_set());
-    let shared: Vec<Arg> = shared.cloned().collect();
+        .filter(|option| option.is_global_set())
+        .cloned()
+        .collect();
     let text = in_groups(&grammar);
     let grammar = grammar.mut_subcommands(|command| {
         let hidden = shared.iter().map(|option| option.clone().hide(true));
@@ -60,9 +61,10 @@ pub(super) fn on_one_screen(grammar: Command) -> Command {
         let command = hidden.fold(command, |command, option| {
             let id = option.get_id().clone();
             let has_it = command.get_arguments().any(|own| *own.get_id() == id);
-            match has_it {
-                true => command.mut_arg(id, |own| own.hide(true)),
-                false => command.arg(option),
+            if has_it {
+                command.mut_arg(id, |own| own.hide(true))
+            } else {
+                command.arg(option)
             }
         });
         compact(command)
@@ -84,8 +86,11 @@ fn in_groups(grammar: &Command) -> String {
     for (group, commands) in GROUPS {
         let _ = writeln!(text, "{group}:");
         for name in commands {
-            let about = grammar.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = grammar
+                .find_subcommand(name)
+                .and_then(Command::get_about)
+                .map(ToString::to_string)
+                .unwrap_or_default();
             let _ = writeln!(text, "  {name:<12} {about}");
         }
     }
@@ -98,8 +103,11 @@ fn in_groups(grammar: &Command) -> String {
 
 /// Keeps a command's full description but limits each option to one paragraph.
 fn compact(command: Command) -> Command {
-    let about = command.get_long_about().or(command.get_about());
-    let about = about.map(ToString::to_string).unwrap_or_default();
+    let about = command
+        .get_long_about()
+        .or(command.get_about())
+        .map(ToString::to_string)
+        .unwrap_or_default();
     command
         .before_help(about)
         .long_about(None::<&str>)
@@ -114,8 +122,11 @@ fn compact(command: Command) -> Command {
 fn name_options_of_build(grammar: Command) -> Command {
     let explained = ["images", "node"];
     let options = |name: &str| {
-        let command = grammar.find_subcommand(name).into_iter();
-        command.flat_map(Command::get_opts).collect::<Vec<_>>()
+        grammar
+            .find_subcommand(name)
+            .into_iter()
+            .flat_map(Command::get_opts)
+            .collect::<Vec<_>>()
     };
     let of_build = options("build");
     let is_of_build = |option: &&&Arg| {
@@ -125,8 +136,11 @@ fn name_options_of_build(grammar: Command) -> Command {
             && of_build.iter().any(|other| other.get_id() == id)
     };
     let named: Vec<&Arg> = options("run").iter().filter(is_of_build).copied().collect();
-    let names = named.iter().filter_map(|option| option.get_long());
-    let names: Vec<String> = names.map(|name| format!("--{name}")).collect();
+    let names: Vec<String> = named
+        .iter()
+        .filter_map(|option| option.get_long())
+        .map(|name| format!("--{name}"))
+        .collect();
     let ids: Vec<Id> = named.iter().map(|option| option.get_id().clone()).collect();
     let text = format!(
         "It also takes these options of `imgbuild build`: {}.\n\nFor more options, see: imgbuild help {SHARED}",
@@ -146,8 +160,11 @@ fn shorten_help(option: Arg) -> Arg {
     {
         return option;
     }
-    let values = values.iter().filter(|value| !value.is_hide_set());
-    let values: Vec<&str> = values.map(|value| value.get_name()).collect();
+    let values: Vec<&str> = values
+        .iter()
+        .filter(|value| !value.is_hide_set())
+        .map(|value| value.get_name())
+        .collect();
     let help = option.get_help().map(ToString::to_string);
     let help = format!("{} [{}]", help.unwrap_or_default(), values.join(", "));
     option.help(help).hide_possible_values(true)
@@ -204,8 +221,9 @@ mod tests {
             let help = grammar.clone().try_get_matches_from(asked).unwrap_err();
             let help = help.to_string();
             assert!(help.lines().count() <= 50, "{path:?}:\n{help}");
-            let below = path[1..].iter();
-            let command = below.fold(&full, |above, name| above.find_subcommand(name).unwrap());
+            let command = path[1..]
+                .iter()
+                .fold(&full, |above, name| above.find_subcommand(name).unwrap());
             let named = command.get_opts().filter(|option| !option.is_hide_set());
             // The top-level page lists only commands, and global options are on the shared page.
             let is_top = path.len() == 1;

@@ -23,8 +23,10 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
         return Err(exists(path));
     }
     let draft = Interview::new(terminal, args)?.draft()?;
-    let path = args.out.clone();
-    let path = path.unwrap_or_else(|| usual_file(draft.name.as_str()));
+    let path = args
+        .out
+        .clone()
+        .unwrap_or_else(|| usual_file(draft.name.as_str()));
     let text = draft.text();
     let recipe = imgbuild_recipe::load(&text, &path.display().to_string())?;
     write(&path, &text, args.force)?;
@@ -67,9 +69,10 @@ fn keep_private(draft: &Draft, recipe: &Path, events: &Events) {
 
 /// Returns the next steps, one per line.
 fn next(terminal: &Terminal, draft: &Draft, path: &Path) -> Vec<String> {
-    let argument = match path == usual_file(draft.name.as_str()) {
-        true => draft.name.to_string(),
-        false => path.display().to_string(),
+    let argument = if path == usual_file(draft.name.as_str()) {
+        draft.name.to_string()
+    } else {
+        path.display().to_string()
     };
     let mut lines = Vec::new();
     if let Some(wifi) = &draft.wifi {

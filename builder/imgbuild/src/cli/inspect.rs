@@ -240,8 +240,7 @@ fn text(found: &Inspection) -> String {
 /// Formats a board report in Markdown, omitting names, addresses and certificates.
 fn report_of(found: &Inspection) -> String {
     let known = |text: &Option<String>| shown(text.as_deref().unwrap_or("unknown"));
-    let shared = found.layers.iter().filter(|layer| !layer.own);
-    let layers = shared.map(|layer| {
+    let layers = found.layers.iter().filter(|layer| !layer.own).map(|layer| {
         format!(
             "  - {} {:.16}\n",
             shown(&layer.name),

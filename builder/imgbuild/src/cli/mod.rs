@@ -168,10 +168,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Completions { shell } => program::completions(terminal, shell),
         CliCommand::Man { dir } => program::man(terminal, &dir),
         CliCommand::Reference { output, schema } => {
-            let topic = match output {
-                true => Topic::Output,
-                false => Topic::Recipe,
-            };
+            let topic = if output { Topic::Output } else { Topic::Recipe };
             program::reference(terminal, topic, schema)
         }
     }

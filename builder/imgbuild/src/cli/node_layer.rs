@@ -18,8 +18,10 @@ pub(crate) fn node_layer(
 ) -> Result<()> {
     let build = args.keys.build(vec![args.node.clone()]);
     let request = request(terminal, global, &args.name, &build)?;
-    let out = args.out.clone();
-    let out = out.unwrap_or_else(|| request.out.join("layers"));
+    let out = args
+        .out
+        .clone()
+        .unwrap_or_else(|| request.out.join("layers"));
     let disks = build::node_disks(&request)?;
     if !out.exists() {
         // An existing directory keeps its permissions. The file itself is private.

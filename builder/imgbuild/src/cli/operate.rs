@@ -48,8 +48,7 @@ impl ClusterConnection {
                 Credentials::derive(&project, &secret, &authority, &terminal.events())?
             }
         };
-        let given = args.endpoints.iter();
-        let given = given.map(|url| {
+        let given = args.endpoints.iter().map(|url| {
             let endpoint = url.parse()?;
             Ok(MemberAddress {
                 node: None,
@@ -74,8 +73,11 @@ impl ClusterConnection {
                 None => addresses::of_recipe(&project.recipe)?,
             };
         }
-        let nodes = project.recipe.nodes.iter();
-        let closed = nodes.filter(|node| !node.access.deploy);
+        let closed = project
+            .recipe
+            .nodes
+            .iter()
+            .filter(|node| !node.access.deploy);
         Ok(Self {
             client: EtcdClient::new(&credentials)?,
             credentials,
@@ -108,9 +110,10 @@ impl ClusterConnection {
 /// Runs `imgbuild snapshot`.
 pub(crate) fn snapshot(terminal: &Terminal, args: &SnapshotArgs) -> Result<()> {
     let cluster = ClusterConnection::to_members(terminal, &args.cluster)?;
-    let recipients = match args.recipient.is_empty() {
-        true => None,
-        false => Some(public_keys(&args.recipient)?.0),
+    let recipients = if args.recipient.is_empty() {
+        None
+    } else {
+        Some(public_keys(&args.recipient)?.0)
     };
     let (survey, events) = (cluster.survey(), terminal.events());
     let (file, recipients) = (&args.file, recipients.as_ref());
@@ -135,8 +138,11 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
     } = &cluster;
     let done = defrag::defragment(client, addresses, options, &terminal.events())?;
     let survey = cluster.survey();
-    let disarmed = done.disarmed.iter();
-    let disarmed: Vec<_> = disarmed.map(|alarm| self::alarm(&survey, *alarm)).collect();
+    let disarmed: Vec<_> = done
+        .disarmed
+        .iter()
+        .map(|alarm| self::alarm(&survey, *alarm))
+        .collect();
     let rows: Vec<Vec<String>> = done
         .members
         .iter()

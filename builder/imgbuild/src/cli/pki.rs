@@ -35,8 +35,8 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     };
     let secret = opening.options(args.secret.as_ref());
     let secret = SecretFile::new(&secret, project.secret_path());
-    let record = SecretRecord::of_output(&project.out_path());
-    let record = record.or_else(|| SecretRecord::of_lock(&project, &lock));
+    let record = SecretRecord::of_output(&project.out_path())
+        .or_else(|| SecretRecord::of_lock(&project, &lock));
     let secret = secret.read(record, &terminal.events())?;
     // Certificates do not depend on the recipe's source files.
     let sources = RecipeFiles::default();
@@ -60,8 +60,9 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
                 organisation: organisation.as_deref(),
                 days: *days,
             };
-            let out = out.clone();
-            let out = out.unwrap_or_else(|| project.out_path().join("clients"));
+            let out = out
+                .clone()
+                .unwrap_or_else(|| project.out_path().join("clients"));
             client(terminal, &project, &composer, &wanted, &out)
         }
     }
@@ -91,13 +92,13 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
             days_left: days_left(validity.not_after()),
         }
     };
-    let authorities = composer.bundle().iter();
-    let mut rows: Vec<_> = authorities
+    let mut rows: Vec<_> = composer
+        .bundle()
+        .iter()
         .map(|authority| row("CA", String::new(), authority))
         .collect();
     let admin = composer.admin()?;
-    let nodes = project.recipe.nodes.iter();
-    let trees = nodes.map(|node| {
+    let trees = project.recipe.nodes.iter().map(|node| {
         let tree = composer.certificates(node)?;
         Ok::<_, AnyError>((node.name.to_string(), "/", tree))
     });

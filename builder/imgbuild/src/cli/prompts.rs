@@ -53,8 +53,11 @@ impl<'a> Interview<'a> {
             (false, true) => Prompting::Ask,
             (false, false) => Prompting::FlagsOnly,
         };
-        let ssh_keys = args.ssh_key.iter().map(|file| ssh_keys::read(file));
-        let ssh_keys: Vec<Vec<_>> = ssh_keys.collect::<Result<_>>()?;
+        let ssh_keys: Vec<Vec<_>> = args
+            .ssh_key
+            .iter()
+            .map(|file| ssh_keys::read(file))
+            .collect::<Result<_>>()?;
         let mut draft = placeholder(args)?;
         draft.ssh_keys = ssh_keys.concat();
         Ok(Self {
@@ -107,9 +110,10 @@ impl<'a> Interview<'a> {
         let free = |name: &str| {
             let file = usual_file(name);
             let taken = args.out.is_none() && !args.force && file.exists();
-            match taken {
-                true => Err(format!("{} already exists", file.display())),
-                false => Ok(()),
+            if taken {
+                Err(format!("{} already exists", file.display()))
+            } else {
+                Ok(())
             }
         };
         let take: ApplyAnswer<'_> = &|draft, answer| {
@@ -364,11 +368,15 @@ fn placeholder(args: &InitArgs) -> Result<Draft> {
         let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
         arch && (args.wifi.is_none() || *board == Board::RaspberryPi)
     };
-    let board = args.board.or(Board::ALL.into_iter().find(goes));
-    let board = board.unwrap_or(Board::Vm);
+    let board = args
+        .board
+        .or(Board::ALL.into_iter().find(goes))
+        .unwrap_or(Board::Vm);
     let arch = args.arch.unwrap_or_else(|| usual_arch(board));
-    let known = args.gateway.or(args.node.first().map(|node| node.address));
-    let known = known.unwrap_or(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)));
+    let known = args
+        .gateway
+        .or(args.node.first().map(|node| node.address))
+        .unwrap_or(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)));
     let length = if known.is_ipv4() { 24 } else { 64 };
     let subnet = match args.subnet {
         Some(subnet) => subnet,
@@ -447,11 +455,11 @@ fn fits(draft: &Draft) -> Result<(), String> {
         Ok(_) => return Ok(()),
         Err(errors) => errors,
     };
-    let said = errors.mistakes().iter().map(|mistake| match &mistake.help {
+    let message = errors.mistakes().iter().map(|mistake| match &mistake.help {
         Some(help) => format!("{}; {help}", mistake.message),
         None => mistake.message.clone(),
     });
-    Err(said.collect::<Vec<_>>().join("\n  "))
+    Err(message.collect::<Vec<_>>().join("\n  "))
 }
 
 /// Splits an answer into exactly `count` words, one for each node.
@@ -460,11 +468,12 @@ fn words<'a>(answer: &'a str, count: usize, what: &str) -> Result<Vec<&'a str>, 
         .split([' ', ','])
         .filter(|word| !word.is_empty())
         .collect();
-    match words.len() == count {
-        true => Ok(words),
-        false => Err(format!(
+    if words.len() == count {
+        Ok(words)
+    } else {
+        Err(format!(
             "expected {count} values separated by spaces, one {what} for each node"
-        )),
+        ))
     }
 }
 

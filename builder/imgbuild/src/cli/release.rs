@@ -18,35 +18,34 @@ use imgbuild_recipe::resolved::Format;
 pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseArgs) -> Result<()> {
     // Report an unusable key before building anything.
     let events = terminal.events();
-    let key = args.sign_key.as_deref();
-    let key = key
+    let key = args
+        .sign_key
+        .as_deref()
         .map(|file| signing_key(file, args.sign_passphrase.as_deref(), &events))
         .transpose()?;
     let project = Project::find(&args.name)?;
     for warning in project.recipe.warned() {
         events.warn(warning);
     }
-    let out = args.out.clone();
-    let out = out.unwrap_or_else(|| project.release_path());
+    let out = args.out.clone().unwrap_or_else(|| project.release_path());
     let resources = cache::resources(terminal, global)?;
     let boot_keys = args
         .boot_key
         .as_ref()
         .map(|file| boot_keys::import(&project, file, &events))
         .transpose()?;
-    let build = match args.with_secrets {
-        true => {
-            let own = BuildOptions {
-                secret: args.opening.options(args.secret.as_ref()),
-                authority: args.authority.files(),
-                ..BuildOptions::default()
-            };
-            let mut build = request::Request::new(project, &resources, &own, events)?;
-            build.formats = [Format::Img].into();
-            build
-        }
-        false => request::Request::without_secrets(project, &resources, events)?
-            .with_secret(&args.opening.options(None)),
+    let build = if args.with_secrets {
+        let own = BuildOptions {
+            secret: args.opening.options(args.secret.as_ref()),
+            authority: args.authority.files(),
+            ..BuildOptions::default()
+        };
+        let mut build = request::Request::new(project, &resources, &own, events)?;
+        build.formats = [Format::Img].into();
+        build
+    } else {
+        request::Request::without_secrets(project, &resources, events)?
+            .with_secret(&args.opening.options(None))
     };
     let released = release::release(&release::ReleaseRequest {
         build,
@@ -93,9 +92,10 @@ fn released_text(released: &Released, invocation: &CliInvocation) -> String {
         None => "not signed: the checksums detect damage, but not tampering (to sign, use --sign-key FILE)"
             .to_owned(),
     };
-    let secret = match released.manifest.images.iter().any(|image| image.secret) {
-        true => "files with SECRET in their names hold private keys: do not publish them\n",
-        false => "",
+    let secret = if released.manifest.images.iter().any(|image| image.secret) {
+        "files with SECRET in their names hold private keys: do not publish them\n"
+    } else {
+        ""
     };
     let path = quoted(&released.path);
     let check = match &released.key {
@@ -139,9 +139,10 @@ fn verified_text(verified: &Verified) -> String {
         Some(id) => format!("signed by the key {id}"),
         None => "the signature was not checked: no key was given".to_owned(),
     };
-    let rebuilt = match verified.rebuilt {
-        true => "\nrebuilt from its recipe and lock: bit-for-bit identical",
-        false => "",
+    let rebuilt = if verified.rebuilt {
+        "\nrebuilt from its recipe and lock: bit-for-bit identical"
+    } else {
+        ""
     };
     format!(
         "{}: verified {} and {}\n{signature}{rebuilt}",

@@ -28,8 +28,12 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     if done.is_identical() {
         return Ok(());
     }
-    let differing = done.programs.iter().filter(|one| one.place.is_some());
-    let differing: Vec<&str> = differing.map(|one| one.name).collect();
+    let differing: Vec<&str> = done
+        .programs
+        .iter()
+        .filter(|one| one.place.is_some())
+        .map(|one| one.name)
+        .collect();
     let error = Failure::Difference.error(format!(
         "{} of {} cannot be reproduced from upstream's source",
         differing.join(", "),

@@ -40,8 +40,7 @@ pub(super) fn shared<'a>(
     resources: &'a ResourceOptions,
     fleet: &'a Fleet,
 ) -> impl Iterator<Item = Result<Request>> + 'a {
-    let projects = fleet.projects().iter();
-    projects.map(move |project| {
+    fleet.projects().iter().map(move |project| {
         let formats = project.recipe.image.formats.iter().copied().collect();
         let mut request = Request::without_secrets(project.clone(), resources, terminal.events())?;
         request.formats = formats;

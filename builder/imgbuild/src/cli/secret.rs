@@ -51,8 +51,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
         } => {
             let (file, secret) = read(terminal, name, opening)?;
             let (recipients, found) = recipients(recipient, *passphrase)?;
-            let sealed = secret.to_text().seal(&recipients);
-            let sealed = sealed.map_err(|error| {
+            let sealed = secret.to_text().seal(&recipients).map_err(|error| {
                 Failure::Other.error(format!("encrypting the secret: {}", with_causes(&error)))
             })?;
             match out {
@@ -111,8 +110,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             opening,
         } => {
             let (file, secret) = read(terminal, name, opening)?;
-            let made = secret.split(*threshold, *parts);
-            let made = made.map_err(wrong_parts)?;
+            let made = secret.split(*threshold, *parts).map_err(wrong_parts)?;
             let paths = write_parts(terminal, file.path(), out.as_deref(), &made)?;
             for path in &paths {
                 terminal.result(&path.display().to_string());
@@ -152,17 +150,18 @@ fn encrypted_node<'p>(project: &'p Project, name: &str) -> Result<&'p NodeName> 
         .recipe
         .nodes
         .iter()
-        .filter(|node| node.image.encrypt.is_on());
-    let nodes = nodes.map(|node| &node.name);
+        .filter(|node| node.image.encrypt.is_on())
+        .map(|node| &node.name);
     nodes
         .clone()
         .find(|node| node.as_str() == name)
         .ok_or_else(|| {
             let known: Vec<&str> = nodes.map(NodeName::as_str).collect();
             let error = Failure::Recipe.error(format!("the recipe has no encrypted node {name:?}"));
-            error.hint(match known.is_empty() {
-                true => "set `encrypt` in the recipe's [image]".to_owned(),
-                false => format!("pass one of {}", known.join(", ")),
+            error.hint(if known.is_empty() {
+                "set `encrypt` in the recipe's [image]".to_owned()
+            } else {
+                format!("pass one of {}", known.join(", "))
             })
         })
 }
@@ -204,9 +203,10 @@ fn read(
 ) -> Result<(SecretFile, ClusterSecret)> {
     let path = PathBuf::from(name);
     let is_recipe = path.extension().is_some_and(|kind| kind == "toml");
-    let path = match path.is_file() && !is_recipe {
-        true => path,
-        false => Project::find(name)?.secret_path(),
+    let path = if path.is_file() && !is_recipe {
+        path
+    } else {
+        Project::find(name)?.secret_path()
     };
     let file = SecretFile::new(&opening.options(None), path);
     let secret = file.read(None, &terminal.events())?;
@@ -226,15 +226,17 @@ fn report(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: b
 fn recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBuf>)> {
     if passphrase {
         let what = "the encrypted secret";
-        let text = ask_passphrase(what).filter(|text| !text.is_empty());
-        let text = text.ok_or_else(|| {
-            let error = Failure::Other.error("cannot prompt for a passphrase: not a terminal");
-            error.hint(format!("set {PASSPHRASE}, or run this in a terminal"))
-        })?;
+        let text = ask_passphrase(what)
+            .filter(|text| !text.is_empty())
+            .ok_or_else(|| {
+                let error = Failure::Other.error("cannot prompt for a passphrase: not a terminal");
+                error.hint(format!("set {PASSPHRASE}, or run this in a terminal"))
+            })?;
         let again = ask_passphrase(&format!("{what}, again"));
-        return match again.as_ref() == Some(&text) {
-            true => Ok((Recipients::passphrase(&text), Vec::new())),
-            false => Err(Failure::Other.error("the passphrases do not match")),
+        return if again.as_ref() == Some(&text) {
+            Ok((Recipients::passphrase(&text), Vec::new()))
+        } else {
+            Err(Failure::Other.error("the passphrases do not match"))
         };
     }
     public_keys(to)
@@ -247,9 +249,10 @@ pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
     let mut all: Option<Recipients> = None;
     for given in to {
         let file = Path::new(given);
-        let text = match file.is_file() {
-            true => fs_err::read_to_string(file)?,
-            false => given.clone(),
+        let text = if file.is_file() {
+            fs_err::read_to_string(file)?
+        } else {
+            given.clone()
         };
         let keys = Recipients::parse(&text).map_err(|error| wrong_key(given, &error))?;
         let beside = file.with_extension("");
@@ -331,8 +334,9 @@ fn write_parts(
     let dir = dir.unwrap_or_else(|| secret.parent().unwrap_or(Path::new("")));
     let stem = secret.file_stem().unwrap_or_default().to_string_lossy();
     let count = parts.len();
-    let names = (1..=count).map(|at| dir.join(format!("{stem}.part-{at}-of-{count}.secret")));
-    let names: Vec<PathBuf> = names.collect();
+    let names: Vec<PathBuf> = (1..=count)
+        .map(|at| dir.join(format!("{stem}.part-{at}-of-{count}.secret")))
+        .collect();
     if let Some(taken) = names.iter().find(|path| path.exists()) {
         return Err(exists(taken));
     }
@@ -346,10 +350,11 @@ fn write_parts(
 fn read_part(terminal: &Terminal, path: &Path) -> Result<SecretPart> {
     warn_if_shared(path, &terminal.events());
     let bytes = Zeroizing::new(fs_err::read(path)?);
-    let part = std::str::from_utf8(&bytes).map_err(|_| PartError::Format);
-    let part = part.and_then(SecretPart::parse);
-    part.map_err(|error| {
-        let (path, why) = (path.display(), with_causes(&error));
-        Failure::Other.error(format!("reading the part {path}: {why}"))
-    })
+    std::str::from_utf8(&bytes)
+        .map_err(|_| PartError::Format)
+        .and_then(SecretPart::parse)
+        .map_err(|error| {
+            let (path, why) = (path.display(), with_causes(&error));
+            Failure::Other.error(format!("reading the part {path}: {why}"))
+        })
 }

@@ -48,14 +48,16 @@ pub(super) fn signing_key(
 /// Parses a public key, given either as a minisign file or literally.
 pub(super) fn public_key(text: &str) -> Result<PublicKey> {
     let file = PathBuf::from(text);
-    let content = match file.is_file() {
-        true => read(&file)?,
-        false => text.to_owned(),
+    let content = if file.is_file() {
+        read(&file)?
+    } else {
+        text.to_owned()
     };
     PublicKey::read(&content).map_err(|error| {
-        let failed = Failure::Other.error(match file.exists() {
-            true => format!("reading the key {text:?}: {}", with_causes(&error)),
-            false => format!("{text:?} is neither a file nor a public key"),
+        let failed = Failure::Other.error(if file.exists() {
+            format!("reading the key {text:?}: {}", with_causes(&error))
+        } else {
+            format!("{text:?} is neither a file nor a public key")
         });
         failed.hint("give minisign's .pub file, or the second line of it")
     })

@@ -13,8 +13,8 @@ pub(super) fn read(file: &Path) -> Result<Vec<SshKey>> {
         (Ok(rest), Some(home)) => home.join(rest),
         _ => file.to_owned(),
     };
-    let text = fs_err::read_to_string(&file);
-    let text = text.map_err(|error| AnyError::from(error).as_failure(Failure::Other))?;
+    let text = fs_err::read_to_string(&file)
+        .map_err(|error| AnyError::from(error).as_failure(Failure::Other))?;
     let lines = text
         .lines()
         .map(str::trim)
@@ -28,8 +28,9 @@ pub(super) fn read(file: &Path) -> Result<Vec<SshKey>> {
             })
         })
         .collect::<Result<_>>()?;
-    match keys.is_empty() {
-        true => Err(Failure::Other.error(format!("there is no key in {}", file.display()))),
-        false => Ok(keys),
+    if keys.is_empty() {
+        Err(Failure::Other.error(format!("there is no key in {}", file.display())))
+    } else {
+        Ok(keys)
     }
 }

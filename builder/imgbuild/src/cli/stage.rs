@@ -63,13 +63,15 @@ fn locked(terminal: &Terminal, report: &LockReport) {
         ),
     };
     let cell = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    let changes = report.changes.iter();
-    let rows: Vec<_> = changes
+    let rows: Vec<_> = report
+        .changes
+        .iter()
         .map(|change| vec![change.what.clone(), cell(&change.old), cell(&change.new)])
         .collect();
-    terminal.summary(&match rows.is_empty() {
-        true => outcome,
-        false => format!("{}\n{outcome}", table(&["input", "was", "is"], &rows)),
+    terminal.summary(&if rows.is_empty() {
+        outcome
+    } else {
+        format!("{}\n{outcome}", table(&["input", "was", "is"], &rows))
     });
     terminal.message(&Message::Lock(report.into()));
 }
@@ -84,7 +86,7 @@ fn planned(nodes: &[NodeReport]) -> String {
             Effect::Certificates => "updated without a restart",
             Effect::Etcd => "etcd restarts",
             Effect::Restart => "restarts",
-            Effect::Judge => "waiting for confirmation that it is healthy",
+            Effect::AwaitConfirmation => "waiting for confirmation that it is healthy",
         };
         let mut changes = node.changes.clone();
         let more = changes.len().saturating_sub(SHOWN);

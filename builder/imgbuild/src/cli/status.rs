@@ -30,9 +30,10 @@ const DAY: u64 = 86_400;
 pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     let cluster = ClusterConnection::new(terminal, &args.cluster)?;
     // An ssh connection every two seconds would keep a small board busy.
-    let nodes = match args.watch {
-        true => BTreeMap::new(),
-        false => cluster.nodes(),
+    let nodes = if args.watch {
+        BTreeMap::new()
+    } else {
+        cluster.nodes()
     };
     let others: Vec<&str> = cluster.others().collect();
     let project = Project::find(&args.cluster.name)?;
@@ -65,15 +66,18 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     }
     let now = look();
     terminal.result(&text(&now));
-    let urgent = now.to_do.iter().filter(|advice| advice.urgent);
-    let urgent: Vec<String> = urgent.map(|advice| advice.finding.clone()).collect();
+    let urgent: Vec<String> = now
+        .to_do
+        .iter()
+        .filter(|advice| advice.urgent)
+        .map(|advice| advice.finding.clone())
+        .collect();
     terminal.message(&Message::Status(now));
-    match urgent.is_empty() {
-        true => Ok(()),
-        false => {
-            let why = urgent.join("; ");
-            Err(Failure::Cluster.error(format!("the cluster is not healthy: {why}")))
-        }
+    if urgent.is_empty() {
+        Ok(())
+    } else {
+        let why = urgent.join("; ");
+        Err(Failure::Cluster.error(format!("the cluster is not healthy: {why}")))
     }
 }
 
@@ -133,10 +137,16 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
     const EXPIRY_WARNING_DAYS: u64 = 30;
     status.copies = admin::copies(recipe).iter().map(Into::into).collect();
     let Some(lock) = lock else { return };
-    let clients = recipe.pki.clients.iter().map(|client| client.leaf.days);
-    let days = clients.fold(recipe.pki.leaf.days, u32::min);
-    let until = lock.certificates_before().map(Epoch::seconds);
-    let until = until.map(|from| from + u64::from(days) * DAY);
+    let days = recipe
+        .pki
+        .clients
+        .iter()
+        .map(|client| client.leaf.days)
+        .fold(recipe.pki.leaf.days, u32::min);
+    let until = lock
+        .certificates_before()
+        .map(Epoch::seconds)
+        .map(|from| from + u64::from(days) * DAY);
     status.copies_until = until.filter(|until| *until > now().seconds());
     if let Some(until) = status.copies_until {
         let left = (until - now().seconds()) / DAY;
@@ -276,8 +286,11 @@ fn text(status: &messages::Status) -> String {
         .iter()
         .map(|member| {
             let known = |cell: &dyn Fn(&messages::Answer) -> Option<String>| {
-                let cell = member.answer.as_ref().and_then(cell);
-                cell.unwrap_or_else(|| "-".to_owned())
+                member
+                    .answer
+                    .as_ref()
+                    .and_then(cell)
+                    .unwrap_or_else(|| "-".to_owned())
             };
             let size = |bytes| ByteSize::bytes(bytes).to_string();
             vec![
@@ -303,8 +316,9 @@ fn text(status: &messages::Status) -> String {
         "certificate",
         "state",
     ];
-    let others = status.others.iter();
-    let others: Vec<Vec<String>> = others
+    let others: Vec<Vec<String>> = status
+        .others
+        .iter()
         .map(|other| vec![other.node.clone(), other.state.clone()])
         .collect();
     let mut tables = Vec::new();
@@ -353,9 +367,10 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
         .map(|node| {
             vec![
                 node.node.clone(),
-                match node.on_trial {
-                    true => format!("{} on trial", node.generation),
-                    false => node.generation.to_string(),
+                if node.on_trial {
+                    format!("{} on trial", node.generation)
+                } else {
+                    node.generation.to_string()
                 },
                 node.kernel.clone(),
                 format!("{} h", node.uptime / 3600),

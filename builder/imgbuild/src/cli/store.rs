@@ -116,8 +116,11 @@ fn du(terminal: &Terminal, store: &Store) -> Result<()> {
         count: usage.count,
         bytes: usage.bytes,
     };
-    let kinds = usage.kinds.iter().map(|(kind, usage)| row(kind, *usage));
-    let mut rows: Vec<_> = kinds.collect();
+    let mut rows: Vec<_> = usage
+        .kinds
+        .iter()
+        .map(|(kind, usage)| row(kind, *usage))
+        .collect();
     rows.push(row(&"fetched and unnamed", usage.unreferenced));
     rows.push(row(&"cut-off downloads", usage.partials));
     rows.push(row(&"all", usage.objects));

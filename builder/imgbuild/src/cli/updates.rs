@@ -26,13 +26,15 @@ pub(crate) fn updates(terminal: &Terminal, args: &UpdatesArgs) -> Result<()> {
 }
 
 fn text(updates: &UpdateStatus, recipe: &str) -> String {
-    let rows = updates.nodes.iter();
-    let rows: Vec<Vec<String>> = rows
+    let rows: Vec<Vec<String>> = updates
+        .nodes
+        .iter()
         .map(|(node, told)| vec![node.clone(), date(told.at), told.what.clone()])
         .collect();
-    let mut text = match rows.is_empty() {
-        true => "no node has checked for a release yet".to_owned(),
-        false => table(&["node", "since", "updates"], &rows),
+    let mut text = if rows.is_empty() {
+        "no node has checked for a release yet".to_owned()
+    } else {
+        table(&["node", "since", "updates"], &rows)
     };
     for (node, _) in updates.nodes.iter().filter(|(_, last)| last.needs_deploy()) {
         let recipe = quoted(recipe);

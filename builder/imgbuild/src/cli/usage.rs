@@ -25,14 +25,16 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
         Color::Never => ColorChoice::Never,
     };
     let args: Vec<OsString> = args.into_iter().map(expand_tilde).collect();
-    let grammar = match help::is_wanted(&args) {
-        true => help::on_one_screen(grammar()),
-        false => grammar(),
+    let grammar = if help::is_wanted(&args) {
+        help::on_one_screen(grammar())
+    } else {
+        grammar()
     };
     parse(grammar.color(color), args).map_err(|error| {
-        let code = match error.use_stderr() {
-            true => failure::exit_code(Failure::Usage),
-            false => 0,
+        let code = if error.use_stderr() {
+            failure::exit_code(Failure::Usage)
+        } else {
+            0
         };
         if style.json && code != 0 {
             let terminal =
@@ -55,8 +57,9 @@ fn parse(
     args: Vec<OsString>,
 ) -> Result<(Cli, CliInvocation), clap::Error> {
     grammar.build();
-    let matches = grammar.try_get_matches_from_mut(&args);
-    let matches = matches.map_err(|error| completed(error, &grammar, &args))?;
+    let matches = grammar
+        .try_get_matches_from_mut(&args)
+        .map_err(|error| completed(error, &grammar, &args))?;
     if let Some(error) = misplaced(&mut grammar, &matches) {
         return Err(error);
     }
@@ -77,9 +80,10 @@ fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::
     let given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
     // clap also reports options that a command shares with its subcommands as given at the top
     // level.
-    let shared = grammar.find_subcommand(command).into_iter();
-    let shared = shared.flat_map(clap::Command::get_arguments);
-    let shared: Vec<&clap::Id> = shared
+    let shared: Vec<&clap::Id> = grammar
+        .find_subcommand(command)
+        .into_iter()
+        .flat_map(clap::Command::get_arguments)
         .filter(|option| option.is_global_set())
         .map(clap::Arg::get_id)
         .collect();
@@ -99,8 +103,8 @@ fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::
 fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString]) -> clap::Error {
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         let groups = grammar.get_subcommands();
-        let of = groups.filter(|group| group.find_subcommand(name).is_some());
-        let meant: Vec<String> = of
+        let meant: Vec<String> = groups
+            .filter(|group| group.find_subcommand(name).is_some())
             .map(|group| format!("{} {name}", group.get_name()))
             .collect();
         if !meant.is_empty() {
@@ -164,8 +168,8 @@ fn what_to_do(program: &str, dir: &Path) -> String {
         (build, format!("build {name}")),
         ("list all recipes", "recipes".to_owned()),
         ("everything else", "--help".to_owned()),
-    ];
-    let lines = lines.map(|(what, command)| format!("  {what:<17} {program} {command}\n"));
+    ]
+    .map(|(what, command)| format!("  {what:<17} {program} {command}\n"));
     format!("{head}\n\n{}", lines.concat())
 }
 
@@ -278,7 +282,7 @@ mod tests {
 
     #[test]
     fn errors_include_usage_and_suggestions() {
-        let said = |line| match parse(grammar(), words(line)) {
+        let message = |line| match parse(grammar(), words(line)) {
             Ok(_) => panic!("{line} is right"),
             Err(error) => error.render().to_string(),
         };
@@ -292,11 +296,11 @@ mod tests {
             ("imgbuild gc --older-than 30d", "store gc"),
             ("imgbuild vm-3node", "'build vm-3node'"),
         ] {
-            let said = said(line);
-            assert!(said.contains(has), "{line}: {said}");
+            let message = message(line);
+            assert!(message.contains(has), "{line}: {message}");
         }
-        let said = said("imgbuild flash vm-3node --nodes a");
-        assert!(!said.contains("as a value"), "{said}");
+        let message = message("imgbuild flash vm-3node --nodes a");
+        assert!(!message.contains("as a value"), "{message}");
     }
 
     #[test]

@@ -112,18 +112,16 @@ impl Rows {
     }
 
     fn width(&self, item: usize) -> f64 {
-        match item < self.boxes {
-            true => WIDTH,
-            false => LANE,
-        }
+        if item < self.boxes { WIDTH } else { LANE }
     }
 
     /// Returns the items in the row above (or below) that are connected to `item`.
     fn neighbours(&self, item: usize, above: bool) -> impl Iterator<Item = usize> {
         self.links.iter().filter_map(move |&(upper, lower)| {
-            let (own, other) = match above {
-                true => (lower, upper),
-                false => (upper, lower),
+            let (own, other) = if above {
+                (lower, upper)
+            } else {
+                (upper, lower)
             };
             (own == item).then_some(other)
         })
@@ -158,9 +156,10 @@ impl Rows {
     /// Returns the rows in sweep order, skipping the first.
     fn in_turn(&self, downwards: bool) -> Vec<usize> {
         let rows = 0..self.rows.len();
-        match downwards {
-            true => rows.skip(1).collect(),
-            false => rows.rev().skip(1).collect(),
+        if downwards {
+            rows.skip(1).collect()
+        } else {
+            rows.rev().skip(1).collect()
         }
     }
 
@@ -184,9 +183,10 @@ impl Rows {
                 row_of[*item] = place;
             }
         }
-        let pairs = self.links.iter().enumerate();
-        let pairs = pairs.flat_map(|(at, one)| self.links[..at].iter().map(move |two| (one, two)));
-        pairs
+        self.links
+            .iter()
+            .enumerate()
+            .flat_map(|(at, one)| self.links[..at].iter().map(move |two| (one, two)))
             .filter(|(one, two)| {
                 let upper = order[one.0] - order[two.0];
                 let lower = order[one.1] - order[two.1];
@@ -209,11 +209,13 @@ impl Rows {
             let above = sweep % 2 == 0;
             for row in self.in_turn(above) {
                 let row = &self.rows[row];
-                let wanted = row.iter().map(|&item| {
-                    let beside = self.neighbours(item, above).map(|other| places[other].x);
-                    mean(beside).unwrap_or(places[item].x)
-                });
-                let wanted: Vec<f64> = wanted.collect();
+                let wanted: Vec<f64> = row
+                    .iter()
+                    .map(|&item| {
+                        let beside = self.neighbours(item, above).map(|other| places[other].x);
+                        mean(beside).unwrap_or(places[item].x)
+                    })
+                    .collect();
                 for (item, x) in row.iter().zip(self.apart(row, &wanted)) {
                     places[*item].x = x;
                 }
@@ -247,11 +249,12 @@ impl Rows {
             }
             groups.push(group);
         }
-        let firsts = groups
+        groups
             .into_iter()
-            .flat_map(|(place, count)| std::iter::repeat_n(place, count));
-        let placed = firsts.zip(offsets).map(|(first, offset)| first + offset);
-        placed.collect()
+            .flat_map(|(place, count)| std::iter::repeat_n(place, count))
+            .zip(offsets)
+            .map(|(first, offset)| first + offset)
+            .collect()
     }
 }
 

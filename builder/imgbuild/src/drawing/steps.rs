@@ -130,8 +130,9 @@ impl Collapsed {
 /// Returns the legend lines, each with an optional colour class and its text.
 fn legend_lines(steps: &Collapsed, has_times: bool) -> Vec<(Option<&'static str>, String)> {
     let kept: Vec<_> = steps.kinds.iter().map(|(kind, _)| kind.kept()).collect();
-    let colours = ALL_KEPT.into_iter().filter(|one| kept.contains(one));
-    let mut lines: Vec<_> = colours
+    let mut lines: Vec<_> = ALL_KEPT
+        .into_iter()
+        .filter(|one| kept.contains(one))
         .map(|one| (Some(class(one)), legend(one).to_owned()))
         .collect();
     lines.push((
@@ -185,9 +186,10 @@ fn arrow(svg: &mut String, way: &[Point]) {
         let (from, to) = (pair[0], pair[1]);
         let (top, bottom) = (from.y + half, to.y - half);
         // Leave space for the arrowhead in front of the box.
-        let bottom = match way.last() == Some(&to) {
-            true => bottom - TIP,
-            false => bottom,
+        let bottom = if way.last() == Some(&to) {
+            bottom - TIP
+        } else {
+            bottom
         };
         let middle = f64::midpoint(top, bottom);
         let start = if path.is_empty() { 'M' } else { 'L' };

@@ -181,8 +181,11 @@ fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
 
 /// Returns the result storage for a kind of step.
 fn kept(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
-    let mut kinds = graph.views().map(|step| step.kind());
-    kinds.find(|one| one.name() == kind).map(|one| one.kept())
+    graph
+        .views()
+        .map(|step| step.kind())
+        .find(|one| one.name() == kind)
+        .map(|one| one.kept())
 }
 
 fn bar(
@@ -195,9 +198,10 @@ fn bar(
 ) {
     let x = scale.at(span.began);
     let width = (scale.at(span.ended) - x).max(0.8);
-    let critical = match critical.contains(&span) {
-        true => " critical",
-        false => "",
+    let critical = if critical.contains(&span) {
+        " critical"
+    } else {
+        ""
     };
     let subject = escaped(&span.subject);
     let _ = writeln!(

@@ -16,7 +16,7 @@ pub(crate) struct Build {
     pub(crate) admin: PathBuf,
     /// The file with the cluster's secret.
     pub(crate) secret: PathBuf,
-    /// Whether this build made the secret.
+    /// Whether this build created the secret.
     pub(crate) secret_is_new: bool,
     /// The requested files: by format, in the order of the recipe's nodes.
     pub(crate) images: Vec<Image>,
@@ -36,7 +36,7 @@ pub(crate) struct Build {
     pub(crate) timings: Option<PathBuf>,
 }
 
-/// A file of a build.
+/// An output file of a build.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Image {
     /// The node that it belongs to; null for a file that all nodes share.
@@ -54,13 +54,13 @@ pub(crate) struct Image {
     pub(crate) size: u64,
     /// Allocated size in bytes, without the holes of the sparse file.
     pub(crate) content: u64,
-    /// Its block map for bmaptool; null where it has none.
+    /// Its block map for bmaptool; null if it has none.
     pub(crate) block_map: Option<PathBuf>,
     /// Whether the file already existed with this content.
     pub(crate) unchanged: bool,
 }
 
-/// How many steps a build had.
+/// Step counts of a build.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct StepCount {
     /// Steps that ran, including downloads.

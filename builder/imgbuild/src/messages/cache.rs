@@ -3,37 +3,37 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// What a cache holds.
+/// The size of a cache's contents.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct CacheUsage {
-    /// How many results of steps.
+    /// Number of step results.
     pub(crate) results: usize,
-    /// How many objects.
+    /// Number of objects.
     pub(crate) objects: usize,
-    /// The bytes of both.
+    /// Total size of results and objects, in bytes.
     pub(crate) bytes: u64,
 }
 
-/// What was found.
+/// The result of verifying a cache.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct CacheVerify {
-    /// All that was read.
+    /// Totals of the data that was read.
     #[serde(flatten)]
     pub(crate) usage: CacheUsage,
-    /// Files with content that does not match their names, each with the reason.
+    /// Files whose content does not match their name, each with the reason.
     pub(crate) wrong: Vec<String>,
 }
 
-/// What was made again.
+/// The result of a cache audit.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Audit {
-    /// Number of results from caches that builds of the recipe use.
+    /// Number of results from caches that the recipe's builds use.
     pub(crate) taken_over: usize,
     /// The results that were rebuilt.
     pub(crate) checked: Vec<Audited>,
 }
 
-/// A result that was made again.
+/// A result that was rebuilt.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Audited {
     /// The step.
@@ -44,21 +44,21 @@ pub(crate) struct Audited {
     pub(crate) differences: Vec<String>,
 }
 
-/// What was removed.
+/// The result of garbage-collecting a cache.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct CacheGc {
-    /// What was removed.
+    /// Totals of the removed data.
     pub(crate) removed: CacheUsage,
-    /// What stays.
+    /// Totals of the remaining data.
     pub(crate) kept: CacheUsage,
     /// Whether this was a dry run, which removes nothing.
     pub(crate) dry_run: bool,
 }
 
-/// What was forgotten.
+/// The result of revoking a key.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Revoke {
-    /// The key's number.
+    /// The key ID.
     pub(crate) key: String,
     /// Number of results discarded because this key had signed them.
     pub(crate) results: usize,

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// A disk of this machine.
+/// A disk attached to this machine.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Candidate {
     /// Its device.
@@ -13,37 +13,38 @@ pub(crate) struct Candidate {
     pub(crate) model: String,
     /// Its size in bytes; zero for a reader without a card.
     pub(crate) size: u64,
-    /// Whether it is removable, as a card or a USB stick is.
+    /// Whether it is removable, like a card or a USB stick.
     pub(crate) removable: bool,
     /// Whether it is write-protected.
     pub(crate) read_only: bool,
     /// Its partitions' names.
     pub(crate) partitions: Vec<String>,
-    /// What is using it.
+    /// The ways in which it is currently in use.
     pub(crate) uses: Vec<String>,
-    /// Why `flash` refuses it; null if it does not.
+    /// The reason that `flash` rejects it; null if it is accepted.
     pub(crate) refusal: Option<String>,
 }
 
 /// A medium that was written and read back.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Flash {
-    /// What was written to it.
+    /// A description of the data written.
     pub(crate) what: String,
     /// The device.
     pub(crate) device: PathBuf,
     /// Bytes written.
     pub(crate) written: u64,
-    /// Bytes that were zeroed first, so that an encrypted node's disk shows nothing of an earlier use.
+    /// Bytes zeroed before writing, so that an encrypted node's disk retains no data from earlier
+    /// use.
     pub(crate) erased: u64,
     /// Duration in seconds, including verification.
     pub(crate) seconds: f64,
 }
 
-/// A node's own layer.
+/// A node layer.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct NodeLayer {
-    /// The certificate's subject; for a layer: the node that it belongs to.
+    /// The node that the layer belongs to.
     pub(crate) node: String,
     /// The file.
     pub(crate) path: PathBuf,
@@ -53,7 +54,7 @@ pub(crate) struct NodeLayer {
     pub(crate) size: u64,
 }
 
-/// What an image or a card is.
+/// The description of an image or a card.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Inspection {
     /// The size of the disk in bytes.
@@ -78,21 +79,23 @@ pub(crate) struct Inspection {
     pub(crate) generation: u32,
     /// The layers, lowest first.
     pub(crate) layers: Vec<LayerReport>,
-    /// The check of its signatures; null without Secure Boot keys of the cluster's own.
+    /// The result of verifying its signatures; null unless it uses the cluster's own Secure Boot
+    /// keys.
     pub(crate) signatures: Option<BootSignatures>,
-    /// Whether the node's layer has moved into its encrypted state, which happens at its first start.
+    /// Whether the node layer has moved into the node's encrypted state, which happens on first
+    /// boot.
     pub(crate) encrypted: bool,
-    /// Node layers that anyone can read on the boot partition of an encrypted node. It erases them when it next
-    /// opens its state.
+    /// Node layers that anyone can read on the boot partition of an encrypted node. The node erases
+    /// them the next time it unlocks its state.
     pub(crate) exposed_layers: Vec<String>,
 }
 
 /// The signatures of the boot loader, the kernel and the layers.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct BootSignatures {
-    /// The subject of the certificate that has signed the kernel; null if that signature is not valid.
+    /// The subject of the certificate that signed the kernel; null if that signature is not valid.
     pub(crate) signer: Option<String>,
-    /// The SHA-256 of that certificate, as of the file `secure-boot/db.der`.
+    /// The SHA-256 of that certificate, in the same form as the file `secure-boot/db.der`.
     pub(crate) sha256: Option<String>,
     /// Whether the keys were compared with the cluster's (`--recipe` or `--certificates`). If not, anyone may have
     /// signed the disk.
@@ -101,7 +104,7 @@ pub(crate) struct BootSignatures {
     pub(crate) unverified: Vec<String>,
 }
 
-/// The node and the cluster that a node's layer belongs to.
+/// The node and the cluster that a node layer belongs to.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct NodeIdentity {
     /// The cluster.
@@ -110,7 +113,7 @@ pub(crate) struct NodeIdentity {
     pub(crate) node: String,
 }
 
-/// A certificate of the node's.
+/// One of the node's certificates.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct FoundCertificate {
     /// The file on the node.
@@ -123,12 +126,12 @@ pub(crate) struct FoundCertificate {
     pub(crate) until: u64,
 }
 
-/// A layer as it is.
+/// A layer found on the disk.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct LayerReport {
-    /// Its file's name.
+    /// Its file name.
     pub(crate) name: String,
-    /// Its length in bytes.
+    /// Its size in bytes.
     pub(crate) size: u64,
     /// Its SHA-256.
     pub(crate) sha256: String,

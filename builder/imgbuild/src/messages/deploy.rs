@@ -5,36 +5,38 @@ use imgbuild_operate::{deploy, stage};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// Nodes that were brought to what was built, or would be.
+/// The result of a deployment or its dry run.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Deploy {
     /// Whether this was a dry run.
     pub(crate) dry_run: bool,
-    /// In the order of the recipe.
+    /// The nodes, in recipe order.
     pub(crate) nodes: Vec<Node>,
-    /// Files that changed, and of which machines elsewhere need new copies.
+    /// Changed files that must be copied to other machines again.
     pub(crate) copies: Vec<Copies>,
 }
 
-/// Files of the output directory of which machines elsewhere have copies.
+/// Files in the output directory that other machines have copies of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub(crate) struct Copies {
-    /// Which machines, and where they have the files.
+    /// A description of the machines and of the files' location on them.
     pub(crate) machines: String,
-    /// The files' paths below `admin/`.
+    /// The files' paths, relative to `admin/`.
     pub(crate) files: Vec<String>,
-    /// The command that makes programs there use the files; empty if they reload them automatically.
+    /// The command that makes programs on those machines use the files; empty if they reload them
+    /// automatically.
     pub(crate) then: String,
 }
 
-/// A node and what became of it.
+/// The outcome for one node.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Node {
     /// Its name.
     pub(crate) node: String,
-    /// What the change requires.
+    /// The action that the change requires.
     pub(crate) effect: Effect,
-    /// What changes: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`), and paths of the node's own files.
+    /// The parts that change: `kernel`, shared layers (`operating system`, `kernel modules`,
+    /// `etcd`), and paths of the node's own files.
     pub(crate) changes: Vec<String>,
     /// Bytes to send to the node.
     pub(crate) size: u64,
@@ -44,7 +46,7 @@ pub(crate) struct Node {
     pub(crate) seconds: Option<f64>,
 }
 
-/// What becomes of a node.
+/// The effect of a change on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Effect {
@@ -56,7 +58,7 @@ pub(crate) enum Effect {
     Etcd,
     /// The node restarts.
     Restart,
-    /// It was changed in a run that was interrupted, and waiting for confirmation that it is healthy.
+    /// The node was changed by an interrupted run, and is waiting to be confirmed as healthy.
     Judge,
 }
 
@@ -69,7 +71,7 @@ pub(crate) struct Members {
     pub(crate) members: Vec<String>,
 }
 
-/// A cluster that was created again.
+/// A restored cluster.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Restore {
     /// Its members.
@@ -95,7 +97,7 @@ impl From<&stage::NodeReport> for Node {
                 deploy::Effect::Certificates => Effect::Certificates,
                 deploy::Effect::Etcd => Effect::Etcd,
                 deploy::Effect::Restart => Effect::Restart,
-                deploy::Effect::Judge => Effect::Judge,
+                deploy::Effect::AwaitConfirmation => Effect::Judge,
             },
             changes: report.changes.clone(),
             size: report.size.get(),

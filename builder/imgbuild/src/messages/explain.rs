@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// Steps by name.
 pub(crate) type Steps = BTreeMap<String, StepRecord>;
 
-/// A step: its key, and what decided it. Also in `build.json`.
+/// A step's key and the values that determine it. Also recorded in `build.json`.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct StepRecord {
     /// The step's key: its kind, and a SHA-256 over its parameters and inputs.
@@ -26,18 +26,18 @@ pub(crate) struct Show {
     /// extend another.
     #[schemars(with = "BTreeMap<String, ShownPlace>")]
     pub(crate) places: imgbuild_recipe::KeyLocations,
-    /// By kind of step.
+    /// Step counts, by kind of step.
     pub(crate) steps: BTreeMap<&'static str, StepsToRun>,
     /// Size of the Debian packages that a build would download, in bytes.
     pub(crate) download: u64,
     /// Services and other units that the recipe's packages enable.
     pub(crate) services: Vec<String>,
-    /// Why the recipe must be locked, or locked again, before it can be built; `steps` is then
-    /// empty. Null if it can be built.
+    /// The reason that the recipe must be locked, or locked again, before it can be built; `steps`
+    /// is then empty. Null if it can be built.
     pub(crate) unlocked: Option<String>,
 }
 
-/// The sections of a recipe; what is in them is in the recipe reference.
+/// The sections of a recipe. See the recipe reference for their contents.
 #[derive(JsonSchema)]
 #[expect(
     dead_code,
@@ -46,11 +46,11 @@ pub(crate) struct Show {
 struct ShownRecipe {
     /// The cluster's identity.
     cluster: serde_json::Map<String, serde_json::Value>,
-    /// What the images are made of, the same for all nodes.
+    /// The contents of the images, common to all nodes.
     image: serde_json::Map<String, serde_json::Value>,
-    /// The CA, and the certificates that belong to no single node.
+    /// The CA, and the certificates that are not specific to a node.
     pki: serde_json::Map<String, serde_json::Value>,
-    /// etcd's users and roles; null when every client certificate may do everything.
+    /// etcd's users and roles; null if every client certificate has full access.
     rights: Option<serde_json::Map<String, serde_json::Value>>,
     /// Automatic snapshots on each node; null if there are none.
     snapshots: Option<serde_json::Map<String, serde_json::Value>>,
@@ -64,7 +64,7 @@ struct ShownRecipe {
     warnings: Vec<serde_json::Map<String, serde_json::Value>>,
 }
 
-/// A place in a recipe, or in a file that it extends.
+/// A location in a recipe, or in a file that it extends.
 #[derive(JsonSchema)]
 #[expect(
     dead_code,
@@ -73,11 +73,11 @@ struct ShownRecipe {
 struct ShownPlace {
     /// The file.
     file: String,
-    /// The line, counted from 1.
+    /// The line number, starting at 1.
     line: usize,
 }
 
-/// Steps of a kind.
+/// Step counts for one kind of step.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct StepsToRun {
     /// Number of steps in the plan.
@@ -86,20 +86,20 @@ pub(crate) struct StepsToRun {
     pub(crate) to_do: usize,
 }
 
-/// What decides a step.
+/// The inputs that determine a step.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Why {
     /// The step.
     pub(crate) step: String,
-    /// Where its result is.
+    /// The location of its result.
     pub(crate) state: StepState,
-    /// The step in a build now.
+    /// The step as it would be built now.
     pub(crate) now: StepRecord,
     /// The step in the last build into the output directory; null if that build did not have it.
     pub(crate) before: Option<StepRecord>,
 }
 
-/// Where a step's result is.
+/// The location of a step's result.
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum StepState {

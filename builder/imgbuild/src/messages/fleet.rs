@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// How the work is spread.
+/// The distribution of work across workers.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct FleetPlan {
-    /// What each worker does.
+    /// The shard of each worker.
     pub(crate) parts: Vec<PlannedShard>,
     /// Steps that need to run only once, for a shared cache.
     pub(crate) shared: Vec<SharedResult>,
@@ -16,42 +16,42 @@ pub(crate) struct FleetPlan {
 /// A step with a result that several clusters may need.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct SharedResult {
-    /// The step, as `etcd:build-amd64`.
+    /// The step, such as `etcd:build-amd64`.
     pub(crate) step: String,
-    /// How many clusters need it.
+    /// Number of clusters that need it.
     pub(crate) clusters: usize,
     /// Whether its result is in the local store.
     pub(crate) stored: bool,
-    /// Duration of the last such step on this machine, in seconds.
+    /// Duration of the last step of this kind on this machine, in seconds.
     pub(crate) seconds: Option<f64>,
 }
 
-/// What a worker does.
+/// The work assigned to one worker.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct PlannedShard {
-    /// Which part, as `2/16`.
+    /// The shard, such as `2/16`.
     pub(crate) shard: String,
-    /// How many nodes its clusters have.
+    /// Total number of nodes in its clusters.
     pub(crate) nodes: usize,
     /// The names of its clusters.
     pub(crate) clusters: Vec<String>,
 }
 
-/// What a worker did.
+/// The result of one worker's build.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct WorkerBuild {
-    /// Which part, as `2/16`.
+    /// The shard, such as `2/16`.
     pub(crate) shard: String,
     /// The names of the clusters that it built.
     pub(crate) clusters: Vec<String>,
-    /// The file that records this.
+    /// The file that records this build.
     pub(crate) record: PathBuf,
 }
 
-/// A fleet that is whole.
+/// A complete fleet.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Check {
-    /// How many clusters it has.
+    /// Number of clusters.
     pub(crate) clusters: usize,
     /// The checksums of all their files.
     pub(crate) sums: PathBuf,

@@ -6,20 +6,20 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// A lock that was made, or would be.
+/// The result of locking a recipe, or a preview of it.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub(crate) struct Lock {
-    /// The lock's file.
+    /// The lock file.
     pub(crate) path: PathBuf,
-    /// What happened to the lock file.
+    /// The outcome for the lock file.
     pub(crate) outcome: Outcome,
-    /// How many Debian packages it pins.
+    /// Number of pinned Debian packages.
     pub(crate) packages: usize,
     /// Inputs that were added, removed or changed, by name.
     pub(crate) changes: Vec<Change>,
 }
 
-/// What became of a lock's file.
+/// The outcome for a lock file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Outcome {
@@ -31,7 +31,7 @@ pub(crate) enum Outcome {
     LeftAsItIs,
 }
 
-/// One input that is new, gone or another.
+/// An input that was added, removed or changed.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub(crate) struct Change {
     /// The input.

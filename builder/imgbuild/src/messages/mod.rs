@@ -43,13 +43,13 @@ struct Line<'a> {
     message: &'a Message,
 }
 
-/// One line. Its doc comment is its description in the schema.
+/// One line of output. Each variant's doc comment is its description in the schema.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(tag = "type", content = "data", rename_all = "kebab-case")]
 pub(crate) enum Message {
     /// `imgbuild build` and `imgbuild --recipe`: what was built.
     Build(build::Build),
-    /// `imgbuild lock`: what the lock pins now, or would.
+    /// `imgbuild lock`: what the lock now pins, or would pin.
     Lock(lock::Lock),
     /// `imgbuild init`: a recipe was written.
     Init(program::Init),
@@ -61,7 +61,7 @@ pub(crate) enum Message {
     Why(explain::Why),
     /// `imgbuild graph`: all steps, by name.
     Graph(explain::Steps),
-    /// `imgbuild run`: a node, printed each time that its state changes.
+    /// `imgbuild run`: a node, printed whenever its state changes.
     Node(run::RunningNode),
     /// `imgbuild run`: all nodes are healthy.
     Healthy(run::Healthy),
@@ -95,11 +95,11 @@ pub(crate) enum Message {
     Devices(Vec<card::Candidate>),
     /// `imgbuild flash`: a card was written and read back.
     Flash(card::Flash),
-    /// `imgbuild node-layer`: a node's own layer was written.
+    /// `imgbuild node-layer`: a node layer was written.
     NodeLayer(card::NodeLayer),
     /// `imgbuild inspect`: the description of an image or a card.
     Inspect(card::Inspection),
-    /// `imgbuild release`: a release was made.
+    /// `imgbuild release`: a release was created.
     Release(release::Release),
     /// `imgbuild verify`: a release was verified.
     Verify(release::VerifiedReleaseReport),
@@ -112,7 +112,7 @@ pub(crate) enum Message {
     StoreGc(store::Gc),
     /// `imgbuild store verify`: the result of the check. If something was damaged, an `error` follows.
     StoreVerify(store::Verify),
-    /// `imgbuild cache du`: what a cache holds.
+    /// `imgbuild cache du`: the size of a cache.
     CacheDu(cache::CacheUsage),
     /// `imgbuild cache verify`: the result of the check. If something was wrong, an `error` follows.
     CacheVerify(cache::CacheVerify),
@@ -120,7 +120,7 @@ pub(crate) enum Message {
     CacheAudit(cache::Audit),
     /// `imgbuild cache gc`: what was removed.
     CacheGc(cache::CacheGc),
-    /// `imgbuild cache revoke`: what was forgotten.
+    /// `imgbuild cache revoke`: the discarded results.
     CacheRevoke(cache::Revoke),
     /// `imgbuild fleet plan`: the work of each worker, and the shared steps.
     FleetPlan(fleet::FleetPlan),

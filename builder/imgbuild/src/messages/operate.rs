@@ -6,12 +6,13 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// How a cluster is.
+/// The status of a cluster.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct Status {
     /// True if nothing is urgent; otherwise the exit code is 9.
     pub(crate) well: bool,
-    /// How many more members may fail before the quorum is lost; null if it is lost, and without etcd.
+    /// Number of additional members that can fail without losing quorum; null if quorum is already
+    /// lost, or without etcd.
     pub(crate) may_fail: Option<usize>,
     /// The leader; null when there is none.
     pub(crate) leader: Option<String>,
@@ -25,10 +26,11 @@ pub(crate) struct Status {
     pub(crate) alarms: Vec<Alarm>,
     /// Problems, most urgent first.
     pub(crate) to_do: Vec<ToDo>,
-    /// Files of which machines elsewhere have copies, and need new ones when certificates change.
+    /// Files that other machines have copies of. The copies must be updated when certificates
+    /// change.
     pub(crate) copies: Vec<Copies>,
-    /// When the copies expire that were made before certificates were last renewed, in seconds since 1970;
-    /// null when there are none.
+    /// Expiry time of copies made before the last certificate renewal, in seconds since 1970; null
+    /// if there are none.
     pub(crate) copies_until: Option<u64>,
 }
 
@@ -41,7 +43,7 @@ pub(crate) struct Member {
     pub(crate) id: Option<String>,
     /// The URL that was queried; null if its address is unknown.
     pub(crate) endpoint: Option<String>,
-    /// `leader`, `follower`, `learner`, `without a leader`, or why it does not answer.
+    /// `leader`, `follower`, `learner`, `without a leader`, or the reason that it does not respond.
     pub(crate) state: String,
     /// Its reply; null if it did not reply.
     pub(crate) answer: Option<Answer>,
@@ -56,7 +58,7 @@ pub(crate) struct OtherNode {
     pub(crate) state: String,
 }
 
-/// What a member answered.
+/// A member's reply.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct Answer {
     /// etcd's version.
@@ -75,11 +77,11 @@ pub(crate) struct Answer {
     pub(crate) quota: Option<u64>,
     /// When its server certificate expires, in seconds since 1970.
     pub(crate) certificate_until: Option<u64>,
-    /// By how many seconds its clock is ahead of this machine's.
+    /// Number of seconds that its clock is ahead of this machine's.
     pub(crate) clock_ahead: Option<i64>,
 }
 
-/// How a node is.
+/// The status of a node.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct NodeState {
     /// Its name.
@@ -92,9 +94,10 @@ pub(crate) struct NodeState {
     pub(crate) given_up: Vec<u32>,
     /// The kernel's version.
     pub(crate) kernel: String,
-    /// Whose keys have verified its start: `own`, `debian` or `off`; null if the node is too old to report it.
+    /// The keys that verified its boot: `own`, `debian` or `off`; null if the node is too old to
+    /// report it.
     pub(crate) secure_boot: Option<&'static str>,
-    /// What opens /var at the next start: `tpm2` or `key`; `no` if it is not encrypted.
+    /// The method that unlocks /var on the next boot: `tpm2` or `key`; `no` if it is not encrypted.
     pub(crate) encrypt: &'static str,
     /// Uptime in seconds.
     pub(crate) uptime: u64,
@@ -112,7 +115,7 @@ pub(crate) struct NodeState {
     pub(crate) failed: Vec<String>,
 }
 
-/// What a cluster has stopped for.
+/// An alarm that has stopped the cluster.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct Alarm {
     /// The member; `unknown` if etcd does not report it.
@@ -121,14 +124,14 @@ pub(crate) struct Alarm {
     pub(crate) kind: &'static str,
 }
 
-/// One thing that is not as it should be.
+/// A problem and its fix.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct ToDo {
     /// Whether something is broken, or will break within days.
     pub(crate) urgent: bool,
     /// The problem.
     pub(crate) finding: String,
-    /// How to fix it.
+    /// The suggested fix.
     pub(crate) remedy: String,
 }
 
@@ -139,9 +142,9 @@ pub(crate) struct Snapshot {
     pub(crate) path: PathBuf,
     /// The node whose database was saved.
     pub(crate) node: String,
-    /// The revision that the snapshot contains at least; null if there was no quorum.
+    /// The snapshot contains at least this revision; null if there was no quorum.
     pub(crate) revision: Option<u64>,
-    /// The file's length in bytes.
+    /// The file's size in bytes.
     pub(crate) size: u64,
     /// SHA-256 of the database; it is also stored at the end of the file.
     pub(crate) sha256: String,
@@ -159,34 +162,34 @@ pub(crate) struct Defrag {
 /// A member's database.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct DefragmentedMember {
-    /// Whose.
+    /// The member's node name.
     pub(crate) node: String,
-    /// Its size before, in bytes.
+    /// Its size before defragmentation, in bytes.
     pub(crate) before: u64,
-    /// Its size now, in bytes.
+    /// Its size after defragmentation, in bytes.
     pub(crate) after: u64,
 }
 
 /// Automatic updates.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Updates {
-    /// Why updates are paused; null if they are not.
+    /// The reason that updates are paused; null if they are not.
     pub(crate) held: Option<String>,
     /// The holder of the maintenance lock: the node that is restarting, or another process; null if
     /// the lock is free.
     pub(crate) turn: Option<String>,
-    /// Releases that were rolled back, each with the node that did so.
+    /// Releases that were rolled back, each with the node that rolled it back.
     pub(crate) bad: BTreeMap<String, String>,
     /// The last action of each node.
     pub(crate) nodes: Vec<NodeUpdate>,
 }
 
-/// What a node did last about updates.
+/// A node's most recent update action.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct NodeUpdate {
     /// The node.
     pub(crate) node: String,
-    /// When that was, in seconds since 1970.
+    /// The time of the action, in seconds since 1970.
     pub(crate) since: u64,
     /// The node's message.
     pub(crate) what: String,

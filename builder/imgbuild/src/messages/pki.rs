@@ -7,11 +7,11 @@ use std::path::PathBuf;
 /// A certificate.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Certificate {
-    /// Where it is: `CA`, `admin` or a node.
+    /// Its location: `CA`, `admin` or a node.
     pub(crate) place: String,
-    /// Its file in that place; empty for the CA.
+    /// Its file in that location; empty for the CA.
     pub(crate) file: String,
-    /// Whose it is.
+    /// Its subject.
     pub(crate) subject: String,
     /// Start of its validity, in seconds since 1970.
     pub(crate) from: u64,
@@ -24,9 +24,9 @@ pub(crate) struct Certificate {
 /// A client certificate that was issued.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Client {
-    /// Whose it is.
+    /// Its subject.
     pub(crate) subject: String,
-    /// The etcd roles that the recipe gives to its user; `root` has full access.
+    /// The etcd roles that the recipe grants to its user; `root` has full access.
     pub(crate) roles: Vec<String>,
     /// When it expires, in seconds since 1970.
     pub(crate) until: u64,

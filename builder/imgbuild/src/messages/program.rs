@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// A recipe that can be named.
+/// An available recipe.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Recipe {
     /// The name for `--recipe`.
@@ -29,7 +29,7 @@ pub(crate) struct Init {
 /// A completion script.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Completions {
-    /// The shell it is for.
+    /// The target shell.
     pub(crate) shell: String,
     /// Its text.
     pub(crate) script: String,
@@ -42,7 +42,7 @@ pub(crate) struct Man {
     pub(crate) pages: Vec<PathBuf>,
 }
 
-/// A generated reference: one of its fields is not null.
+/// A generated reference. One of its fields is non-null.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct Reference {
     /// The text, as Markdown.
@@ -51,9 +51,9 @@ pub(crate) struct Reference {
     pub(crate) schema: Option<serde_json::Value>,
 }
 
-/// An answer in words.
+/// A plain-text reply.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct TextAnswer {
-    /// The text, of one or more lines.
+    /// The text; may span several lines.
     pub(crate) text: String,
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// A release that was made.
+/// A newly created release.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Release {
     /// Its name.
@@ -17,12 +17,12 @@ pub(crate) struct Release {
     pub(crate) key: Option<String>,
 }
 
-/// A file of a release.
+/// A file in a release.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct File {
     /// Its path in the release.
     pub(crate) path: String,
-    /// Its length in bytes.
+    /// Its size in bytes.
     pub(crate) size: u64,
     /// Its SHA-256.
     pub(crate) sha256: String,
@@ -33,17 +33,17 @@ pub(crate) struct File {
 pub(crate) struct VerifiedReleaseReport {
     /// Its name.
     pub(crate) name: String,
-    /// How many files it has.
+    /// Number of files.
     pub(crate) files: usize,
-    /// How many of them are images.
+    /// Number of those files that are images.
     pub(crate) images: usize,
     /// The ID of the signing key; null if no key was given.
     pub(crate) signed_by: Option<String>,
-    /// Whether a rebuild gave the same files.
+    /// Whether a rebuild produced the same files.
     pub(crate) rebuilt: bool,
 }
 
-/// Upstream's release of etcd against one that was built as upstream builds it.
+/// A comparison of upstream's etcd release with a rebuild that follows upstream's build process.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Reproduce {
     /// etcd's version.
@@ -62,20 +62,20 @@ pub(crate) struct Reproduce {
     pub(crate) identical: bool,
     /// Known deviations from upstream's build.
     pub(crate) limits: Vec<String>,
-    /// The programs.
+    /// The compared binaries.
     pub(crate) programs: Vec<Program>,
 }
 
-/// A program of upstream's and the one built here.
+/// A comparison of an upstream binary with its local rebuild.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Program {
     /// Its name.
     pub(crate) name: String,
     /// Whether both are bit-for-bit identical.
     pub(crate) identical: bool,
-    /// The SHA-256 of upstream's.
+    /// The SHA-256 of upstream's binary.
     pub(crate) upstream_sha256: String,
-    /// The SHA-256 of the one built here.
+    /// The SHA-256 of the rebuilt binary.
     pub(crate) sha256: String,
     /// Offset of the first byte that differs; null if none does.
     pub(crate) offset: Option<u64>,
@@ -87,10 +87,11 @@ pub(crate) struct Program {
     pub(crate) differences: Vec<BuiltOtherwise>,
 }
 
-/// Something that two programs were not built alike in.
+/// A difference in how two binaries were built.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct BuiltOtherwise {
-    /// What: `Go`, `main module`, `module PATH`, or a flag or variable by its name.
+    /// The item that differs: `Go`, `main module`, `module PATH`, or the name of a flag or
+    /// variable.
     pub(crate) what: String,
     /// The value in upstream's binary; null if absent.
     pub(crate) upstream: Option<String>,

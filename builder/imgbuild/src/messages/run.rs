@@ -3,12 +3,12 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// A node that runs.
+/// A running node.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct RunningNode {
     /// Its name.
     pub(crate) node: String,
-    /// The machine that QEMU imitates, as `--machine` names it.
+    /// The machine that QEMU emulates, as named by `--machine`.
     pub(crate) machine: &'static str,
     /// Its state, as text; starts with `healthy` if the node is healthy.
     pub(crate) state: String,

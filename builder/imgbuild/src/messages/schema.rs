@@ -132,10 +132,10 @@ impl<'a> ReferencePage<'a> {
 
     /// Returns the non-null alternative of a nullable schema.
     fn not_null(&self, schema: &'a Value) -> &'a Value {
-        let some = list(&schema["anyOf"])
+        list(&schema["anyOf"])
             .iter()
-            .find(|one| one["type"] != "null");
-        some.map_or(schema, |one| self.resolve(one))
+            .find(|one| one["type"] != "null")
+            .map_or(schema, |one| self.resolve(one))
     }
 
     /// Describes a schema's type in prose.
@@ -163,9 +163,10 @@ impl<'a> ReferencePage<'a> {
             "" => "anything".to_owned(),
             plain => plain.to_owned(),
         };
-        match nullable {
-            true => format!("{shown} or null"),
-            false => shown,
+        if nullable {
+            format!("{shown} or null")
+        } else {
+            shown
         }
     }
 }

@@ -15,14 +15,14 @@ pub(crate) struct Secret {
     pub(crate) encrypted: bool,
 }
 
-/// A secret in parts.
+/// A secret that was split into parts.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Parts {
     /// The secret's fingerprint.
     pub(crate) fingerprint: String,
     /// Number of parts needed to restore the secret.
     pub(crate) needed: u8,
-    /// The parts' files.
+    /// The files containing the parts.
     pub(crate) parts: Vec<PathBuf>,
 }
 

@@ -3,23 +3,23 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// The space that one kind of data takes.
+/// Disk usage of one kind of data.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Usage {
-    /// A kind of step, or `fetched and unnamed`, `cut-off downloads`, and last `all`.
+    /// A kind of step, `fetched and unnamed`, `cut-off downloads`, or, in the last entry, `all`.
     pub(crate) kind: String,
-    /// How many.
+    /// Number of items.
     pub(crate) count: u64,
     /// Total size in bytes.
     pub(crate) bytes: u64,
 }
 
-/// What was removed.
+/// The result of garbage-collecting the store.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Gc {
-    /// How many objects.
+    /// Number of objects removed.
     pub(crate) objects: usize,
-    /// How many results of steps.
+    /// Number of step results removed.
     pub(crate) results: usize,
     /// Bytes freed.
     pub(crate) freed: u64,
@@ -29,12 +29,12 @@ pub(crate) struct Gc {
     pub(crate) dry_run: bool,
 }
 
-/// What was found.
+/// The result of verifying the store.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Verify {
-    /// How many objects were read.
+    /// Number of objects read.
     pub(crate) objects: u64,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub(crate) bytes: u64,
     /// The names of damaged objects, which were removed.
     pub(crate) corrupt: Vec<String>,

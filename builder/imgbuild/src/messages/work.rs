@@ -4,7 +4,7 @@ use imgbuild_base::event;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// A report about the work.
+/// A progress event.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub(crate) enum Event {
@@ -12,26 +12,26 @@ pub(crate) enum Event {
     Started {
         /// Identifies the task in later events.
         id: u64,
-        /// What is being done.
+        /// A description of the task.
         what: String,
         /// The total amount; null if unknown.
         total: Option<u64>,
-        /// What `total` counts.
+        /// The unit of `total`.
         unit: Unit,
     },
     /// A task has finished.
     Finished {
-        /// The work.
+        /// The task's ID.
         id: u64,
     },
     /// A task was stopped, because it or another task failed.
     Stopped {
-        /// The work.
+        /// The task's ID.
         id: u64,
     },
     /// A result was cached, so nothing had to be done.
     Cached {
-        /// What was found.
+        /// A description of the cached result.
         what: String,
     },
     /// A warning; the command continues.
@@ -39,20 +39,20 @@ pub(crate) enum Event {
         /// The warning.
         text: String,
     },
-    /// Something about the work.
+    /// An informational message.
     Note {
         /// The note.
         text: String,
     },
 }
 
-/// What a total counts.
+/// The unit of a total.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Unit {
     /// Bytes.
     Bytes,
-    /// Things.
+    /// Items.
     Items,
 }
 
@@ -85,13 +85,13 @@ impl Event {
     }
 }
 
-/// Why a command failed.
+/// The error that made a command fail.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Error {
     /// The exit code.
     pub(crate) exit_code: u8,
-    /// What happened. Errors in a recipe take several lines and underline the text concerned.
+    /// The error message. Errors in a recipe span several lines and underline the offending text.
     pub(crate) text: String,
-    /// What to do next; null if there is no advice.
+    /// A suggested next step; null if there is none.
     pub(crate) hint: Option<String>,
 }

@@ -136,9 +136,10 @@ impl Work {
         });
         let last = self.last.map(|last| format!("{} last time", words(last)));
         let about: Vec<String> = size.into_iter().chain(last).collect();
-        match about.is_empty() {
-            true => self.what.clone(),
-            false => format!("{} ({})", self.what, about.join(", ")),
+        if about.is_empty() {
+            self.what.clone()
+        } else {
+            format!("{} ({})", self.what, about.join(", "))
         }
     }
 
@@ -193,26 +194,28 @@ fn style(work: &Work, unicode: bool) -> ProgressStyle {
         // Ignore errors, since the line is redrawn shortly.
         let _ = text.write_str(&self::left(last, state.elapsed(), state.eta()));
     };
-    let style = ProgressStyle::with_template(template);
-    let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
+    let style =
+        ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
     let count = |state: &ProgressState, text: &mut dyn fmt::Write| {
         if state.pos() > 0 {
             let _ = write!(text, ": {}", state.pos());
         }
     };
     let style = style.with_key("left", left).with_key("count", count);
-    match unicode {
-        true => style,
-        false => style.tick_chars("|/-\\ ").progress_chars("=> "),
+    if unicode {
+        style
+    } else {
+        style.tick_chars("|/-\\ ").progress_chars("=> ")
     }
 }
 
 /// Estimates the remaining time from the task's previous duration, or else from its current rate.
 fn left(last: Option<Duration>, elapsed: Duration, eta: Duration) -> String {
     let left = last.map_or(eta, |last| last.saturating_sub(elapsed));
-    match left >= Duration::from_secs(1) {
-        true => format!(", about {} left", words(left)),
-        false => String::new(),
+    if left >= Duration::from_secs(1) {
+        format!(", about {} left", words(left))
+    } else {
+        String::new()
     }
 }
 

@@ -1,5 +1,5 @@
-//! A DHCP server (RFC 2131) that knows each node by its network card and has one address for
-//! it: the recipe's.
+//! A DHCP server (RFC 2131) that identifies nodes by MAC address and leases each its address from
+//! the recipe.
 
 use super::host::Host;
 use crate::switch::{NetworkRules, Reach};
@@ -13,13 +13,14 @@ use std::net::{IpAddr, Ipv4Addr};
 
 const SERVER_PORT: u16 = 67;
 const CLIENT_PORT: u16 = 68;
-/// The option that names name servers (RFC 2132 3.8).
+/// The name server option (RFC 2132 3.8).
 const NAME_SERVERS: u8 = 6;
-/// The option with the largest packet (RFC 2132 5.1).
+/// The interface MTU option (RFC 2132 5.1).
 const MTU: u8 = 26;
-/// The option with routes (RFC 3442). A client that accepts it ignores the router option.
+/// The classless static route option (RFC 3442). A client that accepts it ignores the router
+/// option.
 const ROUTES: u8 = 121;
-/// How long an address is lent, in seconds.
+/// Lease time in seconds.
 const LEASE: u32 = 24 * 3600;
 
 pub(super) struct Server {
@@ -31,7 +32,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// A server for an IPv4 subnet.
+    /// Creates a server, or returns `None` if the subnet is not IPv4.
     pub(super) fn new(
         own: IpAddr,
         subnet: IpNet,
@@ -68,21 +69,22 @@ impl Server {
         })
     }
 
-    /// Answers what was asked.
+    /// Replies to all pending requests.
     pub(super) fn answer(&mut self, sockets: &mut SocketSet<'_>) {
         let socket = sockets.get_mut::<udp::Socket<'_>>(self.socket);
         while let Ok((question, _)) = socket.recv() {
             let Some(answer) = self.answer_to(question) else {
                 continue;
             };
-            // A client without an address receives broadcasts. A full queue loses the answer, as a wire
-            // may; the client asks again.
+            // Broadcast, since the client has no address yet. If the queue is full, the reply is
+            // dropped and the client retries.
             let everybody = IpEndpoint::new(Ipv4Addr::BROADCAST.into(), CLIENT_PORT);
             let _ = socket.send_slice(&answer, everybody);
         }
     }
 
-    /// The answer to a packet; none to what is not a question or of a stranger.
+    /// Builds the reply to a packet. Returns `None` if it is not a request or comes from an unknown
+    /// client.
     fn answer_to(&self, question: &[u8]) -> Option<Vec<u8>> {
         let packet = DhcpPacket::new_checked(question).ok()?;
         let asked = DhcpRepr::parse(&packet).ok()?;
@@ -154,7 +156,8 @@ impl Server {
     }
 }
 
-/// The way to a router that is on no network of the machine's, and through it to all others.
+/// Encodes an on-link route to a router outside the client's subnet, and a default route through
+/// it.
 fn routes(router: Ipv4Addr) -> Vec<u8> {
     let router = router.octets();
     let (to_router, on_link) = ([&[32][..], &router].concat(), [0; 4]);

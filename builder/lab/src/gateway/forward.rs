@@ -1,4 +1,4 @@
-//! Connections from a loopback port to a node's port.
+//! Forwards connections from a loopback port to a node's port.
 
 use super::host::Forward;
 use smoltcp::iface::{Interface, SocketHandle, SocketSet};
@@ -8,14 +8,14 @@ use smoltcp::wire::{IpAddress, IpListenEndpoint};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 
-/// Bytes that wait in each direction of a connection.
+/// Buffer size for each direction of a connection, in bytes.
 const BUFFER: usize = 64 << 10;
-/// Dynamic ports begin here (RFC 6335 6).
+/// Start of the dynamic port range (RFC 6335 6).
 const FIRST_PORT: u16 = 49152;
-/// A node that says nothing for so long is gone.
-const SILENCE: Duration = Duration::from_secs(30);
+/// Timeout after which an unresponsive node is considered gone.
+const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A loopback port and the connections that came in through it.
+/// A loopback listener and its open connections.
 pub(super) struct ForwardListener {
     forward: Forward,
     listener: TcpListener,
@@ -27,9 +27,9 @@ pub(super) struct ForwardListener {
 struct ForwardedConnection {
     here: TcpStream,
     there: SocketHandle,
-    /// Everything from here was read.
+    /// The loopback side reached EOF.
     said_all: bool,
-    /// Here was told that everything from there was written.
+    /// The node's EOF was passed on to the loopback side.
     heard_all: bool,
     broken: bool,
 }
@@ -52,20 +52,20 @@ impl ForwardListener {
         self.port
     }
 
-    /// Takes new connections and begins their other halves.
+    /// Accepts new connections and opens the matching connections to the node.
     pub(super) fn accept(&mut self, interface: &mut Interface, sockets: &mut SocketSet<'_>) {
         while let Ok((here, _)) = self.listener.accept() {
             let buffer = || tcp::SocketBuffer::new(vec![0; BUFFER]);
             let mut socket = tcp::Socket::new(buffer(), buffer());
             socket.set_nagle_enabled(false);
-            socket.set_timeout(Some(SILENCE));
+            socket.set_timeout(Some(NODE_TIMEOUT));
             let from = IpListenEndpoint {
                 addr: self.forward.from.map(IpAddress::from),
                 port: self.next_port(),
             };
             let ready = here.set_nonblocking(true).is_ok() && here.set_nodelay(true).is_ok();
             let begun = socket.connect(interface.context(), self.forward.to, from);
-            // One that cannot begin is closed by being dropped.
+            // Otherwise, dropping the stream closes it.
             if ready && begun.is_ok() {
                 self.open.push(ForwardedConnection {
                     here,
@@ -78,14 +78,15 @@ impl ForwardListener {
         }
     }
 
-    /// A port of this way's own: each node is another peer, so that several may use the same.
+    /// Returns the next source port. Listeners have different destinations, so they may use the
+    /// same ports.
     fn next_port(&mut self) -> u16 {
         let port = self.next;
         self.next = self.next.checked_add(1).unwrap_or(FIRST_PORT);
         port
     }
 
-    /// Moves what waits in both directions.
+    /// Transfers pending data in both directions.
     pub(super) fn pump(&mut self, sockets: &mut SocketSet<'_>) {
         self.open.retain_mut(|connection| {
             let socket = sockets.get_mut::<tcp::Socket<'_>>(connection.there);
@@ -103,7 +104,7 @@ impl ForwardedConnection {
     fn pump(&mut self, socket: &mut tcp::Socket<'_>) {
         while socket.can_recv() && !self.broken {
             let mut stuck = false;
-            // An error of the socket shows in its state.
+            // Socket errors show up in the socket's state.
             let _ = socket.recv(|bytes| {
                 let tried = self.here.write(bytes);
                 (moved(tried, &mut stuck, &mut self.broken), ())
@@ -129,7 +130,7 @@ impl ForwardedConnection {
         let finished = !socket.may_recv() && !matches!(socket.state(), State::SynSent);
         if finished && !socket.can_recv() && !self.heard_all {
             self.heard_all = true;
-            // The other end may be closed already.
+            // The other end may already be closed.
             let _ = self.here.shutdown(Shutdown::Write);
         }
         if self.broken {
@@ -138,8 +139,8 @@ impl ForwardedConnection {
     }
 }
 
-/// How many bytes a try that does not wait has moved. Where it would have waited it is `stuck`,
-/// and at any other error the connection is `broken`.
+/// Returns the number of bytes that a non-blocking call transferred. Sets `stuck` on any error, and
+/// `broken` on any error other than `WouldBlock`.
 fn moved(tried: io::Result<usize>, stuck: &mut bool, broken: &mut bool) -> usize {
     tried.unwrap_or_else(|error| {
         *stuck = true;

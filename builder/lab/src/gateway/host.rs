@@ -1,8 +1,8 @@
-//! What the gateway serves: the nodes, and the ports that lead to them.
+//! The gateway's configuration: nodes and forwarded ports.
 
 use std::net::{IpAddr, SocketAddr};
 
-/// A node as its network sees it.
+/// A node's addresses on its network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Host {
     pub mac: [u8; 6],
@@ -10,10 +10,10 @@ pub struct Host {
     pub router: Option<IpAddr>,
 }
 
-/// A loopback port that is to lead to a node's.
+/// A port to forward from loopback to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Forward {
     pub to: SocketAddr,
-    /// The address its connections come from, when not just any of the subnet.
+    /// Source address for the connections, if a specific one is needed.
     pub from: Option<IpAddr>,
 }

@@ -1,4 +1,4 @@
-//! smoltcp's network card, plugged into the switch.
+//! A smoltcp network device connected to the switch.
 
 use crate::switch::{PortId, Switch};
 use smoltcp::phy::{Device, DeviceCapabilities, Medium, RxToken, TxToken};
@@ -9,16 +9,16 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// What a frame has in front of its packet.
+/// Length of the Ethernet header.
 const HEADER: usize = 14;
 
-/// A port of the switch, and the frames that came out of it.
+/// A switch port and the frames received on it.
 pub(super) struct SwitchLink {
     switch: Switch,
     port: PortId,
     frames: Receiver<Arc<[u8]>>,
     inbox: VecDeque<Arc<[u8]>>,
-    /// The longest packet, in bytes.
+    /// MTU in bytes.
     mtu: u16,
 }
 
@@ -34,7 +34,7 @@ impl SwitchLink {
         })
     }
 
-    /// Waits until a frame is there, so long at most.
+    /// Waits up to `longest` for a frame.
     pub(super) fn wait(&mut self, longest: Duration) {
         if self.inbox.is_empty() {
             self.inbox.extend(self.frames.recv_timeout(longest));
@@ -80,7 +80,7 @@ impl RxToken for Incoming {
     }
 }
 
-/// Leave to send a frame into the switch.
+/// Token for sending a frame to the switch.
 pub(super) struct Outgoing<'a> {
     switch: &'a Switch,
     port: PortId,

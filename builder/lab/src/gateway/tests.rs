@@ -17,7 +17,7 @@ fn host(address: &str, router: Option<&str>) -> Host {
     }
 }
 
-/// A node of smoltcp's own on the switch: what it does until `done` says so.
+/// Runs a smoltcp node on the switch until `done` returns true.
 fn node(
     switch: &Switch,
     address: Option<IpCidr>,
@@ -49,7 +49,7 @@ fn node(
     }
 }
 
-/// Sends more than the buffers hold through the gateway to a node that sends it back.
+/// Sends more data than the buffers hold through the gateway to a node that echoes it.
 fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -> IpAddr {
     let switch = Switch::new(NetworkRules::default());
     let subnet: IpNet = subnet.parse().unwrap();
@@ -100,7 +100,7 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
             let count = socket.recv_slice(&mut bytes).unwrap();
             socket.send_slice(&bytes[..count]).unwrap();
         }
-        // Not yet received and no longer received look alike but for the state.
+        // Only the state distinguishes "no data yet" from "no more data".
         if socket.state() == tcp::State::CloseWait && !socket.can_recv() {
             socket.close();
         }
@@ -114,7 +114,7 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
 }
 
 #[test]
-fn bytes_go_through_over_ipv4_and_ipv6() {
+fn forwards_data_over_ipv4_and_ipv6() {
     let peer = echo("10.0.0.0/24", "10.0.0.10", None, None);
     assert_eq!(peer.to_string(), "10.0.0.254");
     let peer = echo("fd00:7::/64", "fd00:7::10", None, None);
@@ -122,7 +122,7 @@ fn bytes_go_through_over_ipv4_and_ipv6() {
 }
 
 #[test]
-fn it_comes_as_the_client_that_is_let_in() {
+fn connects_from_the_allowed_client_address() {
     let peer = echo(
         "10.0.0.0/24",
         "10.0.0.10",
@@ -132,7 +132,7 @@ fn it_comes_as_the_client_that_is_let_in() {
     assert_eq!(peer.to_string(), "10.9.0.1");
 }
 
-/// What the DHCP server of a network with these rules says to the node 192.168.1.20.
+/// Returns the DHCP lease that node 192.168.1.20 gets on a network with these rules.
 fn lease(rules: NetworkRules) -> Vec<u8> {
     let switch = Switch::new(rules);
     let hosts = [host("192.168.1.20", None)];
@@ -153,7 +153,7 @@ fn lease(rules: NetworkRules) -> Vec<u8> {
     lease.unwrap()
 }
 
-/// The options of a lease, by their numbers.
+/// Returns the options of a lease, by code.
 fn options(lease: &[u8]) -> BTreeMap<u8, Vec<u8>> {
     let packet = DhcpPacket::new_checked(lease).unwrap();
     let options = packet.options();
@@ -161,7 +161,7 @@ fn options(lease: &[u8]) -> BTreeMap<u8, Vec<u8>> {
 }
 
 #[test]
-fn the_reserved_address_is_handed_out() {
+fn dhcp_leases_the_reserved_address() {
     let lease = lease(NetworkRules::default());
     let address = DhcpPacket::new_checked(&lease[..]).unwrap().your_ip();
     assert_eq!(address.to_string(), "192.168.1.20");
@@ -173,7 +173,7 @@ fn the_reserved_address_is_handed_out() {
 }
 
 #[test]
-fn a_routed_narrow_network_says_so() {
+fn dhcp_advertises_routes_and_mtu_on_a_routed_network() {
     let options = options(&lease(NetworkRules {
         reach: Reach::Routed,
         mtu: Some(1460),
@@ -181,7 +181,7 @@ fn a_routed_narrow_network_says_so() {
     }));
     assert_eq!(options[&1], [255; 4]);
     assert_eq!(options[&26], 1460_u16.to_be_bytes());
-    // The gateway itself is on the link, everything else behind it.
+    // The gateway is on-link, and everything else is routed through it.
     let on_link = [32, 192, 168, 1, 254, 0, 0, 0, 0];
     assert_eq!(
         options[&121],
@@ -190,7 +190,7 @@ fn a_routed_narrow_network_says_so() {
 }
 
 #[test]
-fn it_takes_a_free_address_from_the_top() {
+fn picks_the_highest_free_address() {
     let hosts = [
         host("192.168.1.254", Some("192.168.1.253")),
         host("192.168.1.20", None),

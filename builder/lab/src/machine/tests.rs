@@ -1,4 +1,5 @@
-//! What keeps emulation quick. A boot succeeds without it, but only on a quiet host.
+//! Tests for the options that keep emulation fast. Without them, a boot only succeeds on an idle
+//! host.
 
 use super::*;
 use imgbuild_base::{Epoch, Meta, TreePath};
@@ -36,7 +37,7 @@ fn command_line(kind: MachineKind, accelerator: Accelerator) -> String {
 }
 
 #[test]
-fn boards_have_one_processor() {
+fn pi_models_use_one_cpu() {
     for (kind, chip) in [
         (MachineKind::Raspi2b, "bcm2836"),
         (MachineKind::Raspi3b, "bcm2837"),
@@ -48,7 +49,7 @@ fn boards_have_one_processor() {
 }
 
 #[test]
-fn addresses_are_random_unless_qemu_translates() {
+fn aslr_is_disabled_only_under_tcg() {
     let kind = MachineKind::PiOnVirt(Arch::Arm64);
     assert!(command_line(kind, Accelerator::Tcg).contains("quiet norandmaps"));
     assert!(!command_line(kind, Accelerator::Kvm).contains("norandmaps"));

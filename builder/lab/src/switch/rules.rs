@@ -54,7 +54,6 @@ const ETHERNET_MTU: u16 = 1500;
 
 impl NetworkRules {
     /// Returns the effective MTU in bytes.
-    #[must_use]
     pub fn mtu(&self) -> u16 {
         self.mtu.unwrap_or(ETHERNET_MTU)
     }

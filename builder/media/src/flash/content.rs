@@ -31,8 +31,10 @@ impl DiskContent for DiskImage {
 
     fn total(&self) -> u64 {
         let block = u64::from(BLOCK.get());
-        let blocks = self.mapped_blocks(BLOCK).into_iter();
-        blocks.map(|range| (range.end - range.start) * block).sum()
+        self.mapped_blocks(BLOCK)
+            .into_iter()
+            .map(|range| (range.end - range.start) * block)
+            .sum()
     }
 
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
@@ -70,9 +72,10 @@ impl ImageFile {
         let mut end = 0;
         let walked = file.walk(&mut |at, bytes| {
             end = at + bytes.len() as u64;
-            match codec.is_some() && end > most.get() {
-                true => Err(io::ErrorKind::FileTooLarge.into()),
-                false => Ok(()),
+            if codec.is_some() && end > most.get() {
+                Err(io::ErrorKind::FileTooLarge.into())
+            } else {
+                Ok(())
             }
         });
         if codec.is_some() && end > most.get() {

@@ -116,8 +116,9 @@ impl WriteTarget for OpenDevice {
     }
 
     fn erase(&mut self, range: Range<u64>) -> io::Result<()> {
-        // This keeps a sparse file sparse. A device accepts it only if it then reads as zeros, which a plain
-        // discard does not promise (`blkdev_fallocate` in Linux' block/fops.c).
+        // Punching a hole keeps a sparse file sparse. A block device accepts it only if the range
+        // then reads as zeros, which a plain discard does not guarantee (`blkdev_fallocate` in
+        // Linux's block/fops.c).
         let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         rustix::fs::fallocate(&self.file, flags, range.start, range.end - range.start)
             .or_else(|_| self.zero(range))

@@ -89,8 +89,8 @@ impl SysRoot {
     /// Lists physical disks, sorted by name. Excludes loop devices, RAM disks, optical drives and
     /// devices stacked on other disks.
     pub fn disks(&self) -> Vec<BlockDevice> {
-        let entries = fs_err::read_dir(self.root.join("sys/block")).into_iter();
-        let mut names: Vec<String> = entries
+        let mut names: Vec<String> = fs_err::read_dir(self.root.join("sys/block"))
+            .into_iter()
             .flatten()
             .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
             .filter(|name| self.block(name).join("device").exists())
@@ -115,14 +115,14 @@ impl SysRoot {
                 return Ok(PathKind::Partition(Path::new("/dev").join(disk)));
             }
         }
-        let loops = fs_err::read_dir(self.root.join("sys/block")).into_iter();
-        let mut loops = loops
+        let backed = fs_err::read_dir(self.root.join("sys/block"))
+            .into_iter()
             .flatten()
-            .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        let backed = loops.find(|name| {
-            let file = self.text(&self.block(name).join("loop/backing_file"));
-            file.is_some_and(|file| Path::new(&file) == path)
-        });
+            .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+            .find(|name| {
+                let file = self.text(&self.block(name).join("loop/backing_file"));
+                file.is_some_and(|file| Path::new(&file) == path)
+            });
         let about = fs_err::metadata(&path)?;
         Ok(match backed {
             Some(device) => PathKind::Backing(device),
@@ -183,9 +183,10 @@ impl SysRoot {
         let swaps = self.text(&self.root.join("proc/swaps"));
         let whole = [name.to_owned()];
         for part in whole.iter().chain(partitions) {
-            let dir = match part == name {
-                true => disk.clone(),
-                false => disk.join(part),
+            let dir = if part == name {
+                disk.clone()
+            } else {
+                disk.join(part)
             };
             let number = self.text(&dir.join("dev")).unwrap_or_default();
             let device = format!("/dev/{part}");

@@ -57,8 +57,11 @@ impl<'a> SystemImage<'a> {
         };
         let state = state.start;
         let starts = |ranges: &[Range<u64>]| -> Vec<u64> {
-            let ranges = ranges.iter().take(new.len());
-            ranges.map(|range| range.start).collect()
+            ranges
+                .iter()
+                .take(new.len())
+                .map(|range| range.start)
+                .collect()
         };
         let size = |range: &Range<u64>| ByteSize::bytes(range.end - range.start);
         if starts(&old) != starts(&new) || boot.end > state || boot.start % PIECE != 0 {
@@ -131,9 +134,10 @@ impl DiskContent for SystemImage<'_> {
             // After the boot partition, an image contains only the backup partition table.
             let length = self.state.saturating_sub(at).min(bytes.len() as u64);
             let length = usize::try_from(length).map_err(io::Error::other)?;
-            match at < PIECE || length == 0 {
-                true => Ok(()),
-                false => each(at, &bytes[..length]),
+            if at < PIECE || length == 0 {
+                Ok(())
+            } else {
+                each(at, &bytes[..length])
             }
         })
     }
@@ -184,18 +188,21 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
     if let Some(node) = encrypted {
         return Ok(name(&node));
     }
-    let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
-        ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
-        _ => None,
-    });
-    let small = layers.filter(|layer| layer.size() <= LARGEST_LAYER);
-    let found = small.filter_map(|layer| {
-        let is_plate = |path: &TreePath| path.as_str() == NODE_IDENTITY;
-        let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
-        let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
-        Some(name(&node))
-    });
-    let mut found: Vec<String> = found.collect();
+    let small = files
+        .iter()
+        .filter_map(|(path, entry)| match &entry.kind {
+            ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
+            _ => None,
+        })
+        .filter(|layer| layer.size() <= LARGEST_LAYER);
+    let mut found: Vec<String> = small
+        .filter_map(|layer| {
+            let is_plate = |path: &TreePath| path.as_str() == NODE_IDENTITY;
+            let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
+            let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
+            Some(name(&node))
+        })
+        .collect();
     found.dedup();
     match <[String; 1]>::try_from(found) {
         Ok([one]) => Ok(one),

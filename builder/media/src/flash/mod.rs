@@ -37,7 +37,7 @@ use target::WriteTarget;
 pub struct Flashed {
     pub device: PathBuf,
     pub written: u64,
-    /// Bytes that were zeroed first.
+    /// The number of bytes zeroed before writing.
     pub erased: u64,
     /// Elapsed time, including verification.
     pub seconds: f64,
@@ -57,7 +57,6 @@ fn file(size: ByteSize, path: &Path) -> String {
 }
 
 /// Returns the capacity of a device or file, or `None` if unknown.
-#[must_use]
 pub fn free_space(host: &SysRoot, path: &Path) -> Option<ByteSize> {
     match host.find(path).ok()? {
         PathKind::Disk(disk) => Some(ByteSize::bytes(disk.size)),
@@ -92,7 +91,8 @@ pub fn check_image(
     }
 }
 
-/// Erases for the image of an encrypted node, and for one that cannot be unpacked to find that out.
+/// Returns [`OldData::Erase`] if the image is for an encrypted node, or if it cannot be unpacked to
+/// check.
 pub fn old_data_for_image(path: &Path) -> OldData {
     let Ok(medium) = Medium::open(path, LARGEST) else {
         return OldData::Erase;
@@ -153,12 +153,13 @@ pub fn check(
 fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
     let error = Failure::Device.error(format!("there is no {}", path.display()));
     let listed = "`imgbuild flash` lists this machine's disks";
-    error.hint(match path.starts_with("/dev") {
-        true => listed.to_owned(),
-        false => format!(
+    error.hint(if path.starts_with("/dev") {
+        listed.to_owned()
+    } else {
+        format!(
             "{listed}; to write to a file, create it first: {}",
             file(needed.unwrap_or(SUGGESTED_FILE_SIZE), path)
-        ),
+        )
     })
 }
 
@@ -210,18 +211,14 @@ fn write(
     started: Instant,
     events: &Events,
 ) -> Result<Flashed, AnyError> {
-    let written = write::write(device, content, preparation, events);
-    let written = written.map_err(|error| {
+    let written = write::write(device, content, preparation, events).map_err(|error| {
         let text = format!("flashing {}: {}", path.display(), with_causes(&error));
-        Failure::Device.error(text).hint(match error.is_full() {
-            true => {
-                "the disk that the file is on is full: free some space there, and flash it again"
-            }
-            false => {
-                "it does not boot in this state: flash it again, and if that fails at the same offset, use \
+        Failure::Device.error(text).hint(if error.is_full() {
+"the disk that the file is on is full: free some space there, and flash it again"
+} else {
+"it does not boot in this state: flash it again, and if that fails at the same offset, use \
                  another one"
-            }
-        })
+})
     })?;
     Ok(Flashed {
         device: path.to_owned(),

@@ -9,12 +9,13 @@ use std::ops::Range;
 
 const MIB: u64 = PIECE;
 
-/// The fate of the blocks of a medium that the image does not use.
+/// Policy for the blocks of a medium that the image does not use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OldData {
-    /// Faster, and enough for a node whose disk is readable anyway.
+    /// Leave them as they are. This is faster, and sufficient for an unencrypted node.
     Leave,
-    /// An encrypted node never overwrites most blocks, so they would show the data and keys of an earlier use.
+    /// Zero them. An encrypted node never overwrites most blocks, so they would otherwise expose
+    /// data and keys from earlier use.
     Erase,
 }
 
@@ -25,7 +26,7 @@ pub(crate) struct Preparation {
     pub(crate) last: LastPiece,
     /// Ranges to clear of data left by earlier use.
     pub(crate) stale: Vec<Range<u64>>,
-    /// The range that must keep nothing of an earlier use; empty unless the node is encrypted.
+    /// The range to wipe of old data. Empty unless the node is encrypted.
     pub(crate) erased: Range<u64>,
     /// Offsets of the marks used to verify the medium's capacity.
     pub(crate) marks: Vec<u64>,
@@ -77,7 +78,8 @@ impl Preparation {
         })
     }
 
-    /// Also erases everything from the end of the last piece up to `end`, if `old_data` asks for that.
+    /// Also erases everything from the end of the last piece up to `end`, if `old_data` is
+    /// [`OldData::Erase`].
     pub(crate) fn erasing(mut self, old_data: OldData, end: u64) -> Self {
         if old_data == OldData::Erase {
             self.erased = (self.last.at + PIECE).min(end)..end;

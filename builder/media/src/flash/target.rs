@@ -14,7 +14,7 @@ pub(crate) trait WriteTarget {
     /// Zeroes a range using the fastest available method.
     fn zero(&mut self, range: Range<u64>) -> io::Result<()>;
 
-    /// Zeroes a range, and releases its blocks if the medium can do that.
+    /// Zeroes a range, and discards its blocks if the medium supports it.
     fn erase(&mut self, range: Range<u64>) -> io::Result<()> {
         self.zero(range)
     }

@@ -2,7 +2,8 @@
 //!
 //! 1. Zero the MiB required for booting: the first of the card or, when keeping the node's data,
 //!    the first of the boot partition.
-//! 2. What is stale goes: the old table's copy at the end, an old `/var`; for an encrypted node, everything.
+//! 2. Stale data is cleared: the old backup partition table at the end and any old `/var`, or the
+//!    whole medium for an encrypted node.
 //! 3. Write everything except that MiB, plus capacity marks from the end of the image to the end of
 //!    the medium.
 //! 4. Read everything back from the medium and compare it, then erase the marks.

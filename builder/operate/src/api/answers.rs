@@ -78,26 +78,22 @@ impl From<proto::StatusResponse> for EndpointStatus {
 }
 
 impl EndpointStatus {
-    #[must_use]
     pub const fn id(&self) -> MemberId {
         self.id
     }
 
     /// Returns the cluster ID.
-    #[must_use]
     pub const fn cluster(&self) -> u64 {
         self.cluster
     }
 
     /// Returns the version of the storage schema, or `None` if it is not a release version.
-    #[must_use]
     pub fn stored_as(&self) -> Option<EtcdVersion> {
         let stored = self.storage_version.as_ref().unwrap_or(&self.version);
         stored.parse().ok()
     }
 
     /// Returns the leader's ID, which may be this member's.
-    #[must_use]
     pub fn leader(&self) -> Option<MemberId> {
         (self.leader != MemberId::default()).then_some(self.leader)
     }
@@ -138,7 +134,6 @@ pub enum AlarmKind {
 
 impl AlarmKind {
     /// Returns etcd's name for the alarm.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::NoSpace => "NOSPACE",

@@ -37,12 +37,13 @@ pub(super) async fn ask(
         .send()
         .await
         .map_err(|why| ApiError::unreachable_member(at, why))?;
-    match response.status().is_success() {
-        true => Ok(response),
-        false => Err(ApiError::invalid_response(
+    if response.status().is_success() {
+        Ok(response)
+    } else {
+        Err(ApiError::invalid_response(
             at,
             response.status().to_string(),
-        )),
+        ))
     }
 }
 
@@ -113,12 +114,12 @@ impl Messages {
 }
 
 fn check_grpc_status(at: &Endpoint, headers: &HeaderMap) -> Result<(), ApiError> {
-    let said = |name| headers.get(name).map(HeaderValue::as_bytes);
-    match said("grpc-status") {
+    let output = |name| headers.get(name).map(HeaderValue::as_bytes);
+    match output("grpc-status") {
         Some(b"0") => Ok(()),
         Some(_) => Err(ApiError::Refused {
             at: at.clone(),
-            why: percent_decode(said("grpc-message").unwrap_or_default())
+            why: percent_decode(output("grpc-message").unwrap_or_default())
                 .decode_utf8_lossy()
                 .into_owned(),
         }),

@@ -93,7 +93,8 @@ impl EtcdClient {
         Ok(Self {
             runtime: Arc::new(runtime),
             calls: calls().build().map_err(|e| fail("HTTP", &e))?,
-            streaming: (calls().read_timeout(CHUNK_TIMEOUT).build()).map_err(|e| fail("HTTP", &e))?,
+            streaming: (calls().read_timeout(CHUNK_TIMEOUT).build())
+                .map_err(|e| fail("HTTP", &e))?,
         })
     }
 
@@ -106,9 +107,11 @@ impl EtcdClient {
 
     /// Returns how many seconds a member's clock is ahead of ours. Uses `/version`, because gRPC
     /// responses have no `Date` header.
-    #[must_use]
     pub fn clock_ahead(&self, at: &Endpoint) -> Option<i64> {
-        let ask = self.calls.get(format!("{at}/version")).timeout(REQUEST_TIMEOUT);
+        let ask = self
+            .calls
+            .get(format!("{at}/version"))
+            .timeout(REQUEST_TIMEOUT);
         clock(&self.runtime.block_on(async { ask.send().await }).ok()?)
     }
 
@@ -257,8 +260,9 @@ impl EtcdClient {
 
 fn connection(response: &Response) -> ConnectionInfo {
     let info = response.extensions().get::<TlsInfo>();
-    let shown = info.and_then(|info| info.peer_certificate());
-    let certificate = shown.and_then(|der| Certificate::from_der(der.to_vec()).ok());
+    let certificate = info
+        .and_then(|info| info.peer_certificate())
+        .and_then(|der| Certificate::from_der(der.to_vec()).ok());
     ConnectionInfo {
         certificate_until: certificate.map(|certificate| certificate.validity().not_after()),
     }

@@ -8,7 +8,6 @@ pub struct Endpoint(String);
 
 impl Endpoint {
     /// Returns the endpoint for a local port that is forwarded to a member.
-    #[must_use]
     pub fn loopback(port: u16) -> Self {
         Self(format!("https://127.0.0.1:{port}"))
     }

@@ -54,7 +54,6 @@ impl ApiError {
     }
 
     /// Whether authentication failed: the user is unknown or lacks permission.
-    #[must_use]
     pub fn is_denial(&self) -> bool {
         let denials = [
             "user name is empty",
@@ -65,7 +64,6 @@ impl ApiError {
     }
 
     /// Whether the database is full, so that neither keys nor leases can be created.
-    #[must_use]
     pub fn is_no_space(&self) -> bool {
         matches!(self, Self::Refused { why, .. } if why.contains("database space exceeded"))
     }
@@ -76,7 +74,6 @@ impl ApiError {
     }
 
     /// Returns the cause of the error, without the endpoint.
-    #[must_use]
     pub fn reason(&self) -> String {
         match self {
             Self::Silent { source, .. } => innermost(source),
@@ -99,7 +96,7 @@ impl Classified for ApiError {
 impl ApiError {
     fn hint(&self) -> Option<String> {
         if is_untrusted_certificate(&self.reason()) {
-            return Some(STRANGER.to_owned());
+            return Some(WRONG_CLUSTER_HINT.to_owned());
         }
         self.is_denial().then(|| {
             "etcd requires a user with this right, and the certificate does not belong to one; the \
@@ -110,7 +107,7 @@ impl ApiError {
 }
 
 /// The explanation for a member that presents a foreign certificate.
-pub(crate) const STRANGER: &str = "another machine has this address, or this is the secret of \
+pub(crate) const WRONG_CLUSTER_HINT: &str = "another machine has this address, or this is the secret of \
                                    another cluster";
 
 /// Whether rustls reports a server certificate that the cluster's CA has not signed.

@@ -25,7 +25,7 @@ fn all(prefix: &str) -> proto::RangeRequest {
     }
 }
 
-/// A lease of 0 means none.
+/// Builds a put request. A `lease` of 0 means no lease.
 fn put_request(key: &str, value: &str, lease: u64) -> proto::PutRequest {
     proto::PutRequest {
         key: key.to_owned(),
@@ -42,11 +42,13 @@ impl EtcdClient {
         prefix: &str,
     ) -> Result<BTreeMap<String, String>, ApiError> {
         let proto::RangeResponse { kvs } = self.ask(at, "KV/Range", all(prefix))?;
-        let found = kvs.into_iter().map(|proto::KeyValue { key, value }| {
-            let key = key.strip_prefix(prefix).unwrap_or(&key).to_owned();
-            (key, value)
-        });
-        Ok(found.collect())
+        Ok(kvs
+            .into_iter()
+            .map(|proto::KeyValue { key, value }| {
+                let key = key.strip_prefix(prefix).unwrap_or(&key).to_owned();
+                (key, value)
+            })
+            .collect())
     }
 
     pub fn put(&self, at: &Endpoint, key: &str, value: &str) -> Result<(), ApiError> {

@@ -1,8 +1,8 @@
 //! A client for etcd's gRPC API.
 //!
-//! `channel` calls over gRPC, `proto` declares etcd's messages, and `answers` has the types that callers
-//! get. It is not the JSON gateway that etcd
-//! has next to it: once its users are in use, that takes no certificate for one of them.
+//! `channel` makes the gRPC calls, `proto` declares etcd's messages, and `answers` defines the
+//! types returned to callers. etcd's JSON gateway is not used, because it does not accept client
+//! certificates as user credentials once authentication is enabled.
 
 mod answers;
 mod channel;
@@ -17,6 +17,6 @@ pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId}
 pub use client::{ConnectionInfo, EtcdClient, SnapshotChunks};
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{ApiError, CredentialsError};
-pub(crate) use error::{STRANGER, is_untrusted_certificate};
+pub(crate) use error::{WRONG_CLUSTER_HINT, is_untrusted_certificate};
 pub use keys::Lease;
 pub use proto::SnapshotChunk;

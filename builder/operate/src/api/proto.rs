@@ -1,7 +1,8 @@
 //! The messages and fields of etcd's API that imgbuild uses, from `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`
 //! and `authpb/auth.proto` in etcd's `api` module.
 //!
-//! Where the encoding is the same, `int64` is declared as `uint64`, textual keys as `string` and enums as `int32`.
+//! Where the wire encoding is identical, `int64` is declared as `uint64`, text keys as `string` and
+//! enums as `int32`.
 
 use prost::Message;
 
@@ -21,14 +22,15 @@ pub(super) struct ResponseHeader {
     pub(super) revision: u64,
 }
 
-/// Any response, read only for its header.
+/// Decodes only the header of any response.
 #[derive(Message)]
 pub(super) struct HeaderResponse {
     #[prost(message, optional, tag = "1")]
     pub(super) header: Option<ResponseHeader>,
 }
 
-/// The request of `MemberPromote`, `MemberRemove`, `MoveLeader`, `LeaseKeepAlive` and `LeaseRevoke`.
+/// Request message for `MemberPromote`, `MemberRemove`, `MoveLeader`, `LeaseKeepAlive` and
+/// `LeaseRevoke`.
 #[derive(Message)]
 pub(super) struct IdRequest {
     #[prost(uint64, tag = "1")]
@@ -139,7 +141,7 @@ pub(super) struct CompactionRequest {
     pub(super) physical: bool,
 }
 
-/// A part of a snapshot: `SnapshotResponse`.
+/// One chunk of a snapshot (etcd's `SnapshotResponse`).
 #[derive(Message)]
 pub struct SnapshotChunk {
     #[prost(uint64, tag = "2")]
@@ -148,7 +150,7 @@ pub struct SnapshotChunk {
     pub blob: Vec<u8>,
 }
 
-/// Without `count_only`, also the request of `DeleteRange`.
+/// Request message for `Range` and, with `count_only` unset, for `DeleteRange`.
 #[derive(Message)]
 pub(super) struct RangeRequest {
     #[prost(bytes, tag = "1")]
@@ -183,7 +185,8 @@ pub(super) struct PutRequest {
     pub(super) lease: u64,
 }
 
-/// Holds if the target equals 0: the operator and the operand have their defaults.
+/// A comparison that is true if the target equals 0. The operator and operand are left at their
+/// defaults.
 #[derive(Message)]
 pub(super) struct Compare {
     #[prost(int32, tag = "2")]
@@ -218,7 +221,7 @@ pub(super) struct LeaseGrantRequest {
     pub(super) ttl: u64,
 }
 
-/// The response of `LeaseGrant` and `LeaseKeepAlive`.
+/// Response message for `LeaseGrant` and `LeaseKeepAlive`.
 #[derive(Message)]
 pub(super) struct LeaseResponse {
     #[prost(uint64, tag = "2")]
@@ -227,7 +230,7 @@ pub(super) struct LeaseResponse {
     pub(super) ttl: u64,
 }
 
-/// The request of `RoleAdd`, `RoleDelete` and `RoleGet`.
+/// Request message for `RoleAdd`, `RoleDelete` and `RoleGet`.
 #[derive(Message)]
 pub(super) struct RoleRequest {
     #[prost(string, tag = "1")]

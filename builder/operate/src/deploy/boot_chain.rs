@@ -56,9 +56,11 @@ impl BootChainUpdate {
         let Some(keys) = &system.boot_keys else {
             return Ok(Self::default());
         };
-        let files = LOADERS.into_iter().chain([ENROLLED_DB]);
-        let files = files.filter_map(|path| Some((path, system.boot.file(path)?.clone())));
-        let files = files.filter(|(path, bytes)| has.chain.get(*path) != Some(&Digest::of(bytes)));
+        let files = LOADERS
+            .into_iter()
+            .chain([ENROLLED_DB])
+            .filter_map(|path| Some((path, system.boot.file(path)?.clone())))
+            .filter(|(path, bytes)| has.chain.get(*path) != Some(&Digest::of(bytes)));
         let db = match change {
             SignerChange::Allow => next_db(keys, has)?,
             SignerChange::Refuse => None,

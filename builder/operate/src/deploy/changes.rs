@@ -19,13 +19,14 @@ pub enum Effect {
     Etcd,
     Restart,
     /// An interrupted run has already changed the node, which now waits to be confirmed as healthy.
-    Judge,
+    AwaitConfirmation,
 }
 
 /// The changes that a deploy makes on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changes {
-    /// In words: `kernel`, the labels of shared layers, and the paths of the node's own files.
+    /// Human-readable list of changes: `kernel`, labels of shared layers, and paths of files in the
+    /// node layer.
     pub what: Vec<String>,
     pub effect: Effect,
     /// Whether the kernel, the initramfs or the command line changes.
@@ -48,7 +49,7 @@ impl Changes {
     pub(super) fn include(&mut self, other: Self) {
         let rank = |effect: &Effect| match effect {
             Effect::Nothing => 0,
-            Effect::Judge => 1,
+            Effect::AwaitConfirmation => 1,
             Effect::Certificates => 2,
             Effect::Etcd => 3,
             Effect::Restart => 4,
@@ -65,9 +66,10 @@ impl Changes {
         self.files.extend(other.files);
     }
 
-    /// Compares what runs with what is to run. `before` are the files of the running own layer, `own`
-    /// those of the new one, and `settings` those of them that etcd alone reads when it starts: none, if
-    /// the node is not a member. `built` supplies the labels of the target's layers.
+    /// Compares the running generation with the target. `before` lists the files in the running
+    /// node layer, and `own` is the new node layer. `settings` lists the files in it that only etcd
+    /// reads, at startup; it is empty for non-members. `built` supplies the labels of the target's
+    /// layers.
     pub(super) fn between(
         running: &Generation,
         target: &NewGeneration,
@@ -123,7 +125,7 @@ impl Changes {
 /// Describes how two lists of shared layers differ. The result is empty only if they are equal, so
 /// that every change leads to a trial boot.
 ///
-/// Nodes record digests but no names, so layers are matched by digest.
+/// Nodes record layer digests but not names, so layers are matched by digest.
 fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
     let label = |digest: &Digest| {
         let layer = built.iter().find(|layer| layer.body.digest() == *digest);
@@ -195,7 +197,7 @@ mod tests {
             .into(),
             tries: None,
             words: String::new(),
-            is_back: false,
+            is_rollback: false,
         };
         let target = NewGeneration::for_tests(vec![
             GenerationFile::for_tests(FileRole::Kernel, digest(kernel)),
@@ -219,11 +221,15 @@ mod tests {
         )
     }
 
-    /// Compares two systems that differ only in their shared layers. A layer's label is its content.
+    /// Compares two systems that differ only in their shared layers. Each string serves as both a
+    /// layer's label and its content.
     fn layer_changes(old: &[&'static str], new: &[&'static str]) -> (Effect, Vec<String>) {
         let digests = |layers: &[&str]| -> Vec<Digest> {
-            let all = layers.iter().chain(&["own"]);
-            all.map(|text| Digest::of(text.as_bytes())).collect()
+            layers
+                .iter()
+                .chain(&["own"])
+                .map(|text| Digest::of(text.as_bytes()))
+                .collect()
         };
         let running = Generation {
             parts: digests(old)
@@ -232,7 +238,7 @@ mod tests {
                 .collect(),
             tries: None,
             words: String::new(),
-            is_back: false,
+            is_rollback: false,
         };
         let target = NewGeneration::for_tests(
             digests(new)
@@ -254,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn any_change_of_shared_layers_needs_a_trial_boot() {
+    fn any_shared_layer_change_requires_trial_boot() {
         let old = ["base", "modules", "etcd", "extra"];
         let cases: [(&[&str], &[&str]); 7] = [
             (&["base 2", "modules", "etcd", "extra"], &["base 2"]),
@@ -292,11 +298,16 @@ mod tests {
             (&first, ""),
         ];
         let with = |path: &'static str, text: &'static str| {
-            let files = before.iter().map(|&(known, old)| match known == path {
-                true => (known, text),
-                false => (known, old),
-            });
-            files.collect::<Vec<_>>()
+            before
+                .iter()
+                .map(|&(known, old)| {
+                    if known == path {
+                        (known, text)
+                    } else {
+                        (known, old)
+                    }
+                })
+                .collect::<Vec<_>>()
         };
         let effect =
             |kernel, after: &[(&str, &str)]| changes(kernel, &before, after).unwrap().effect;

@@ -27,8 +27,9 @@ pub(super) fn advance(
     let Some((floor, keys)) = newest.max_by_key(|(floor, _)| *floor) else {
         return Ok(());
     };
-    let ours = SystemTime::now().duration_since(UNIX_EPOCH);
-    let ours = ours.map_or(0, |since| since.as_secs());
+    let ours = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs());
     let first = floor.seconds().saturating_sub(BACKDATED_SECONDS);
     let late = survey.members.iter().filter(|member| {
         let answer = member.answer.as_ref().ok();

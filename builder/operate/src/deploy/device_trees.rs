@@ -1,12 +1,14 @@
-//! The device trees of a kernel that is deployed to a Raspberry Pi.
+//! Device trees for a kernel that is deployed to a Raspberry Pi.
 //!
-//! The firmware chooses a tree by its name, so the trees of a new kernel cannot have names of their own. Instead, all
-//! boot files of its generation share a prefix, which `os_prefix` in the first sector of config.txt selects. Trees
-//! therefore switch, and roll back, in the same write as the kernel. The trees that the card was written with stay.
+//! The firmware looks up a device tree by a fixed name, so a new kernel's trees cannot simply be
+//! renamed. Instead, all boot files of the generation share a prefix, selected by `os_prefix` in
+//! the first sector of config.txt. The trees therefore switch and roll back in the same write as
+//! the kernel. The trees originally flashed to the card stay in place.
 //!
-//! Two choices keep this within the abilities of released agents. The prefix is a part of the file name rather than a
-//! directory, which they cannot create. And the trees are listed as further files of the kernel, because released
-//! versions drop unknown roles when they derive one generation from another.
+//! Two choices keep this compatible with released agents. The prefix is part of the file name
+//! rather than a directory, because they cannot create directories. The trees are listed as
+//! additional kernel files, because released versions drop unknown roles when they derive one
+//! generation from another.
 
 use super::new_generation::GenerationFile;
 use crate::node::{FileRole, Loader, NodeState};
@@ -14,13 +16,14 @@ use imgbuild_base::{Body, Digest, Hasher, Kind, Tree};
 use imgbuild_formats::boot_partition::raspberry_pi::start_file_with_prefix;
 use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE};
 
-/// Whether the node is a Raspberry Pi whose card was written with the trees of a different kernel.
+/// Whether the node is a Raspberry Pi whose card was flashed with the device trees of a different
+/// kernel.
 pub(super) fn are_needed(boot: &Tree, state: &NodeState) -> bool {
     let written = state.files.get(KERNEL).map(|file| file.digest);
     state.loader == Loader::Firmware && boot.file(KERNEL).map(|new| Digest::of(new)) != written
 }
 
-/// All files of a generation except its layers.
+/// Returns all of a generation's files except its layers.
 pub(super) fn boot_files(boot: &Tree, state: &NodeState) -> Vec<GenerationFile> {
     let trees: Vec<(&str, &Body)> = boot
         .iter()
@@ -33,7 +36,8 @@ pub(super) fn boot_files(boot: &Tree, state: &NodeState) -> Vec<GenerationFile> 
     for (name, body) in &trees {
         hasher.field(name).field(body.digest().as_bytes());
     }
-    // Short, because the firmware's buffers for paths are (raspberrypi/firmware#1720).
+    // Keep the prefix short, because the firmware's path buffers are small
+    // (raspberrypi/firmware#1720).
     let prefix = format!("{STORE}/{:.8}-", hasher.finish().to_string());
 
     let named = |body: Body, ending: &str| {
@@ -95,7 +99,8 @@ mod tests {
         boot
     }
 
-    /// A card that was written with the kernel `old`, and has received these files since.
+    /// Returns the state of a card that was flashed with the kernel `old` and has since received
+    /// the `stored` files.
     fn card(stored: &[GenerationFile]) -> NodeState {
         let written = Digest::of(b"old");
         let mut text = format!("loader firmware\nfile {written} 1 {KERNEL}\n");
@@ -106,14 +111,15 @@ mod tests {
     }
 
     #[test]
-    fn the_kernel_of_the_card_keeps_its_trees() {
+    fn new_device_trees_are_needed_only_for_a_new_kernel() {
         assert!(!are_needed(&built("old", "tree"), &card(&[])));
         assert!(are_needed(&built("new", "tree"), &card(&[])));
     }
 
-    /// Follows "os_prefix" in Raspberry Pi's documentation of config.txt.
+    /// Mimics the firmware as described under "os_prefix" in the Raspberry Pi config.txt
+    /// documentation.
     #[test]
-    fn the_firmware_finds_all_files_under_the_prefix() {
+    fn firmware_finds_all_files_under_prefix() {
         let files = boot_files(&built("new", "new tree"), &card(&[]));
         let text = |file: &GenerationFile| {
             String::from_utf8(file.missing.as_ref().unwrap().bytes().to_vec()).unwrap()
@@ -125,8 +131,13 @@ mod tests {
         assert_eq!(start.len(), factory.len());
         assert_eq!(start.lines().next(), factory.lines().next());
         let value = |key| {
-            let value = start.lines().find_map(|line| line.strip_prefix(key));
-            value.unwrap().split(' ').next().unwrap()
+            start
+                .lines()
+                .find_map(|line| line.strip_prefix(key))
+                .unwrap()
+                .split(' ')
+                .next()
+                .unwrap()
         };
         let loaded = [
             value("kernel="),
@@ -140,12 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn changed_trees_leave_those_of_the_previous_generation_alone() {
+    fn changed_trees_do_not_overwrite_previous_generation() {
         let first = boot_files(&built("new", "tree"), &card(&[]));
         let missing = |kernel, tree| {
-            let files = boot_files(&built(kernel, tree), &card(&first)).into_iter();
-            let missing = files.filter(|file| file.missing.is_some());
-            missing.map(|file| file.path).collect::<Vec<_>>()
+            boot_files(&built(kernel, tree), &card(&first))
+                .into_iter()
+                .filter(|file| file.missing.is_some())
+                .map(|file| file.path)
+                .collect::<Vec<_>>()
         };
         assert!(missing("new", "tree").is_empty());
         assert_eq!(missing("newer", "tree").len(), 2);

@@ -120,7 +120,6 @@ impl DeploySource<'_> {
 }
 
 impl NodePlan<'_> {
-    #[must_use]
     pub const fn name(&self) -> &str {
         self.node.name
     }
@@ -137,7 +136,6 @@ impl NodePlan<'_> {
     }
 
     /// Whether the node only gets new certificates, and keeps a system that differs from the build.
-    #[must_use]
     pub const fn is_renewal(&self) -> bool {
         matches!(self.source, DeploySource::Renewed(..))
     }

@@ -30,7 +30,7 @@ pub struct NewGeneration {
     pub(super) parts: Vec<GenerationFile>,
     words: String,
     /// Whether this is a rollback to an earlier generation.
-    is_back: bool,
+    is_rollback: bool,
     /// Whether only the certificates differ from the running generation.
     pub(super) is_renewal: bool,
 }
@@ -114,7 +114,7 @@ impl NewGeneration {
         Ok(Self {
             parts,
             words,
-            is_back: false,
+            is_rollback: false,
             is_renewal: false,
         })
     }
@@ -133,7 +133,7 @@ impl NewGeneration {
         Self {
             parts: parts.collect(),
             words: systemd_boot::without_generation_options(&generation.words),
-            is_back: true,
+            is_rollback: true,
             is_renewal: false,
         }
     }
@@ -143,9 +143,10 @@ impl NewGeneration {
         let mut target = Self::from_existing(running);
         let (shared, _) = running.split();
         // A complete node layer replaces the old one; a certificates-only layer goes on top of it.
-        let (kept, ending) = match renewal.is_whole {
-            true => (shared.len(), "squashfs"),
-            false => (shared.len() + 1, CERTIFICATES_EXTENSION),
+        let (kept, ending) = if renewal.is_whole {
+            (shared.len(), "squashfs")
+        } else {
+            (shared.len() + 1, CERTIFICATES_EXTENSION)
         };
         target.parts.truncate(kept);
         // If the boot loader cannot select a kernel, the kernel is not part of the generation.
@@ -153,15 +154,18 @@ impl NewGeneration {
             .parts
             .retain(|part| state.loader != Loader::None || part.role == FileRole::Layer);
         target.parts.push(own_part(&renewal.layer, ending, state));
-        target.is_back = running.is_back;
+        target.is_rollback = running.is_rollback;
         target.is_renewal = true;
         target
     }
 
     /// Returns the digests of the files with this role.
     pub(super) fn digests(&self, role: FileRole) -> Vec<Digest> {
-        let parts = self.parts.iter().filter(|part| part.role == role);
-        parts.map(|part| part.digest).collect()
+        self.parts
+            .iter()
+            .filter(|part| part.role == role)
+            .map(|part| part.digest)
+            .collect()
     }
 
     /// Returns the digests of the shared layers, lowest first.
@@ -176,8 +180,10 @@ impl NewGeneration {
     /// depends on their paths.
     pub(super) fn is(&self, generation: &Generation) -> bool {
         let own = self.parts.iter().map(|part| (part.role, part.digest));
-        let other = generation.parts.iter();
-        let other = other.map(|(role, digest, _)| (*role, *digest));
+        let other = generation
+            .parts
+            .iter()
+            .map(|(role, digest, _)| (*role, *digest));
         let counts = |(role, _): &(FileRole, Digest)| *role != FileRole::Start;
         own.filter(counts).eq(other.filter(counts))
     }
@@ -185,18 +191,25 @@ impl NewGeneration {
     /// Whether `generation` is identical apart from its node layers.
     pub(super) fn has_same_system(&self, generation: &Generation) -> bool {
         let shared = self.parts.len() - own_layers(self.own_layer()).min(self.parts.len());
-        let own = self.parts.iter().take(shared);
-        let own = own.map(|part| (part.role, part.digest));
-        let other = generation.split().0.iter();
-        let other = other.map(|(role, digest, _)| (*role, *digest));
+        let own = self
+            .parts
+            .iter()
+            .take(shared)
+            .map(|part| (part.role, part.digest));
+        let other = generation
+            .split()
+            .0
+            .iter()
+            .map(|(role, digest, _)| (*role, *digest));
         let counts = |(role, _): &(FileRole, Digest)| *role != FileRole::Start;
         own.filter(counts).eq(other.filter(counts))
     }
 
     /// Returns the files that must be uploaded.
     pub fn missing(&self) -> impl Iterator<Item = (&str, &Body)> {
-        let parts = self.parts.iter();
-        parts.filter_map(|part| Some((part.path.as_str(), part.missing.as_ref()?)))
+        self.parts
+            .iter()
+            .filter_map(|part| Some((part.path.as_str(), part.missing.as_ref()?)))
     }
 
     /// Returns the path of the node layer, which is the topmost.
@@ -210,7 +223,7 @@ impl NewGeneration {
         ByteSize::bytes(sizes.sum())
     }
 
-    /// The content of its list on the boot partition.
+    /// Renders the generation's file list for the boot partition.
     pub fn list(&self) -> String {
         let list = GenerationList {
             files: self
@@ -218,7 +231,7 @@ impl NewGeneration {
                 .iter()
                 .map(|part| (part.role, part.digest, part.path.clone()))
                 .collect(),
-            is_rollback: self.is_back,
+            is_rollback: self.is_rollback,
             release: None,
         };
         list.to_string()
@@ -253,8 +266,7 @@ fn part(
     state: &NodeState,
 ) -> GenerationFile {
     let digest = body.digest();
-    let mut files = state.files.iter();
-    let there = files.find(|(_, file)| file.digest == digest);
+    let there = state.files.iter().find(|(_, file)| file.digest == digest);
     GenerationFile {
         role,
         digest,
@@ -294,7 +306,7 @@ impl NewGeneration {
         Self {
             parts,
             words: "quiet".to_owned(),
-            is_back: false,
+            is_rollback: false,
             is_renewal: false,
         }
     }
@@ -310,7 +322,7 @@ mod tests {
             parts: vec![(FileRole::Kernel, Digest::of(b"k"), "k.efi".to_owned())],
             tries: None,
             words: "quiet imgbuild.generation=1 imgbuild.trial=600 a=b".to_owned(),
-            is_back: false,
+            is_rollback: false,
         };
         let again = NewGeneration::from_existing(&old);
         assert!(again.is(&old));

@@ -18,9 +18,12 @@ pub(super) fn differing(before: &BTreeMap<String, String>, own: &Tree) -> BTreeS
             Some((path.to_string(), what))
         })
         .collect();
-    let paths = before.keys().chain(after.keys());
-    let differ = paths.filter(|path| before.get(*path) != after.get(*path));
-    differ.cloned().collect()
+    before
+        .keys()
+        .chain(after.keys())
+        .filter(|path| before.get(*path) != after.get(*path))
+        .cloned()
+        .collect()
 }
 
 /// Whether the file is certificate metadata: issue time, expiry or trusted CAs.
@@ -36,8 +39,8 @@ pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     is_users || is_certificate(path, own)
 }
 
-/// Whether a file is a certificate, a key, or a stamp of those. Programs read them whole, and each
-/// time that they are needed; the agent restarts the ssh server.
+/// Whether a file is a certificate, a key, or related metadata. Programs reread these in full
+/// whenever they need them, except for the ssh server, which the agent restarts.
 pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
     let is_pem = |bytes: &bytes::Bytes| bytes.starts_with(b"-----BEGIN ");
     let is_host_key = matches!(path.strip_prefix(HOST_KEY), Some("" | ".pub"));

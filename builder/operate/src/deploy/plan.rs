@@ -6,7 +6,10 @@
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
-use super::{Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_previous_generation, versions};
+use super::{
+    Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_previous_generation,
+    versions,
+};
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::survey::{Survey, SurveyedMember};
@@ -49,7 +52,7 @@ impl<'a> DeployPlanner<'a> {
         self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
         let mut plan = planned(node, state, DeploySource::Built(system), system)?;
         // A generation on trial must be confirmed or rolled back first.
-        if plan.changes.effect != Effect::Judge {
+        if plan.changes.effect != Effect::AwaitConfirmation {
             plan.boot_chain =
                 BootChainUpdate::plan(system, &plan.state.protection, self.signer_change)?;
         }
@@ -61,7 +64,8 @@ impl<'a> DeployPlanner<'a> {
         Ok(plan)
     }
 
-    /// Warns if the node has an API server's certificate that it no longer gets, and returns those files.
+    /// Warns if the node has an API server certificate that is no longer issued to it, and returns
+    /// the certificate and key paths.
     fn warn_of_withheld(
         &self,
         node: &RemoteNode<'_>,
@@ -77,7 +81,7 @@ impl<'a> DeployPlanner<'a> {
         ) else {
             return Ok(Vec::new());
         };
-        // The recipe may put a [[pki.client]] there.
+        // The recipe may install a [[pki.client]] certificate at the same path.
         if system.own.at(&certificate).is_some()
             || !node.own_files(running)?.contains_key(&certificate)
         {
@@ -105,9 +109,10 @@ impl<'a> DeployPlanner<'a> {
         let is_listed = member.is_some_and(|member| member.listed.is_some());
         let will_run = system.own.iter().any(|(path, _)| runs_etcd(path.as_str()));
         let has_list = self.survey.leader.is_some();
-        let is_settled = match will_run {
-            true => is_listed || !has_list,
-            false => !is_listed && has_list,
+        let is_settled = if will_run {
+            is_listed || !has_list
+        } else {
+            !is_listed && has_list
         };
         if is_settled {
             return Ok(());
@@ -163,15 +168,17 @@ impl<'a> DeployPlanner<'a> {
     pub(super) fn plan_rollback(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(name)?;
         let running = state.generations.get(&state.running);
-        let (number, changes) = if running.is_some_and(|running| running.is_back) {
-            let effect = match state.on_trial {
-                true => Effect::Judge,
-                false => Effect::Nothing,
+        let (number, changes) = if running.is_some_and(|running| running.is_rollback) {
+            let effect = if state.on_trial {
+                Effect::AwaitConfirmation
+            } else {
+                Effect::Nothing
             };
             (state.running, Changes::new(effect))
         } else {
-            let before = state.fallback(state.running);
-            let before = before.ok_or_else(|| no_previous_generation(name))?;
+            let before = state
+                .fallback(state.running)
+                .ok_or_else(|| no_previous_generation(name))?;
             self.check_version(&node, &state, before)?;
             let mut changes = Changes::new(Effect::Restart);
             changes.what.push(format!("back to generation {before}"));
@@ -189,11 +196,15 @@ impl<'a> DeployPlanner<'a> {
 
     fn inspect_node(&self, name: &'a str) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
         let node = RemoteNode::find(name, self.addresses, self.keys)?;
-        let mut members = self.survey.members.iter();
-        let answers = members.any(|member| member.name == name && member.answer.is_ok());
-        let patience = match answers {
-            true => self.patience.min(SSH_TIMEOUT),
-            false => self.patience,
+        let answers = self
+            .survey
+            .members
+            .iter()
+            .any(|member| member.name == name && member.answer.is_ok());
+        let patience = if answers {
+            self.patience.min(SSH_TIMEOUT)
+        } else {
+            self.patience
         };
         node.wait(patience, self.events)?;
         if !self.looks_only {
@@ -213,13 +224,17 @@ impl<'a> DeployPlanner<'a> {
         state: &NodeState,
         before: u32,
     ) -> Result<(), AnyError> {
-        let mut members = self.survey.members.iter();
-        let seen = members.find(|member: &&SurveyedMember| member.name == node.name);
+        let seen = self
+            .survey
+            .members
+            .iter()
+            .find(|member: &&SurveyedMember| member.name == node.name);
         let answer = seen.and_then(|seen| seen.answer.as_ref().ok());
         let layers = |number| -> Vec<_> {
             let generation = state.generations.get(&number);
-            let parts = generation.into_iter().flat_map(|it| &it.parts);
-            parts
+            generation
+                .into_iter()
+                .flat_map(|it| &it.parts)
                 .filter(|(role, ..)| *role == FileRole::Layer)
                 .collect()
         };
@@ -237,7 +252,7 @@ impl<'a> DeployPlanner<'a> {
     }
 }
 
-/// The upstream version in the note of a layer's etcd.
+/// Parses the upstream version from a layer's etcd origin note.
 fn version(note: &str) -> Option<EtcdVersion> {
     serde_json::from_str::<EtcdNote>(note)
         .ok()?
@@ -253,7 +268,7 @@ fn planned<'a>(
     let target = source.target(&node, &state)?;
     let changes = changes(&node, &state, &target, system)?;
     let size = match changes.effect {
-        Effect::Nothing | Effect::Judge => ByteSize::bytes(0),
+        Effect::Nothing | Effect::AwaitConfirmation => ByteSize::bytes(0),
         Effect::Certificates | Effect::Etcd | Effect::Restart => target.size(),
     };
     Ok(NodePlan {
@@ -288,19 +303,18 @@ fn changes(
         return Ok(Changes::new(Effect::Restart));
     };
     if state.on_trial && state.applying.is_none() {
-        return match target.is(running) {
-            true => Ok(Changes::new(Effect::Judge)),
-            false => {
-                let (node, number) = (node.name, state.running);
-                let error = Failure::Cluster.error(format!(
+        return if target.is(running) {
+            Ok(Changes::new(Effect::AwaitConfirmation))
+        } else {
+            let (node, number) = (node.name, state.running);
+            let error = Failure::Cluster.error(format!(
                     "{node} is trying generation {number} of an interrupted deploy, which differs from the recipe \
                      now"
                 ));
-                Err(error.hint(format!(
+            Err(error.hint(format!(
                     "roll it back with `imgbuild deploy NAME --node {node} --rollback`, then deploy again. To \
                      keep what it tries, deploy the recipe as it was then"
                 )))
-            }
         };
     }
     let mut changes = Changes::new(Effect::Nothing);
@@ -321,9 +335,10 @@ fn changes(
         changes.include(more);
     }
     if state.applying.is_some() {
-        changes.include(Changes::new(match state.on_trial {
-            true => Effect::Etcd,
-            false => Effect::Certificates,
+        changes.include(Changes::new(if state.on_trial {
+            Effect::Etcd
+        } else {
+            Effect::Certificates
         }));
     }
     let next = state.generations.get(&state.next());

@@ -51,7 +51,8 @@ fn needs_full_deploy(why: String) -> AnyError {
 }
 
 impl Renewal {
-    /// `withheld` are files that the node may still have, and that are no longer renewed.
+    /// Creates the renewal layer for a node. `withheld` lists files that the node may still have
+    /// but that are no longer renewed.
     pub(super) fn new(
         node: &RemoteNode<'_>,
         state: &NodeState,
@@ -60,11 +61,11 @@ impl Renewal {
     ) -> Result<Self, AnyError> {
         let name = &system.node;
         let own = &system.own;
-        let keys = own.iter();
-        let keys = keys.filter(|(path, _)| is_certificate(path.as_str(), own));
+        let keys = own
+            .iter()
+            .filter(|(path, _)| is_certificate(path.as_str(), own));
         let owners: BTreeSet<u32> = keys.map(|(_, entry)| entry.meta.uid).collect();
-        let mut users = system.users.iter();
-        let other = users.find(|(user, uid)| {
+        let other = system.users.iter().find(|(user, uid)| {
             owners.contains(uid) && state.users.get(user.as_str()) != Some(*uid)
         });
         if let Some((user, _)) = other {
@@ -116,8 +117,9 @@ impl Renewal {
 
 /// Builds a layer with only the certificates and their parent directories.
 fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
-    let files = own.iter().map(|(path, _)| path);
-    let files: Vec<&TreePath> = files
+    let files: Vec<&TreePath> = own
+        .iter()
+        .map(|(path, _)| path)
         .filter(|path| is_certificate(path.as_str(), own))
         .collect();
     let mut kept = BTreeSet::new();
@@ -150,7 +152,7 @@ mod tests {
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet imgbuild.generation=1 imgbuild.trial=600".to_owned(),
-            is_back: false,
+            is_rollback: false,
         }
     }
 
@@ -162,8 +164,9 @@ mod tests {
             FileRole::Layer,
             FileRole::Layer,
             FileRole::Layer,
-        ];
-        let parts = parts.into_iter().zip([
+        ]
+        .into_iter()
+        .zip([
             ("kernel", "vmlinuz"),
             ("base", "layers/00-base"),
             ("etcd", "layers/10-etcd"),
@@ -175,7 +178,7 @@ mod tests {
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet".to_owned(),
-            is_back: false,
+            is_rollback: false,
         };
         let state = NodeState {
             loader: Loader::SystemdBoot,
@@ -232,10 +235,11 @@ mod tests {
         }
         let layer = certificates(&own).unwrap();
         let tree = squashfs::read(layer.bytes()).unwrap();
-        let files = tree
+        let files: Vec<&str> = tree
             .iter()
-            .filter(|(_, entry)| matches!(entry.kind, Kind::File(_)));
-        let files: Vec<&str> = files.map(|(path, _)| path.as_str()).collect();
+            .filter(|(_, entry)| matches!(entry.kind, Kind::File(_)))
+            .map(|(path, _)| path.as_str())
+            .collect();
         assert_eq!(files, ["etc/pki/a.crt", CLOCK_FLOOR]);
     }
 }

@@ -109,7 +109,7 @@ pub(super) fn roll(
             Effect::Certificates => roll.replace_certificates(planned)?,
             Effect::Etcd => roll.restart_etcd_on_trial(planned)?,
             Effect::Restart => roll.restart(planned)?,
-            Effect::Judge => roll.await_confirmation(planned)?,
+            Effect::AwaitConfirmation => roll.await_confirmation(planned)?,
         };
         roll.unfinished.done(planned.name());
         done.push(DeployedNode {
@@ -135,7 +135,7 @@ impl Rollout<'_> {
             let serves = member.is_some_and(SurveyedMember::serves);
             let leads =
                 survey.leader.is_some() && member.and_then(SurveyedMember::id) == survey.leader;
-            let is_new = planned.changes.effect != Effect::Judge;
+            let is_new = planned.changes.effect != Effect::AwaitConfirmation;
             (is_new, is_late, serves, leads)
         });
     }
@@ -213,7 +213,7 @@ impl Rollout<'_> {
         self.check(planned)?;
         let stored = self.store(planned)?;
         self.take_out_of_service(planned)?;
-        let before = planned.node.start()?;
+        let before = planned.node.boot_state()?;
         let status = self.status(planned.name());
         self.record()?;
         self.note_on_trial(planned.name());
@@ -237,7 +237,7 @@ impl Rollout<'_> {
         self.note_on_trial(planned.name());
         node.set_next_generation(stored.number, BootAttempts::Some(1), &stored.entry)?;
         self.take_out_of_service(planned)?;
-        let before = node.start()?;
+        let before = node.boot_state()?;
         let status = self.status(planned.name());
         node.reboot()?;
         let what = format!("restarting {}", planned.name());
@@ -347,8 +347,9 @@ impl Rollout<'_> {
     /// Removes all generations except `number` and the one to roll back to.
     fn prune_other_generations(&self, planned: &NodePlan<'_>, number: u32) -> Result<(), AnyError> {
         let before = planned.state.proven();
-        let before = before.filter(|before| *before != number);
-        let before = before.or_else(|| planned.state.fallback(number));
+        let before = before
+            .filter(|before| *before != number)
+            .or_else(|| planned.state.fallback(number));
         let kept: Vec<u32> = [number].into_iter().chain(before).collect();
         Ok(planned.node.prune_generations(&kept)?)
     }
@@ -398,8 +399,9 @@ impl Rollout<'_> {
     }
 
     fn address(&self, node: &str) -> Option<&MemberAddress> {
-        let mut addresses = self.addresses.iter();
-        addresses.find(|address| address.node.as_deref() == Some(node))
+        self.addresses
+            .iter()
+            .find(|address| address.node.as_deref() == Some(node))
     }
 
     fn status(&self, node: &str) -> Option<EndpointStatus> {
@@ -430,7 +432,7 @@ impl Rollout<'_> {
         let (mut back_since, mut pause) = (None, POLL_INTERVAL);
         while Instant::now() < deadline {
             std::thread::sleep(pause);
-            let Ok(now) = planned.node.start() else {
+            let Ok(now) = planned.node.boot_state() else {
                 continue;
             };
             if before.is_some_and(|before| before.id == now.id) {
@@ -457,7 +459,9 @@ impl Rollout<'_> {
                 Ok(Some(why)) => why,
                 Err(_) => continue,
             };
-            if serves_since.elapsed() > UNHEALTHY_GRACE && self.storage_version_upgraded(name, status.as_ref()) {
+            if serves_since.elapsed() > UNHEALTHY_GRACE
+                && self.storage_version_upgraded(name, status.as_ref())
+            {
                 // Keep it anyway: the previous etcd could no longer read the data.
                 self.events.warn(format!("{name} is not healthy: {why}"));
                 return Ok(());

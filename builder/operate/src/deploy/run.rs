@@ -6,7 +6,7 @@ use super::rollout::{DeployedNode, RolloutRecorder, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
-use crate::node::{NodeError, FIRST_BOOT_TIMEOUT};
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError};
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
@@ -65,9 +65,10 @@ impl DeployOutcome {
     /// Reports the result. Fails if any node was unreachable.
     pub(crate) fn finish(self, request: &Request, report: Report<'_>) -> Result<(), AnyError> {
         report(Stage::Deployed(request, &self.result));
-        match self.away.is_empty() {
-            true => Ok(()),
-            false => Err(unreachable(&self.away)),
+        if self.away.is_empty() {
+            Ok(())
+        } else {
+            Err(unreachable(&self.away))
         }
     }
 
@@ -155,8 +156,11 @@ pub(crate) fn change_nodes(
             planned
         }
     };
-    let older = planned.iter().filter(|planned| planned.is_renewal());
-    let older: Vec<&str> = older.map(NodePlan::name).collect();
+    let older: Vec<&str> = planned
+        .iter()
+        .filter(|planned| planned.is_renewal())
+        .map(NodePlan::name)
+        .collect();
     if !older.is_empty() {
         events.note(format!(
             "{}: only the certificates are renewed. `imgbuild deploy` applies the other changes since the \

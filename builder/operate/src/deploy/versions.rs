@@ -63,7 +63,9 @@ pub(super) fn check(status: &EndpointStatus, to: EtcdVersion) -> Result<(), Vers
         return Ok(());
     };
     let stored = status.stored_as().unwrap_or(from);
-    let ready = OLDEST_UPGRADABLE.into_iter().find(|ready| ready.minor == from.minor);
+    let ready = OLDEST_UPGRADABLE
+        .into_iter()
+        .find(|ready| ready.minor == from.minor);
     if let Some(first) = ready.filter(|first| to.minor == from.minor + 1 && from < *first) {
         return Err(VersionChangeError::TooOld { from, to, first });
     }

@@ -5,7 +5,9 @@
 //! heartbeat, so a lock that stops changing belongs to a killed process. Nodes never update
 //! themselves while an alarm is active.
 
-use super::held::{HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, first};
+use super::held::{
+    HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, first,
+};
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient, KeyAccess};
 use imgbuild_base::Events;
@@ -41,10 +43,11 @@ pub(super) fn wait(
 
 /// Extracts the holder's name from the role's permission.
 fn holder(permissions: &[(String, KeyAccess)]) -> String {
-    let name = permissions
+    permissions
         .first()
-        .and_then(|(key, _)| key.rsplit_once(' '));
-    name.map_or("another operation", |(who, _)| who).to_owned()
+        .and_then(|(key, _)| key.rsplit_once(' '))
+        .map_or("another operation", |(who, _)| who)
+        .to_owned()
 }
 
 /// Acquires the lock for `who` if it is free. `was_left` means that a stale lock was just removed:
@@ -71,9 +74,10 @@ pub(super) fn take(
     if was_left {
         std::thread::sleep(LOOK);
     }
-    match first(addresses, |at| is_own(client.permissions(at, KEY), &own))? {
-        true => Ok(lock),
-        false => Err(taken()),
+    if first(addresses, |at| is_own(client.permissions(at, KEY), &own))? {
+        Ok(lock)
+    } else {
+        Err(taken())
     }
 }
 

@@ -35,21 +35,23 @@ impl Loader {
 /// A generation on a node's boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Generation {
-    /// Role, digest and path of each of its files. Those of generation 0 are what came with the image.
+    /// The role, digest and path of each file. For generation 0, these are the files that shipped
+    /// with the image.
     pub parts: Vec<(FileRole, Digest, String)>,
     /// Remaining boot attempts, or `None` if the generation has no boot entry.
     pub tries: Option<BootAttempts>,
     /// The kernel command line from its systemd-boot entry, if any.
     pub words: String,
     /// Whether the node rolled back to it on request.
-    pub is_back: bool,
+    pub is_rollback: bool,
 }
 
 /// Returns the number of node layers, given the path of the topmost layer.
 pub(crate) fn own_layers(highest: &str) -> usize {
-    match highest.ends_with(CERTIFICATES_EXTENSION) {
-        true => 2,
-        false => 1,
+    if highest.ends_with(CERTIFICATES_EXTENSION) {
+        2
+    } else {
+        1
     }
 }
 
@@ -63,13 +65,19 @@ impl Generation {
     /// Returns the digests of the shared layers, lowest first.
     pub(crate) fn shared_layers(&self) -> Vec<Digest> {
         let (shared, _) = self.split();
-        let layers = shared.iter().filter(|(role, ..)| *role == FileRole::Layer);
-        layers.map(|(_, digest, _)| *digest).collect()
+        shared
+            .iter()
+            .filter(|(role, ..)| *role == FileRole::Layer)
+            .map(|(_, digest, _)| *digest)
+            .collect()
     }
 
     /// Returns the digests of the files with this role.
     pub(crate) fn digests(&self, role: FileRole) -> Vec<Digest> {
-        let parts = self.parts.iter().filter(|(of, ..)| *of == role);
-        parts.map(|(_, digest, _)| *digest).collect()
+        self.parts
+            .iter()
+            .filter(|(of, ..)| *of == role)
+            .map(|(_, digest, _)| *digest)
+            .collect()
     }
 }

@@ -40,8 +40,9 @@ impl Drop for Holding {
 
 impl Default for Held {
     fn default() -> Self {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now = now.map_or(0, |since| since.as_nanos());
+        let now = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |since| since.as_nanos());
         Self {
             name: format!("{}-{now}", std::process::id()),
             nodes: Mutex::default(),

@@ -40,8 +40,8 @@ impl SshKeys {
         for node in &recipe.nodes {
             known.push_str(&known_hosts(secret, node, hosts, &[node.name.to_string()])?);
         }
-        let agent = SshAgent::new(&key);
-        let agent = agent.map_err(|error| Failure::Other.error(with_causes(&error)))?;
+        let agent =
+            SshAgent::new(&key).map_err(|error| Failure::Other.error(with_causes(&error)))?;
         Self::write(key.public(), &known, agent)
             .map_err(|error| AnyError::from(error).while_doing("writing the ssh keys"))
     }

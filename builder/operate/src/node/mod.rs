@@ -40,7 +40,7 @@ const SSH_FAILURE: i32 = 255;
 pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The agent's output for a healthy node.
-const WELL: &str = "well";
+const HEALTHY: &str = "well";
 
 /// Bytes sent between progress updates.
 const CHUNK_SIZE: usize = 256 << 10;
@@ -54,17 +54,17 @@ pub enum NodeError {
     Nowhere(String),
     #[error("reading a file to send to a node")]
     Input(#[source] io::Error),
-    #[error("{node} cannot be reached over ssh at {address}: {said}")]
+    #[error("{node} cannot be reached over ssh at {address}: {message}")]
     Unreachable {
         node: String,
         address: SocketAddr,
-        said: String,
+        message: String,
     },
-    #[error("{node}: {said}")]
+    #[error("{node}: {message}")]
     Refused {
         node: String,
         kind: Refusal,
-        said: String,
+        message: String,
     },
     #[error("{node}: {source}")]
     Answer { node: String, source: StateError },
@@ -88,10 +88,10 @@ impl NodeError {
     fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NoSsh(_) => "install OpenSSH's client (Debian: openssh-client)",
-            Self::Unreachable { said, .. } if said.contains(KEY_REJECTED) => {
+            Self::Unreachable { message, .. } if message.contains(KEY_REJECTED) => {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
-            Self::Unreachable { said, .. } if said.contains(HOST_KEY_MISMATCH) => {
+            Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
                 "another machine has this address, this is the secret of another cluster, or the node's keys are \
                  not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
             }
@@ -131,13 +131,13 @@ impl NodeError {
     }
 
     pub(crate) fn is_unknown_host_key(&self) -> bool {
-        matches!(self, Self::Unreachable { said, .. } if said.contains(HOST_KEY_MISMATCH))
+        matches!(self, Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH))
     }
 
     /// Returns the cause of the error, without the node's name.
     fn reason(&self) -> String {
         match self {
-            Self::Unreachable { said, .. } | Self::Refused { said, .. } => said.clone(),
+            Self::Unreachable { message, .. } | Self::Refused { message, .. } => message.clone(),
             other => with_causes(other),
         }
     }
@@ -145,8 +145,8 @@ impl NodeError {
     /// Whether the error may be temporary because the node is still booting.
     fn is_transient(&self) -> bool {
         match self {
-            Self::Unreachable { said, .. } => {
-                !said.contains(KEY_REJECTED) && !said.contains(HOST_KEY_MISMATCH)
+            Self::Unreachable { message, .. } => {
+                !message.contains(KEY_REJECTED) && !message.contains(HOST_KEY_MISMATCH)
             }
             _ => false,
         }
@@ -182,7 +182,6 @@ fn join(dirs: &[&TreePath]) -> String {
 
 /// Queries all nodes in parallel, and returns each one's state or the reason why it does not
 /// respond.
-#[must_use]
 pub fn healths(
     addresses: &Addresses,
     keys: &SshKeys,
@@ -195,14 +194,16 @@ pub fn healths(
                 (name, scope.spawn(ask))
             })
             .collect();
-        let answers = asked.into_iter().map(|(name, asked)| {
-            let answer = match asked.join() {
-                Ok(answer) => answer.map_err(|error| error.reason()),
-                Err(_) => Err("the query failed".to_owned()),
-            };
-            (name.to_owned(), answer)
-        });
-        answers.collect()
+        asked
+            .into_iter()
+            .map(|(name, asked)| {
+                let answer = match asked.join() {
+                    Ok(answer) => answer.map_err(|error| error.reason()),
+                    Err(_) => Err("the query failed".to_owned()),
+                };
+                (name.to_owned(), answer)
+            })
+            .collect()
     })
 }
 
@@ -225,7 +226,7 @@ impl<'a> RemoteNode<'a> {
     /// Waits up to `patience` for the agent to respond, as the node may have just been switched on.
     pub fn wait(&self, patience: Duration, events: &Events) -> Result<BootState, NodeError> {
         let what = format!("waiting for {}, which does not answer over ssh", self.name);
-        wait_for(&what, patience, events, || match self.start() {
+        wait_for(&what, patience, events, || match self.boot_state() {
             Err(error) if error.is_transient() => Waited::NotYet(error),
             answer => Waited::Done(answer),
         })?
@@ -257,9 +258,9 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    pub fn start(&self) -> Result<BootState, NodeError> {
-        let said = self.ask("running")?;
-        BootState::parse(&said).map_err(|source| self.wrong(source))
+    pub fn boot_state(&self) -> Result<BootState, NodeError> {
+        let message = self.ask("running")?;
+        BootState::parse(&message).map_err(|source| self.wrong(source))
     }
 
     /// Returns the reason why the node is unhealthy, if any: systemd is still starting, a unit not
@@ -272,7 +273,7 @@ impl<'a> RemoteNode<'a> {
     ) -> Result<Option<String>, NodeError> {
         let units: String = before.iter().map(|unit| format!("{unit}\n")).collect();
         match self.send("well", &mut units.as_bytes(), None) {
-            Ok(said) => Ok(Some(said.trim().to_owned()).filter(|why| why != WELL)),
+            Ok(message) => Ok(Some(message.trim().to_owned()).filter(|why| why != HEALTHY)),
             Err(error) if error.is_unknown() => {
                 let mut failed = now.failed.difference(before);
                 Ok(failed.next().map(|unit| format!("{unit} has failed")))
@@ -283,15 +284,15 @@ impl<'a> RemoteNode<'a> {
 
     /// Returns the node's state, without its boot partition's files and its users.
     pub fn health(&self) -> Result<NodeState, NodeError> {
-        let said = self.ask("health")?;
-        NodeState::parse(&said).map_err(|source| self.wrong(source))
+        let message = self.ask("health")?;
+        NodeState::parse(&message).map_err(|source| self.wrong(source))
     }
 
     /// Returns the node's full state. This hashes its files, which takes a few seconds on a small
     /// board.
     pub fn state(&self) -> Result<NodeState, NodeError> {
-        let said = self.ask("state")?;
-        NodeState::parse(&said).map_err(|source| self.wrong(source))
+        let message = self.ask("state")?;
+        NodeState::parse(&message).map_err(|source| self.wrong(source))
     }
 
     /// Lists a layer on the boot partition: files with their digests, and symlinks with their
@@ -461,9 +462,10 @@ impl<'a> RemoteNode<'a> {
         let mut ssh = self.ssh();
         ssh.arg(self.login());
         let held = &self.keys.held;
-        match held.contains(self.name) {
-            true => ssh.arg(format!("as {} {words}", held.name())),
-            false => ssh.arg(words),
+        if held.contains(self.name) {
+            ssh.arg(format!("as {} {words}", held.name()));
+        } else {
+            ssh.arg(words);
         };
         let mut child = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         if let Some(mut stdin) = child.stdin.take() {
@@ -485,19 +487,19 @@ impl<'a> RemoteNode<'a> {
 
     fn judge(&self, output: &Output) -> Result<String, NodeError> {
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let said = protocol::error_message(&stderr).to_owned();
+        let message = protocol::error_message(&stderr).to_owned();
         let node = self.name.to_owned();
         match output.status.code() {
             Some(0) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
             Some(SSH_FAILURE) => Err(NodeError::Unreachable {
                 node,
                 address: self.address,
-                said,
+                message,
             }),
             status => Err(NodeError::Refused {
                 node,
                 kind: Refusal::classify(status, &stderr),
-                said,
+                message,
             }),
         }
     }

@@ -20,13 +20,17 @@ pub struct Protection {
     /// Whether the TPM key is temporarily unbound from the firmware's keys, while those are being
     /// replaced.
     pub is_resealing: bool,
-    /// Whether it runs generation 0, but the boot partition has other files under that generation's names.
+    /// Whether the node is running generation 0 but that generation's files on the boot partition
+    /// have been modified.
     pub runs_changed_files: bool,
-    /// Reported by signed and encrypted nodes while they keep generation 0; not by older agents.
+    /// Reported by signed and encrypted nodes that still have generation 0. Older agents do not
+    /// report it.
     pub(crate) factory: Option<FactoryCommandLine>,
-    /// The permissions that the boot partition and the directory above it both grant; an older agent does not report them.
+    /// The permission bits granted by both the boot partition and its parent directory. Older
+    /// agents do not report them.
     pub boot_mode: Option<u32>,
-    /// The number of security fixes in the node's layer; 0 in those of 2e30602 and older.
+    /// The number of security fixes in the node layer. It is 0 for layers built by commit 2e30602
+    /// or older.
     pub layer_revision: u32,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
@@ -34,12 +38,12 @@ pub struct Protection {
     pub(crate) db: Vec<SignatureList>,
 }
 
-/// Digests of the signed command line of generation 0, which identifies that whole system.
+/// Digests of generation 0's signed command line, which identifies the entire system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FactoryCommandLine {
-    /// As the encrypted state records it.
+    /// The digest recorded in the encrypted state.
     pub(super) kept: Digest,
-    /// As the boot partition has it.
+    /// The digest of the copy on the boot partition.
     pub(super) found: Option<Digest>,
 }
 
@@ -77,7 +81,8 @@ impl Protection {
         Some(())
     }
 
-    /// The subjects of the certificates in the firmware's db that are not the cluster's.
+    /// Returns the subjects of the certificates in the firmware's db that do not belong to the
+    /// cluster.
     pub(crate) fn foreign_certificates(&self) -> Vec<String> {
         self.db
             .iter()
@@ -92,7 +97,6 @@ impl Protection {
     }
 
     /// Returns the keys that verified the boot: `own`, `debian` or `off`.
-    #[must_use]
     pub fn verified_by(&self) -> Option<&'static str> {
         Some(match (self.secure_boot?, self.signer) {
             (true, Some(_)) => "own",

@@ -1,22 +1,23 @@
 //! The agent's protocol version, and the kinds of errors that it reports. See `docs/boot-partition.md`.
 
-/// The version that today's agent states. Agents that state none have version 0.
+/// The protocol version of the current agent. Agents that do not report a version are treated as
+/// version 0.
 pub const PROTOCOL_VERSION: u32 = 1;
 
 /// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;
 const EXIT_BUSY: i32 = 75;
 
-/// Agents of version 0 exit with 1 for every error, so only their messages distinguish the kinds.
+/// Version 0 agents exit with 1 for every error, so errors can only be classified by their message.
 const LEGACY_UNKNOWN_ACTION: [&str; 2] = ["does not know", "unknown command"];
 const LEGACY_BUSY: &str = "is changing this node";
 
-/// The reason why an agent failed.
+/// The kind of error reported by an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The agent is older than the action.
+    /// The agent is too old to support the action.
     UnknownAction,
-    /// Another process holds the node.
+    /// Another process holds the node's lock.
     Busy,
     Other,
 }
@@ -50,7 +51,7 @@ fn is_version_line(line: &str) -> bool {
         .is_some_and(|version| version.parse::<u32>().is_ok())
 }
 
-/// The last message on the standard error of ssh or the agent.
+/// Returns the last message in the stderr output of ssh or the agent.
 pub(super) fn error_message(stderr: &str) -> &str {
     stderr
         .lines()
@@ -64,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_of_a_versioned_agent_are_not_interpreted() {
+    fn versioned_agent_errors_are_classified_by_exit_status() {
         let classify = |status, text| Refusal::classify(Some(status), text);
         let from_etcdutl = "protocol 1\nError: unknown command \"restore\"\n";
         assert_eq!(classify(1, from_etcdutl), Refusal::Other);

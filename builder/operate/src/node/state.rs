@@ -29,7 +29,7 @@ pub struct StoredFile {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeState {
-    /// The agent's protocol version; 0 if it does not state one.
+    /// The agent's protocol version, or 0 if it does not report one.
     pub protocol: u32,
     pub running: u32,
     /// Whether the node will reboot unless it is confirmed as healthy.
@@ -72,14 +72,16 @@ impl BootState {
     pub(super) fn parse(text: &str) -> Result<Self, StateError> {
         let mut lines = text.lines();
         let first = lines.next().unwrap_or_default();
-        let start = first.split_once(' ').and_then(|(generation, id)| {
-            Some(Self {
-                generation: generation.parse().ok()?,
-                id: id.to_owned(),
-                failed: lines.map(str::to_owned).collect(),
+        first
+            .split_once(' ')
+            .and_then(|(generation, id)| {
+                Some(Self {
+                    generation: generation.parse().ok()?,
+                    id: id.to_owned(),
+                    failed: lines.map(str::to_owned).collect(),
+                })
             })
-        });
-        start.ok_or_else(|| StateError(first.to_owned()))
+            .ok_or_else(|| StateError(first.to_owned()))
     }
 }
 
@@ -169,11 +171,12 @@ impl NodeState {
                 parts,
                 tries: entry.map(|(_, tries, _)| *tries),
                 words: entry.map_or_else(String::new, |(.., words)| words.clone()),
-                is_back: back.contains(&number),
+                is_rollback: back.contains(&number),
             };
             state.generations.insert(number, generation);
         }
-        // The state trusts every list that it is given, so none may be derived from these files.
+        // The encrypted state trusts any file list it is given, so never derive one from modified
+        // files.
         if state.is_factory_changed() {
             state.generations.remove(&0);
             state.protection.runs_changed_files = state.running == 0;
@@ -181,26 +184,27 @@ impl NodeState {
         Ok(state)
     }
 
-    /// Whether generation 0 of a signed and encrypted node differs from the system that its state has approved. That
-    /// generation has no list: it is whatever files the boot partition has.
+    /// Whether generation 0 of a signed and encrypted node differs from the system approved in its
+    /// encrypted state. Generation 0 has no file list; it consists of whatever files are on the
+    /// boot partition.
     fn is_factory_changed(&self) -> bool {
         let Some(first) = self.generations.get(&0) else {
             return false;
         };
         let Some(factory) = self.protection.factory else {
-            // An older initramfs withdraws its approval when it finds a change. The agent then omits the entry.
+            // An older initramfs revokes its approval when it detects a change, and the agent then
+            // omits the boot entry.
             let is_protected =
                 self.protection.signer.is_some() && self.protection.encryption.is_on();
             return is_protected && self.running == 0 && first.tries.is_none();
         };
-        // `health` lists no files.
+        // The output of `health` does not list files.
         let is_listed_wrongly =
             !self.files.is_empty() && first.digests(FileRole::CommandLine) != [factory.kept];
         factory.found != Some(factory.kept) || is_listed_wrongly
     }
 
     /// Returns the generation that will boot next.
-    #[must_use]
     pub fn next(&self) -> u32 {
         let attempts = self
             .generations
@@ -211,7 +215,6 @@ impl NodeState {
 
     /// Returns the rollback target for a new generation: the running one, if it is confirmed as
     /// healthy.
-    #[must_use]
     pub fn proven(&self) -> Option<u32> {
         let running = self.generations.get(&self.running);
         match running.map(|running| running.tries) {
@@ -222,24 +225,26 @@ impl NodeState {
     }
 
     /// Returns the newest complete and confirmed generation other than `number`.
-    #[must_use]
     pub fn fallback(&self, number: u32) -> Option<u32> {
-        let mut others = self.generations.iter().rev();
-        let found = others.find(|(other, generation)| {
-            let is_well = match generation.tries {
-                Some(tries) => tries == BootAttempts::Unlimited,
-                // Without boot counting, only the selected generation has a recorded status.
-                None => self.loader != Loader::SystemdBoot,
-            };
-            **other != number && is_well && (**other != 0 || self.is_factory_complete())
-        });
-        found.map(|(number, _)| *number)
+        self.generations
+            .iter()
+            .rev()
+            .find(|(other, generation)| {
+                let is_well = match generation.tries {
+                    Some(tries) => tries == BootAttempts::Unlimited,
+                    // Without boot counting, only the selected generation has a recorded status.
+                    None => self.loader != Loader::SystemdBoot,
+                };
+                **other != number && is_well && (**other != 0 || self.is_factory_complete())
+            })
+            .map(|(number, _)| *number)
     }
 
     /// Whether generation 0 still has all its layers.
     ///
-    /// It has no list, and when the agent discards it, the layers that later generations use stay in
-    /// place. It may also have had fewer layers than the running generation from the start.
+    /// Generation 0 has no file list, and when the agent discards it, layers used by later
+    /// generations stay in place. It may also have had fewer layers than the running generation to
+    /// begin with.
     fn is_factory_complete(&self) -> bool {
         let layers = |generation: &Generation| -> Vec<String> {
             generation
@@ -271,7 +276,8 @@ impl NodeState {
             .range(1..)
             .flat_map(|(_, later)| layers(later))
             .collect();
-        // Discarding it removes its boot entry, and the layers that no other generation uses.
+        // Discarding generation 0 removes its boot entry and any layers that no other generation
+        // uses.
         let has_entry = self
             .generations
             .get(&0)
@@ -283,17 +289,19 @@ impl NodeState {
 
     /// Returns the generations that failed their trial.
     pub fn failed_trials(&self) -> impl Iterator<Item = u32> {
-        let generations = self.generations.iter();
-        let given_up = generations.filter(|(number, generation)| {
-            **number != self.running && generation.tries == Some(BootAttempts::Some(0))
-        });
-        given_up.map(|(number, _)| *number)
+        self.generations
+            .iter()
+            .filter(|(number, generation)| {
+                **number != self.running && generation.tries == Some(BootAttempts::Some(0))
+            })
+            .map(|(number, _)| *number)
     }
 
     /// Returns the files of the flashed image, with the layers sorted by name.
     fn first(&self) -> Vec<(FileRole, Digest, String)> {
-        let files = self.files.iter();
-        let mut parts: Vec<_> = files
+        let mut parts: Vec<_> = self
+            .files
+            .iter()
             .filter_map(|(path, file)| Some((FileRole::of_first(path)?, file.digest, path.clone())))
             .collect();
         parts.sort_by_key(|(role, ..)| *role);
@@ -303,15 +311,15 @@ impl NodeState {
 
 /// Parses the output of the `sums` command: digests of files and targets of symlinks, by path.
 pub(super) fn sums(text: &str) -> BTreeMap<String, String> {
-    let lines = text.lines().filter_map(|line| {
-        let (first, rest) = line.split_once(' ')?;
-        if first == "->" {
-            let (path, target) = rest.split_once(' ')?;
-            return Some((path, format!("-> {target}")));
-        }
-        Some((rest.trim_start(), first.to_owned()))
-    });
-    lines
+    text.lines()
+        .filter_map(|line| {
+            let (first, rest) = line.split_once(' ')?;
+            if first == "->" {
+                let (path, target) = rest.split_once(' ')?;
+                return Some((path, format!("-> {target}")));
+            }
+            Some((rest.trim_start(), first.to_owned()))
+        })
         .map(|(path, what)| (path.trim_start_matches("./").to_owned(), what))
         .collect()
 }
@@ -351,10 +359,12 @@ mod tests {
     fn finds_the_generation_to_roll_back_to() {
         let digest = Digest::of(b"");
         let lists = |numbers: &[u32]| -> String {
-            let parts = numbers.iter().map(|number| {
-                format!("part {number} layer {digest} a\npart {number} layer {digest} b\n")
-            });
-            parts.collect()
+            numbers
+                .iter()
+                .map(|number| {
+                    format!("part {number} layer {digest} a\npart {number} layer {digest} b\n")
+                })
+                .collect()
         };
         let state = |text: String| NodeState::parse(&text).unwrap();
         // The flashed image's node layer was pruned.
@@ -365,7 +375,7 @@ mod tests {
             lists(&[1, 2, 3])
         ));
         assert_eq!((uefi.fallback(2), uefi.fallback(1)), (Some(1), Some(2)));
-        assert!(uefi.generations[&2].is_back && !uefi.generations[&1].is_back);
+        assert!(uefi.generations[&2].is_rollback && !uefi.generations[&1].is_rollback);
         let pi = state(format!(
             "running 2\nchosen 2 2 0\n{factory}{}",
             lists(&[1, 2])
@@ -396,14 +406,14 @@ mod tests {
         assert_eq!(state(&[base, etcd, own], &[&four]).fallback(1), Some(0));
         let three = ["store/old", etcd, own];
         assert_eq!(state(&[etcd, own], &[&three, &four]).fallback(2), Some(1));
-        // Generation 0 was discarded, and lost its base layer or its etcd.
+        // Generation 0 was discarded and lost its base or etcd layer.
         assert_eq!(state(&[etcd, own], &[&four]).fallback(1), None);
         let upgraded = [base, "store/etcd", own];
         assert_eq!(state(&[base, own], &[&upgraded]).fallback(1), None);
     }
 
     #[test]
-    fn a_changed_generation_0_is_not_built_upon() {
+    fn modified_generation_0_is_ignored() {
         let [kept, other] = ["kept", "other"].map(|text| Digest::of(text.as_bytes()));
         let file = |digest: Digest| format!("file {digest} 1 loader/cmdline.txt\n");
         let entry = "entry 0.conf x\n";
@@ -413,13 +423,13 @@ mod tests {
             (format!("{intact}{}", file(kept)), false),
             (format!("factory {kept} {other}\n"), true),
             (format!("factory {kept} -\n"), true),
-            // It was changed between the agent's two looks.
+            // The file changed between the agent's two reads.
             (format!("{intact}{}", file(other)), true),
             (
                 format!("{intact}{}file {other} 1 cmdline.txt\n", file(kept)),
                 true,
             ),
-            // The agent of 2e30602.
+            // Output of the agent from commit 2e30602.
             (format!("{entry}{}", file(kept)), false),
             (file(other), true),
         ] {
@@ -437,8 +447,8 @@ mod tests {
         let state = NodeState::parse(&format!(
             "{text}part 1 layer {d} a\npart 2 layer {d} b\n",
             d = Digest::of(b"")
-        ));
-        let state = state.unwrap();
+        ))
+        .unwrap();
         assert_eq!(state.fallback(1), None, "the other one has failed");
         let generations = state.generations;
         assert_eq!(generations[&1].tries, Some(BootAttempts::Unlimited));

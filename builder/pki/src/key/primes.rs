@@ -66,7 +66,11 @@ fn small_primes() -> Vec<(u64, Vec<u64>)> {
             .all(|d| !n.is_multiple_of(d))
     };
     let mut groups: Vec<(u64, Vec<u64>)> = Vec::new();
-    for prime in (3..TRIAL_DIVISION_BOUND).step_by(2).filter(is_prime).map(u64::from) {
+    for prime in (3..TRIAL_DIVISION_BOUND)
+        .step_by(2)
+        .filter(is_prime)
+        .map(u64::from)
+    {
         match groups.last_mut() {
             Some((product, group)) if *product * prime <= u64::from(u32::MAX) => {
                 *product *= prime;

@@ -45,15 +45,15 @@ fn run(desk: &Desk, line: &str) -> (bool, String) {
         .env("LC_ALL", "C")
         .output()
         .unwrap_or_else(|error| panic!("{program} is needed to judge: {error}"));
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(said).unwrap())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8(printed).unwrap())
 }
 
 /// Runs a command that must succeed and returns its output.
 fn ok(desk: &Desk, line: &str) -> String {
-    let (success, said) = run(desk, line);
-    assert!(success, "{line}: {said}");
-    said
+    let (success, printed) = run(desk, line);
+    assert!(success, "{line}: {printed}");
+    printed
 }
 
 fn secret() -> ClusterSecret {
@@ -125,8 +125,8 @@ fn certificates_pass_strict_openssl_verification() {
         "-verify_ip 192.168.1.20",
         "-verify_ip ::1",
     ] {
-        let (success, said) = verify(&desk, extra);
-        assert!(success, "{extra}: {said}");
+        let (success, printed) = verify(&desk, extra);
+        assert!(success, "{extra}: {printed}");
     }
     for extra in ["-verify_hostname controller-1", "-verify_ip 192.168.1.21"] {
         assert!(!verify(&desk, extra).0, "{extra}");
@@ -237,8 +237,8 @@ fn supports_every_key_type() {
         desk.put("leaf.crt", &issued.pem());
         desk.put("leaf.key", issued.key.expose());
         for extra in ["-purpose sslserver", "-purpose sslclient", "-verify_ip ::1"] {
-            let (success, said) = verify(&desk, extra);
-            assert!(success, "{kind:?} {extra}: {said}");
+            let (success, printed) = verify(&desk, extra);
+            assert!(success, "{kind:?} {extra}: {printed}");
         }
         let text = ok(&desk, "openssl x509 -noout -text -in leaf.crt");
         let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -251,8 +251,8 @@ fn supports_every_key_type() {
         ] {
             assert!(flat.contains(expected), "{expected:?} is not in {text}");
         }
-        let said = ok(&desk, "openssl pkey -check -noout -in leaf.key");
-        assert!(said.contains("Key is valid"), "{said}");
+        let printed = ok(&desk, "openssl pkey -check -noout -in leaf.key");
+        assert!(printed.contains("Key is valid"), "{printed}");
         assert_eq!(
             ok(&desk, "openssl pkey -pubout -in leaf.key"),
             ok(&desk, "openssl x509 -pubkey -noout -in leaf.crt")
@@ -272,8 +272,8 @@ fn supports_every_key_type() {
 #[test]
 fn openssl_accepts_the_private_key() {
     let desk = lay_out(&authority(), CertificateUsage::Client);
-    let said = ok(&desk, "openssl pkey -check -noout -in leaf.key");
-    assert!(said.contains("Key is valid"), "{said}");
+    let printed = ok(&desk, "openssl pkey -check -noout -in leaf.key");
+    assert!(printed.contains("Key is valid"), "{printed}");
     assert_eq!(
         ok(&desk, "openssl pkey -pubout -in leaf.key"),
         ok(&desk, "openssl x509 -pubkey -noout -in leaf.crt")

@@ -47,8 +47,8 @@ fn derived_certificates_are_stable() {
             ["85b315a4", "5edc04f1", "cde78ac3", "f923fb6c"],
         ),
     ];
-    let found = pinned.map(|(kind, _)| (kind, digests(kind)));
-    let found: Vec<_> = found
+    let all_digests = pinned.map(|(kind, _)| (kind, digests(kind)));
+    let found: Vec<_> = all_digests
         .iter()
         .map(|(kind, all)| (*kind, all.each_ref().map(String::as_str)))
         .collect();

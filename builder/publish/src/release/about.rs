@@ -62,22 +62,28 @@ impl ReleaseDraft<'_> {
     /// Returns the etcd versions in the images as a prefix for the OS name, or an empty string if
     /// there is no etcd.
     pub(super) fn etcd_on(&self) -> String {
-        let sources = self.recipe.etcd_sources().into_iter();
-        let versions: BTreeSet<String> = sources
+        let versions: BTreeSet<String> = self
+            .recipe
+            .etcd_sources()
+            .into_iter()
             .map(|source| match source.version() {
                 Some(version) => format!("etcd {version}"),
                 None => "Debian's etcd".to_owned(),
             })
             .collect();
-        match versions.is_empty() {
-            true => String::new(),
-            false => format!("{} on ", Vec::from_iter(versions).join(", ")),
+        if versions.is_empty() {
+            String::new()
+        } else {
+            format!("{} on ", Vec::from_iter(versions).join(", "))
         }
     }
 
     pub(super) fn nodes(&self) -> Vec<&str> {
-        let nodes = self.recipe.nodes.iter();
-        nodes.map(|node| node.name.as_str()).collect()
+        self.recipe
+            .nodes
+            .iter()
+            .map(|node| node.name.as_str())
+            .collect()
     }
 
     /// Returns instructions for verifying the files, quickest method first.
@@ -146,8 +152,10 @@ impl ReleaseDraft<'_> {
     /// and otherwise from the shared image.
     fn disk_of(&self, node: &Node, image: &ImageRecord) -> Instructions {
         let name = &node.name;
-        let mut images = self.images.iter();
-        let own = images.find(|image| image.secret && image.nodes == [name.as_str()]);
+        let own = self
+            .images
+            .iter()
+            .find(|image| image.secret && image.nodes == [name.as_str()]);
         let to = format!("The disk of {name}, which the machines below start from");
         let unpack = format!("{} >{name}.img", unpacked(own.unwrap_or(image)));
         if own.is_some() {

@@ -106,9 +106,12 @@ impl Documents<'_> {
         let arch = build.project.recipe.image.arch;
         let plan = self.assembly.plan();
         let packages = realise::packages(plan, &build.resources, &build.events)?;
-        let disks = self.assembly.shared_disks().iter();
-        let boots = disks.map(|disk| Ok(disk.content()?.boot.clone()));
-        let boots: Vec<Tree> = boots.collect::<Result<_, ReleaseError>>()?;
+        let boots: Vec<Tree> = self
+            .assembly
+            .shared_disks()
+            .iter()
+            .map(|disk| Ok(disk.content()?.boot.clone()))
+            .collect::<Result<_, ReleaseError>>()?;
         Ok(Bom::new(&ImageContent {
             name: build.project.name(),
             arch,
@@ -124,8 +127,10 @@ impl Documents<'_> {
         manifest: &Manifest,
         files: &[FileRecord],
     ) -> Result<FileRecord, ReleaseError> {
-        let outputs = files.iter().map(|file| (file.path.clone(), file.sha256));
-        let outputs: Vec<_> = outputs.collect();
+        let outputs: Vec<_> = files
+            .iter()
+            .map(|file| (file.path.clone(), file.sha256))
+            .collect();
         let statement = Statement::new(&ReleaseOrigin {
             name: &manifest.name,
             builder: &manifest.builder,
@@ -144,8 +149,11 @@ impl Documents<'_> {
     }
 
     fn sums(&self, manifest: &Manifest, files: &[FileRecord]) -> Result<(), ReleaseError> {
-        let each = files.iter().map(|file| (file.path.clone(), file.sha256));
-        let sums = each.collect::<Sums>().to_string();
+        let sums = files
+            .iter()
+            .map(|file| (file.path.clone(), file.sha256))
+            .collect::<Sums>()
+            .to_string();
         self.staging.put(path(SUMS)?, sums.as_bytes())?;
         if let Some(key) = &self.request.key {
             let comment = format!("imgbuild release {} {}", manifest.name, manifest.epoch);

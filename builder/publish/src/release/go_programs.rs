@@ -1,4 +1,5 @@
-//! The Go modules inside programs that imgbuild did not compile. The lock pins only their archive.
+//! Go modules embedded in binaries that imgbuild did not compile. The lock pins only the archive
+//! that contains the binaries.
 
 use super::error::ReleaseError;
 use imgbuild_attest::sbom::EmbeddedModule;
@@ -10,10 +11,10 @@ use imgbuild_formats::squashfs;
 use imgbuild_golang::BuildInfo;
 use std::collections::BTreeSet;
 
-/// Go's version of a module that was built from a directory.
+/// The version that Go records for a module built from a local directory.
 const UNVERSIONED: &str = "(devel)";
 
-/// Lists the modules that upstream's etcd programs record in their build information.
+/// Lists the modules recorded in the build information of upstream's etcd binaries.
 pub(super) fn modules(assembly: &Assembly<'_>) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
     let mut modules = BTreeSet::new();
     let lock = &assembly.request().lock;
@@ -55,7 +56,8 @@ fn of_program(info: &BuildInfo) -> Vec<EmbeddedModule> {
             .unwrap_or(&dependency.module);
         modules.push(module(&used.path, &used.version));
     }
-    // Upstream builds from a checkout, so the main module has no version. All of etcd's modules have the same.
+    // Upstream builds from a checkout, so the main module has no version. All etcd modules share
+    // one version, so use that of the API module.
     if info.main.path.starts_with("go.etcd.io/etcd/")
         && let Some(api) = info.modules.get("go.etcd.io/etcd/api/v3")
     {

@@ -32,37 +32,40 @@ pub(super) fn write(
     let disks: Vec<&DiskImage> = images.iter().map(|image| image.disk).collect();
     let files = pack(images, &disks, packing, staging, events)?;
     let maps = bmap::maps(&disks);
-    let each = images.par_iter().zip(files).zip(maps);
-    each.map(|((image, file), map)| {
-        let path: ReleasePath = format!("{}.img.bmap", image.stem).parse()?;
-        // The block map reveals information about blocks that contain keys, though not the keys
-        // themselves.
-        let mut out = staging.create(&path, image.access)?;
-        out.write_all(map.as_bytes())?;
-        let block_map = FileRecord {
-            path,
-            size: map.len() as u64,
-            sha256: Digest::of(map.as_bytes()),
-        };
-        let digest = match packing {
-            Packing::Raw => file.sha256,
-            Packing::Zstd | Packing::Xz => image.disk.digest(),
-        };
-        Ok(ImageRecord {
-            file,
-            packing,
-            block_map,
-            nodes: image.nodes.clone(),
-            secret: image.access == FilePermissions::Private,
-            disk: description::describe(image.disk, digest).map_err(|source| {
-                ReleaseError::Describe {
-                    stem: image.stem.clone(),
-                    source,
-                }
-            })?,
+    images
+        .par_iter()
+        .zip(files)
+        .zip(maps)
+        .map(|((image, file), map)| {
+            let path: ReleasePath = format!("{}.img.bmap", image.stem).parse()?;
+            // The block map reveals information about blocks that contain keys, though not the keys
+            // themselves.
+            let mut out = staging.create(&path, image.access)?;
+            out.write_all(map.as_bytes())?;
+            let block_map = FileRecord {
+                path,
+                size: map.len() as u64,
+                sha256: Digest::of(map.as_bytes()),
+            };
+            let digest = match packing {
+                Packing::Raw => file.sha256,
+                Packing::Zstd | Packing::Xz => image.disk.digest(),
+            };
+            Ok(ImageRecord {
+                file,
+                packing,
+                block_map,
+                nodes: image.nodes.clone(),
+                secret: image.access == FilePermissions::Private,
+                disk: description::describe(image.disk, digest).map_err(|source| {
+                    ReleaseError::Describe {
+                        stem: image.stem.clone(),
+                        source,
+                    }
+                })?,
+            })
         })
-    })
-    .collect()
+        .collect()
 }
 
 /// Writes only the image files.
@@ -93,20 +96,22 @@ fn pack(
             compress::write(codec, disks, &mut writers, |count| task.advance(count))
                 .map(|()| writers.into_iter().map(Hashed::finish).collect())
         }
-        None => {
-            let each = files.par_iter().zip(disks);
-            each.map(|(file, disk)| {
+        None => files
+            .par_iter()
+            .zip(disks)
+            .map(|(file, disk)| {
                 disk.write_sparse(file)?;
                 task.advance(disk.size().get());
                 Ok((disk.digest(), disk.size().get()))
             })
-            .collect()
-        }
+            .collect(),
     };
     let written = written?;
     files.par_iter().try_for_each(|file| file.sync_data())?;
     task.done();
-    let each = paths.into_iter().zip(written);
-    let records = each.map(|(path, (sha256, size))| FileRecord { path, size, sha256 });
-    Ok(records.collect())
+    Ok(paths
+        .into_iter()
+        .zip(written)
+        .map(|(path, (sha256, size))| FileRecord { path, size, sha256 })
+        .collect())
 }

@@ -37,8 +37,10 @@ pub(super) fn platforms(arch: Arch) -> impl Iterator<Item = Platform> {
         Arch::Amd64 => &ARM64_ONLY,
         Arch::Arm64 | Arch::Armhf => &AMD64_ONLY,
     };
-    let all = PAGES.into_iter().flat_map(read);
-    all.filter(|platform| !others.contains(&platform.name))
+    PAGES
+        .into_iter()
+        .flat_map(read)
+        .filter(|platform| !others.contains(&platform.name))
 }
 
 fn read(page: &'static str) -> Vec<Platform> {
@@ -106,10 +108,10 @@ impl Platform {
     /// Returns the commands that convert the node's raw disk to the platform's format, in the same
     /// directory.
     pub(super) fn conversion(&self, node: &Node) -> Vec<String> {
-        let known = CONVERSIONS
+        let commands = CONVERSIONS
             .iter()
-            .find(|(suffix, _)| *suffix == self.suffix);
-        let commands = known.map_or([].as_slice(), |(_, commands)| commands);
+            .find(|(suffix, _)| *suffix == self.suffix)
+            .map_or([].as_slice(), |(_, commands)| commands);
         let name = node.name.as_str();
         commands
             .iter()

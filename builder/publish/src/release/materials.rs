@@ -21,8 +21,10 @@ pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
             EtcdLock::Release(release) => {
                 let archive = release.archives.get(&arch);
                 let tag = release.version.tag();
-                let archive = archive.map(|digest| Material::archive(&tag, arch, *digest));
-                archive.into_iter().collect()
+                archive
+                    .map(|digest| Material::archive(&tag, arch, *digest))
+                    .into_iter()
+                    .collect()
             }
             EtcdLock::Build(build) => of_go(&build.go),
         };
@@ -77,8 +79,8 @@ pub(super) fn contained(
         .iter()
         .map(|(locked, package)| (locked.name.as_str(), package.tree()))
         .collect();
-    let materials = of_lock(lock, arch).into_iter();
-    materials
+    of_lock(lock, arch)
+        .into_iter()
         .filter(|material| material.kind.is_contained())
         .map(|material| {
             let mut contained = SbomItem {
@@ -141,8 +143,9 @@ fn unmodified_boot_files(package: &Tree, boots: &[Tree]) -> BTreeMap<String, Dig
         .into_iter()
         .map(|(_, digest)| digest)
         .collect();
-    let files = boots.iter().flat_map(digests);
-    files
+    boots
+        .iter()
+        .flat_map(digests)
         .filter(|(_, digest)| shipped.contains(digest))
         .collect()
 }

@@ -55,13 +55,15 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     let build = &request.build;
     updates::check(request)?;
     let inputs = build.public_inputs()?;
-    let access = match request.secrets {
-        true => FilePermissions::Private,
-        false => FilePermissions::Public,
+    let access = if request.secrets {
+        FilePermissions::Private
+    } else {
+        FilePermissions::Public
     };
-    let secret = match request.secrets {
-        true => Some(build.secret().read(build.secret_record(), &build.events)?),
-        false => None,
+    let secret = if request.secrets {
+        Some(build.secret().read(build.secret_record(), &build.events)?)
+    } else {
+        None
     };
     let boot_keys = secure_boot::keys(request)?;
     let staging = Staging::open(&request.out, access, &build.events)?;
@@ -99,8 +101,10 @@ fn write_images(
 ) -> Result<Vec<ImageRecord>, ReleaseError> {
     let build = &request.build;
     let shared = assembly.shared_disks();
-    let blanks = shared.iter().map(|disk| disk.without_node());
-    let blanks: Vec<Disk> = blanks.collect::<Result<_, _>>()?;
+    let blanks: Vec<Disk> = shared
+        .iter()
+        .map(|disk| disk.without_node())
+        .collect::<Result<_, _>>()?;
     let mut planned: Vec<PlannedImage<'_>> = shared
         .iter()
         .zip(&blanks)
@@ -124,8 +128,7 @@ fn write_images(
             disk: &disk.disk()?.image,
         });
     }
-    let owners = planned.iter().map(|image| image.nodes.join(", "));
-    let owners: Vec<String> = owners.collect();
+    let owners: Vec<String> = planned.iter().map(|image| image.nodes.join(", ")).collect();
     let stems = planned.iter().map(|image| image.stem.as_str());
     imgbuild_engine::output::names::check(stems.zip(owners.iter().map(String::as_str)))?;
     images::write(&planned, request.packing, staging, &build.events)
@@ -181,8 +184,9 @@ fn write_layers(
     assembly: &Assembly<'_>,
     staging: &Staging,
 ) -> Result<Vec<FileRecord>, ReleaseError> {
-    let layers = assembly.disk_layers().into_iter();
-    layers
+    assembly
+        .disk_layers()
+        .into_iter()
         .map(|(name, layer)| {
             let layer = assembly.read(layer)?;
             staging.put(path(&format!("layers/{name}"))?, layer.body.bytes())

@@ -24,9 +24,10 @@ pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
     text.push_str("## Files\n\n| file | what it is | size |\n|---|---|---|\n");
     for image in about.images {
         let nodes = image.nodes.join(", ");
-        let what = match image.secret {
-            true => format!("image of {nodes}, **with its private keys**"),
-            false => format!("image for {nodes}, without keys"),
+        let what = if image.secret {
+            format!("image of {nodes}, **with its private keys**")
+        } else {
+            format!("image for {nodes}, without keys")
         };
         row(&mut text, &image.file, &what);
     }

@@ -87,9 +87,10 @@ impl Staging {
         // Remove anything left by a killed run.
         for entry in fs_err::read_dir(&path)? {
             let entry = entry?;
-            match entry.file_type()?.is_dir() {
-                true => fs_err::remove_dir_all(entry.path())?,
-                false => fs_err::remove_file(entry.path())?,
+            if entry.file_type()?.is_dir() {
+                fs_err::remove_dir_all(entry.path())?
+            } else {
+                fs_err::remove_file(entry.path())?
             }
         }
         fs_err::set_permissions(&path, Permissions::from_mode(access.of_directory()))?;

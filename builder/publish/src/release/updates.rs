@@ -138,8 +138,10 @@ fn common(
     for layer in &content.layers {
         let digest = layer.body.digest();
         // Every shared layer is in the release.
-        let record = layers.iter().find(|record| record.sha256 == digest);
-        let record = record.ok_or_else(|| ReleaseError::NoLayer(layer.name.clone()))?;
+        let record = layers
+            .iter()
+            .find(|record| record.sha256 == digest)
+            .ok_or_else(|| ReleaseError::NoLayer(layer.name.clone()))?;
         let _ = writeln!(lines, "layer {}", row(record));
     }
     for (user, number) in disk.users() {

@@ -99,9 +99,9 @@ fn provenance(
         problems.add(format!("{path} is not in SHA256SUMS"));
     }
     let envelope = files.read(&path)?;
-    let statement = Envelope::open(&envelope, key).map_err(|error| error.to_string());
-    let statement =
-        statement.and_then(|text| Statement::read(&text).map_err(|error| error.to_string()));
+    let statement = Envelope::open(&envelope, key)
+        .map_err(|error| error.to_string())
+        .and_then(|text| Statement::read(&text).map_err(|error| error.to_string()));
     let statement = match statement {
         Ok(statement) => statement,
         Err(error) => {
@@ -118,9 +118,11 @@ fn provenance(
             None => problems.add(format!("{path}: {name} has no SHA-256")),
         }
     }
-    let files = files.sums().iter();
-    let files = files.filter(|(file, _)| **file != path);
-    let files = files.map(|(file, digest)| (file.to_string(), digest));
+    let files = files
+        .sums()
+        .iter()
+        .filter(|(file, _)| **file != path)
+        .map(|(file, digest)| (file.to_string(), digest));
     same(
         path.as_str(),
         "the file",
@@ -129,14 +131,18 @@ fn provenance(
         problems,
     );
     if let Some(materials) = materials {
-        let fetched = materials.iter().filter(|one| one.kind.is_fetched());
-        let mut expected: BTreeMap<String, Digest> =
-            fetched.map(|one| (one.purl.clone(), one.digest)).collect();
+        let mut expected: BTreeMap<String, Digest> = materials
+            .iter()
+            .filter(|one| one.kind.is_fetched())
+            .map(|one| (one.purl.clone(), one.digest))
+            .collect();
         for file in [&manifest.recipe, &manifest.lock] {
             expected.insert(file.path.to_string(), file.sha256);
         }
-        let stated = statement.dependencies().into_iter();
-        let stated = stated.filter_map(|(uri, digest)| Some((uri.to_owned(), digest?)));
+        let stated = statement
+            .dependencies()
+            .into_iter()
+            .filter_map(|(uri, digest)| Some((uri.to_owned(), digest?)));
         same(
             path.as_str(),
             "the input",
@@ -172,8 +178,9 @@ fn bills(
             manifest.arch
         ));
     }
-    let contained = materials.iter().filter(|one| one.kind.is_contained());
-    let expected = contained
+    let expected = materials
+        .iter()
+        .filter(|one| one.kind.is_contained())
         .map(|one| (identity(&one.purl), one.digest))
         .collect();
     for file in manifest.sboms.values() {
@@ -199,8 +206,9 @@ fn bills(
 
 /// Checks that the layers in the images match the release's layer files.
 fn layers(manifest: &Manifest, problems: &mut Problems) {
-    let layers = manifest.layers.iter();
-    let layers: BTreeMap<&str, Digest> = layers
+    let layers: BTreeMap<&str, Digest> = manifest
+        .layers
+        .iter()
         .map(|layer| (layer.path.as_str(), layer.sha256))
         .collect();
     let mut used = BTreeSet::new();

@@ -207,12 +207,16 @@ fn remote(
             limit: LARGEST_RELEASE,
         });
     }
-    let others = sums.iter().filter(|(path, _)| !is_manifest(path));
-    let others = others.map(|(path, digest)| {
-        let size = sizes.get(path).copied();
-        let length = size.map_or(Length::AtMost(LARGEST_DOCUMENT), Length::Exactly);
-        item(path, digest, length)
-    });
+    let others = sums
+        .iter()
+        .filter(|(path, _)| !is_manifest(path))
+        .map(|(path, digest)| {
+            let length = sizes
+                .get(path)
+                .copied()
+                .map_or(Length::AtMost(LARGEST_DOCUMENT), Length::Exactly);
+            item(path, digest, length)
+        });
     fetch(others.collect::<Result<_, _>>()?)?;
     task.done();
     events.note("extra files on the server cannot be detected");

@@ -86,11 +86,12 @@ fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
         Some(Codec::Zstd) => Packing::Zstd,
         Some(Codec::Xz) => Packing::Xz,
     };
-    match found == expected {
-        true => Ok(Medium::open(file, ByteSize::bytes(image.disk.size))?),
-        false => Err(Failure::Verify.error(format!(
+    if found == expected {
+        Ok(Medium::open(file, ByteSize::bytes(image.disk.size))?)
+    } else {
+        Err(Failure::Verify.error(format!(
             "it is compressed with {found:?}, expected {expected:?}"
-        ))),
+        )))
     }
 }
 

@@ -11,9 +11,10 @@ pub(super) struct ReleaseLocation(Location);
 impl ReleaseLocation {
     /// Parses a URL or a directory path.
     pub(super) fn parse(text: &str) -> Result<Self, VerifyError> {
-        let location = match text.contains("://") {
-            true => text.parse::<Location>(),
-            false => Location::local(std::path::absolute(text)?),
+        let location = if text.contains("://") {
+            text.parse::<Location>()
+        } else {
+            Location::local(std::path::absolute(text)?)
         };
         Ok(Self(location?))
     }

@@ -17,24 +17,26 @@ impl Problems {
 
     /// Returns an error if rebuilding an intact release produced any differences.
     pub(super) fn or_not_reproduced(self, place: &str, version: &str) -> Result<(), VerifyError> {
-        match self.0.is_empty() {
-            true => Ok(()),
-            false => Err(VerifyError::NotReproduced {
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(VerifyError::NotReproduced {
                 place: place.to_owned(),
                 version: version.to_owned(),
                 differences: self.0,
-            }),
+            })
         }
     }
 
     /// Returns an error if any problem was found in the release at `place`.
     pub(super) fn or(self, place: &str) -> Result<(), VerifyError> {
-        match self.0.is_empty() {
-            true => Ok(()),
-            false => Err(VerifyError::Problems {
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(VerifyError::Problems {
                 place: place.to_owned(),
                 problems: self.0,
-            }),
+            })
         }
     }
 }

@@ -109,8 +109,9 @@ pub(super) fn check(
 
 /// Copies a release file into `to`, keeping its file name, and returns the new path.
 fn copy(files: &ReleaseFiles, path: &ReleasePath, to: &Path) -> Result<String, VerifyError> {
-    let bytes = files.read(path);
-    let bytes = bytes.ok_or_else(|| VerifyError::Changed(path.clone()))?;
+    let bytes = files
+        .read(path)
+        .ok_or_else(|| VerifyError::Changed(path.clone()))?;
     let name = path.as_str().rsplit('/').next().unwrap_or(path.as_str());
     let file = to.join(name);
     fs_err::write(&file, bytes)?;

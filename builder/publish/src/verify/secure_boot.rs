@@ -22,8 +22,9 @@ pub(super) fn check(disk: &impl Source, manifest: &Manifest) -> Result<Vec<Strin
     if found.as_ref().and_then(Signatures::signer_digest) != published.map(|file| file.sha256) {
         return Ok(vec![format!("its kernel is not signed by {DB}")]);
     }
-    let unverified = found.into_iter().flat_map(|found| found.unverified);
-    Ok(unverified
+    Ok(found
+        .into_iter()
+        .flat_map(|found| found.unverified)
         .map(|file| format!("{file} is not covered by a signature of {DB}"))
         .collect())
 }

@@ -112,8 +112,8 @@ impl<'a> Table<'a> {
             self.checker.report(unknown);
             return None;
         }
-        let named_so = specs().find(|spec| spec.aka.contains(&lower.as_str()));
-        let meant = named_so
+        let meant = specs()
+            .find(|spec| spec.aka.contains(&lower.as_str()))
             .map(|spec| spec.name)
             .or_else(|| nearest(word, names()));
         let shared = match self.section.name {
@@ -202,8 +202,9 @@ impl<'a> Table<'a> {
 
     /// Returns the keys that are set, each with the span of its value.
     pub(crate) fn written_keys(&self) -> impl Iterator<Item = (&'static KeySpec, Range<usize>)> {
-        let keys = self.section.keys();
-        keys.filter_map(|key| Some((key.spec, self.written(key.spec)?.span())))
+        self.section
+            .keys()
+            .filter_map(|key| Some((key.spec, self.written(key.spec)?.span())))
     }
 
     /// Whether the key is explicitly set to its default.
@@ -462,6 +463,8 @@ fn elsewhere(
     }
     all.retain(|section| section.key(word).is_some());
     let of_nodes = format!("node.{}", here.name);
-    let counterpart = all.iter().find(|section| section.name == of_nodes);
-    counterpart.or(all.first()).map(|section| section.name)
+    all.iter()
+        .find(|section| section.name == of_nodes)
+        .or(all.first())
+        .map(|section| section.name)
 }

@@ -8,9 +8,10 @@ use imgbuild_base::TreePath;
 fn has_key(content: &[u8]) -> bool {
     let is_key =
         |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b"PRIVATE KEY-----");
-    let lines = content.split(|byte| *byte == b'\n');
-    let mut lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-    lines.any(is_key)
+    content
+        .split(|byte| *byte == b'\n')
+        .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
+        .any(is_key)
 }
 
 fn is_ssh_path(path: &TreePath) -> bool {
@@ -18,7 +19,6 @@ fn is_ssh_path(path: &TreePath) -> bool {
 }
 
 /// Whether a file is a world-readable private key that [`super::check`] accepts.
-#[must_use]
 pub fn is_open_key(path: &TreePath, mode: FileMode, content: &[u8]) -> bool {
     mode.bits() & 0o007 != 0 && !is_ssh_path(path) && has_key(content)
 }

@@ -7,11 +7,10 @@ use crate::values::{AccountName, ModuleName, SysctlName};
 /// Returns the lines that are not blank or comments, with their line numbers.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let lines = text
-        .lines()
+    text.lines()
         .zip(1..)
-        .map(|(line, number)| (number, line.trim()));
-    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';']))
+        .map(|(line, number)| (number, line.trim()))
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';']))
 }
 
 /// Checks sysctl.d(5) syntax.
@@ -96,11 +95,13 @@ fn fields(line: &str) -> Vec<String> {
     let mut fields = Vec::new();
     let mut rest = line.trim_start();
     while !rest.is_empty() {
-        let quoted = rest.strip_prefix('"').and_then(|rest| rest.split_once('"'));
-        let quoted = quoted.or_else(|| {
-            rest.strip_prefix('\'')
-                .and_then(|rest| rest.split_once('\''))
-        });
+        let quoted = rest
+            .strip_prefix('"')
+            .and_then(|rest| rest.split_once('"'))
+            .or_else(|| {
+                rest.strip_prefix('\'')
+                    .and_then(|rest| rest.split_once('\''))
+            });
         let (field, after) = quoted
             .or_else(|| rest.split_once([' ', '\t']))
             .unwrap_or((rest, ""));

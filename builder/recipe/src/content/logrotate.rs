@@ -56,14 +56,13 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
         let Some(word) = words.next() else { continue };
         let begins = |c: char| c.is_ascii_alphabetic();
         if !word.starts_with(begins) {
-            match word.starts_with(['#', '/', '"', '\'', '{', '}', '~', '*']) {
-                true => continue,
-                false => {
-                    return refuse(
-                        format!("{word:?} is neither a setting nor a file"),
-                        "a line begins with a setting, or with the path of a log",
-                    );
-                }
+            if word.starts_with(['#', '/', '"', '\'', '{', '}', '~', '*']) {
+                continue;
+            } else {
+                return refuse(
+                    format!("{word:?} is neither a setting nor a file"),
+                    "a line begins with a setting, or with the path of a log",
+                );
             }
         }
         if !WORDS.split_whitespace().any(|known| known == word) {

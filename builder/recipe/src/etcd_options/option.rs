@@ -17,7 +17,6 @@ impl Series {
     pub const ALL: [Self; 3] = [Self::V3_5, Self::V3_6, Self::V3_7];
 
     /// Returns the series that `version` belongs to.
-    #[must_use]
     pub fn of(version: EtcdVersion) -> Option<Self> {
         Self::ALL
             .into_iter()
@@ -25,7 +24,6 @@ impl Series {
     }
 
     /// Returns the major and minor version.
-    #[must_use]
     pub const fn numbers(self) -> (u16, u16) {
         match self {
             Self::V3_5 => (3, 5),
@@ -98,13 +96,11 @@ pub enum OptionOwner {
 
 impl EtcdOption {
     /// Whether `series` supports this option.
-    #[must_use]
     pub fn is_in(&self, series: Series) -> bool {
         self.series.contains(&series)
     }
 
     /// Formats the supporting series for display: `3.6, 3.7`.
-    #[must_use]
     pub fn series_text(&self) -> String {
         let names: Vec<String> = self.series.iter().map(ToString::to_string).collect();
         names.join(", ")

@@ -36,7 +36,6 @@ fn expected(what: impl Into<String>, help: impl Into<String>) -> ValueMistake {
 
 impl OptionKind {
     /// Describes the accepted values, as a noun phrase with an article.
-    #[must_use]
     pub fn describe(self) -> String {
         match self {
             Self::Flag => "true or false".to_owned(),
@@ -54,7 +53,6 @@ impl OptionKind {
     }
 
     /// Returns an example value, as TOML.
-    #[must_use]
     pub const fn example(self) -> &'static str {
         match self {
             Self::Flag => "true",

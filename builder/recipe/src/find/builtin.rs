@@ -12,7 +12,6 @@ pub struct Builtin {
 
 impl Builtin {
     /// Converts this to a [`RecipeSource`].
-    #[must_use]
     pub fn source(&self) -> RecipeSource {
         RecipeSource {
             name: self.name.to_owned(),
@@ -22,7 +21,6 @@ impl Builtin {
     }
 }
 
-#[must_use]
 pub fn find(name: &str) -> Option<&'static Builtin> {
     ALL.iter().find(|one| one.name == name)
 }

@@ -40,7 +40,6 @@ const SECRET_AS_JSON: PemInside = PemInside {
 };
 
 /// Detects a non-PEM file that contains a certificate and its key.
-#[must_use]
 pub fn with_pem_inside(text: &str) -> Option<PemInside> {
     let is_json = text.trim_start().starts_with('{');
     match value(text, "kind") {
@@ -188,20 +187,21 @@ fn value_in<'t>(parts: impl IntoIterator<Item = &'t str>, name: &str) -> Option<
 
 /// Formats these nodes as `imgbuild init` options.
 fn nodes(all: &[(&str, IpAddr)]) -> String {
-    let all = all.iter();
-    all.map(|(name, address)| format!(" --node {name}={address}"))
+    all.iter()
+        .map(|(name, address)| format!(" --node {name}={address}"))
         .collect()
 }
 
 /// Parses `--initial-cluster` into member names and the IP addresses in their URLs.
 fn members_of(text: &str) -> Vec<(&str, IpAddr)> {
-    let members = text.split(',').filter_map(|member| {
-        let (name, url) = member.trim().split_once('=')?;
-        let host = url.split_once("://")?.1.rsplit_once(':')?.0;
-        let address = host.trim_matches(['[', ']']).parse().ok()?;
-        is_word(name).then_some((name, address))
-    });
-    members.collect()
+    text.split(',')
+        .filter_map(|member| {
+            let (name, url) = member.trim().split_once('=')?;
+            let host = url.split_once("://")?.1.rsplit_once(':')?.0;
+            let address = host.trim_matches(['[', ']']).parse().ok()?;
+            is_word(name).then_some((name, address))
+        })
+        .collect()
 }
 
 /// Whether `text` looks like an Ansible inventory: it has `ansible_` variables, or groups with one

@@ -8,7 +8,6 @@ use toml::Table;
 
 /// Returns the base files among `files`: those that are extended by another and have no nodes. They
 /// do not describe clusters.
-#[must_use]
 pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeSet<PathBuf> {
     let mut extended = BTreeSet::new();
     let mut without_nodes = Vec::new();
@@ -22,9 +21,11 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
             without_nodes.push(path);
         }
     }
-    let bases = without_nodes.into_iter();
-    let bases = bases.filter(|path| extended.contains(&tidy(path)));
-    bases.map(Path::to_owned).collect()
+    without_nodes
+        .into_iter()
+        .filter(|path| extended.contains(&tidy(path)))
+        .map(Path::to_owned)
+        .collect()
 }
 
 /// Returns the name of the cluster that a file describes, or `None` if it has no nodes or is not a
@@ -38,9 +39,10 @@ pub(crate) fn cluster_name(path: &Path) -> Option<String> {
         let own = table.get("cluster").and_then(|cluster| cluster.get("name"));
         name = name.or_else(|| Some(own?.as_str()?.to_owned()));
         has_nodes |= table.contains_key("node");
-        next = match name.is_some() && has_nodes {
-            true => None,
-            false => extended_by(&path, &table),
+        next = if name.is_some() && has_nodes {
+            None
+        } else {
+            extended_by(&path, &table)
         };
     }
     name.filter(|_| has_nodes)
@@ -67,8 +69,8 @@ mod tests {
             ("f/base.toml", "[image]"),
             ("f/forgotten.toml", "[cluster]"),
             ("f/broken.toml", "="),
-        ];
-        let files = files.map(|(path, text)| (Path::new(path), text));
+        ]
+        .map(|(path, text)| (Path::new(path), text));
         assert_eq!(bases(files), [PathBuf::from("f/base.toml")].into());
     }
 }

@@ -71,11 +71,17 @@ pub(crate) fn time_zone(text: &str) -> Option<String> {
         let (first, rest) = word.split_at_checked(1).unwrap_or((word, ""));
         first.to_ascii_uppercase() + rest
     };
-    let parts = text.trim().split('/').map(|part| {
-        let words = part.split([' ', '_']).map(capital);
-        words.collect::<Vec<_>>().join("_")
-    });
-    let spelt = parts.collect::<Vec<_>>().join("/");
+    let spelt = text
+        .trim()
+        .split('/')
+        .map(|part| {
+            part.split([' ', '_'])
+                .map(capital)
+                .collect::<Vec<_>>()
+                .join("_")
+        })
+        .collect::<Vec<_>>()
+        .join("/");
     if_valid::<TimeZone>(known.to_owned()).or_else(|| if_valid::<TimeZone>(spelt))
 }
 
@@ -222,8 +228,9 @@ pub(crate) fn repository(text: &str) -> Option<String> {
 
 /// Extracts the URL from an /etc/apt/sources.list line.
 pub(crate) fn site(text: &str) -> Option<String> {
-    let mut words = text.split_whitespace();
-    let address = words.find(|word| word.starts_with("http"))?;
+    let address = text
+        .split_whitespace()
+        .find(|word| word.starts_with("http"))?;
     if_valid::<MirrorUrl>(address.to_owned())
 }
 

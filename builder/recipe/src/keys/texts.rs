@@ -32,14 +32,15 @@ impl FromStr for Subnet {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let net: Option<IpNet> = text.parse().ok();
-        let net = net.filter(|net| !is_mapped(net.addr()));
-        net.map(Self).ok_or_else(|| {
-            wrong(
-                text,
-                "a subnet: expected a network's address, '/' and its prefix length (IPv4 \
+        net.filter(|net| !is_mapped(net.addr()))
+            .map(Self)
+            .ok_or_else(|| {
+                wrong(
+                    text,
+                    "a subnet: expected a network's address, '/' and its prefix length (IPv4 \
                  without ::ffff:)",
-            )
-        })
+                )
+            })
     }
 }
 

@@ -8,7 +8,6 @@ use std::fmt::Write as _;
 
 /// Returns the JSON Schema (draft 2020-12) for recipes, for use in TOML-aware editors. It covers
 /// every key, type, keyword and pattern, but not constraints between keys.
-#[must_use]
 pub fn schema() -> Value {
     let mut schema = section_schema(&RECIPE, Needs::Elsewhere);
     // A recipe that extends another can inherit required keys from it.
@@ -30,17 +29,20 @@ enum Needs {
 /// Returns the schema of required keys for a complete recipe, whose sections may span several
 /// files.
 fn needs(section: &'static Section) -> Value {
-    let inner = section.keys().filter_map(|key| match key.shape() {
-        Shape::Table(inner) => Some((key.spec.name.to_owned(), needs(inner))),
-        _ => None,
-    });
-    let inner: serde_json::Map<String, Value> = inner.collect();
+    let inner: serde_json::Map<String, Value> = section
+        .keys()
+        .filter_map(|key| match key.shape() {
+            Shape::Table(inner) => Some((key.spec.name.to_owned(), needs(inner))),
+            _ => None,
+        })
+        .collect();
     json!({ "required": required(section), "properties": inner })
 }
 
 fn required(section: &'static Section) -> Vec<&'static str> {
-    let keys = section.keys();
-    keys.filter(|key| matches!(key.absent, DefaultSpec::Mistake))
+    section
+        .keys()
+        .filter(|key| matches!(key.absent, DefaultSpec::Mistake))
         .map(|key| key.spec.name)
         .collect()
 }
@@ -171,7 +173,6 @@ fn default_json(text: &str) -> Option<Value> {
 }
 
 /// Returns the recipe reference in Markdown, with a table of keys for each section.
-#[must_use]
 pub fn reference() -> String {
     let mut text = format!("# Recipe reference\n\n{}\n", RECIPE.doc);
     section_reference(&mut text, &RECIPE);

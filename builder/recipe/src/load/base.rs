@@ -243,10 +243,10 @@ fn check_single_origin(table: &Table<'_>) -> Result<(), Reported> {
         (&keys::REPOSITORY, "from this repository"),
         (&keys::SUITE, "from another place"),
     ];
-    let written = all
+    let written: Vec<_> = all
         .into_iter()
-        .filter_map(|(key, label)| Some((key, label, table.written_at(key)?)));
-    let written: Vec<_> = written.collect();
+        .filter_map(|(key, label)| Some((key, label, table.written_at(key)?)))
+        .collect();
     let [(first, label, from), .., (last, _, other)] = written.as_slice() else {
         return Ok(());
     };

@@ -30,8 +30,7 @@ impl DisabledSection {
         let switch = table.path(by);
         let mut result = Ok(());
         for (key, span) in table.written_keys() {
-            let mut excepted = except.iter();
-            let is_excepted = excepted.any(|other| other.spec().name == key.name);
+            let is_excepted = except.iter().any(|other| other.spec().name == key.name);
             if key.name == by.spec().name || is_excepted || table.is_set_to_default(key) {
                 continue;
             }

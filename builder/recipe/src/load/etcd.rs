@@ -103,16 +103,21 @@ impl EtcdKeys {
             Ok(None) => Ok(table.get(&keys::DATA_DIR)?.value.into_tree_path()),
             Err(reported) => Err(reported),
         };
-        let wal_dir = self.wal_dir.clone().map(|dir| dir.map(|found| found.value));
-        let wal_dir = wal_dir.and_then(|dir| log_dir(table, dir, data_dir.as_ref().ok()));
+        let wal_dir = self
+            .wal_dir
+            .clone()
+            .map(|dir| dir.map(|found| found.value))
+            .and_then(|dir| log_dir(table, dir, data_dir.as_ref().ok()));
         let run = self.run.clone().and_then(|run| match run {
             Some(run) => standalone(table, &run, debian),
             None => Ok(table.get(&keys::RUN)?.value),
         });
         let config = self.config.clone();
         let config = config.and_then(|config| config_style(table, config, run?));
-        let config_path = self.config_path.clone();
-        let config_path = config_path.and_then(|path| settle_config_path(table, config?, path));
+        let config_path = self
+            .config_path
+            .clone()
+            .and_then(|path| settle_config_path(table, config?, path));
         let plain = self.plain.clone()?;
 
         let version = version?;
@@ -164,9 +169,10 @@ fn or_unless<T: Clone>(
     own: OptionalValue<T>,
     inherited: &OptionalValue<T>,
 ) -> OptionalValue<T> {
-    match ruled_out {
-        true => own,
-        false => own_or(own, inherited),
+    if ruled_out {
+        own
+    } else {
+        own_or(own, inherited)
     }
 }
 

@@ -45,8 +45,10 @@ const OWNED: [(&str, &str); 14] = [
 
 /// Returns the managed path that equals or contains `path`, with its hint.
 pub(super) fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
-    let mut all = OWNED.iter();
-    all.find(|(owned, _)| path.is_within(owned)).copied()
+    OWNED
+        .iter()
+        .find(|(owned, _)| path.is_within(owned))
+        .copied()
 }
 
 /// Reads the file sections, rejecting duplicate paths.

@@ -16,12 +16,15 @@ pub(super) struct ClusterFirewall {
 
 pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterFirewall, Reported> {
     let enabled = table.get(&keys::ENABLED);
-    let clients = table.given(&keys::CLIENTS);
-    let clients = clients.and_then(|found| networks(table, &keys::CLIENTS, found));
-    let peers = table.list(&keys::PEERS);
-    let peers = peers.and_then(|found| check_networks(table, &keys::PEERS, found));
-    let ssh = table.list(&keys::SSH);
-    let ssh = ssh.and_then(|found| check_networks(table, &keys::SSH, found));
+    let clients = table
+        .given(&keys::CLIENTS)
+        .and_then(|found| networks(table, &keys::CLIENTS, found));
+    let peers = table
+        .list(&keys::PEERS)
+        .and_then(|found| check_networks(table, &keys::PEERS, found));
+    let ssh = table
+        .list(&keys::SSH)
+        .and_then(|found| check_networks(table, &keys::SSH, found));
     let open = table.list(&keys::OPEN);
     let enabled = enabled?.value;
     if !enabled {
@@ -44,12 +47,15 @@ pub(super) fn read_node(
     cluster: Result<&ClusterFirewall, Reported>,
 ) -> Result<Option<Firewall>, Reported> {
     let enabled = table.given(&keys::ENABLED);
-    let clients = table.given(&keys::CLIENTS);
-    let clients = clients.and_then(|found| networks(table, &keys::CLIENTS, found));
-    let peers = table.given(&keys::PEERS);
-    let peers = peers.and_then(|found| networks(table, &keys::PEERS, found));
-    let ssh = table.given(&keys::SSH);
-    let ssh = ssh.and_then(|found| networks(table, &keys::SSH, found));
+    let clients = table
+        .given(&keys::CLIENTS)
+        .and_then(|found| networks(table, &keys::CLIENTS, found));
+    let peers = table
+        .given(&keys::PEERS)
+        .and_then(|found| networks(table, &keys::PEERS, found));
+    let ssh = table
+        .given(&keys::SSH)
+        .and_then(|found| networks(table, &keys::SSH, found));
     let open = table.given(&keys::OPEN);
     let cluster = cluster?;
     let enabled = enabled?.map_or(cluster.enabled, |found| found.value);

@@ -68,8 +68,9 @@ fn given(table: &Table<'_>) -> Result<KernelKeys, Reported> {
         .and_then(|found| check_args(table, found));
     let modules = table.given(&keys::MODULES);
     let blacklist = table.given(&keys::BLACKLIST);
-    let sysctl = table.get(&keys::SYSCTL);
-    let sysctl = sysctl.and_then(|found| check_sysctl(table, found.value));
+    let sysctl = table
+        .get(&keys::SYSCTL)
+        .and_then(|found| check_sysctl(table, found.value));
     Ok(KernelKeys {
         args: args?,
         modules: modules?.map(|found| found.value),

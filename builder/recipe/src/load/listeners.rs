@@ -157,8 +157,9 @@ impl Patterns {
             address,
         } = node;
         let fill = |given: &Option<Located<Vec<Located<UrlPattern>>>>| {
-            let given = given.iter().flat_map(|given| &given.value);
             given
+                .iter()
+                .flat_map(|given| &given.value)
                 .map(|pattern| pattern.value.of(name, hostname, address))
                 .collect::<Result<Vec<AdvertisedUrl>, _>>()
                 .map_err(|why| table.refuse(&why.to_string()))

@@ -219,8 +219,11 @@ fn read_node(
         let written = shared.sans.iter().chain(&own_sans).map(|san| &san.value);
         // Clients verify the certificate against the advertised name.
         let told = tuning.iter().flat_map(|(_, advertised)| {
-            let all = advertised.client.iter().chain(&advertised.peer);
-            all.map(AdvertisedUrl::host)
+            advertised
+                .client
+                .iter()
+                .chain(&advertised.peer)
+                .map(AdvertisedUrl::host)
         });
         let mut extra_sans: Vec<San> = Vec::new();
         for san in full_name.iter().chain(written).chain(told) {

@@ -97,12 +97,13 @@ pub(super) fn check_known(
     let path = table.path(key);
     let message = format!("`{path}`: there is no [[repository]] {}", found.value);
     let names: Vec<&str> = repositories.iter().map(|one| one.name.as_str()).collect();
-    let help = match names.is_empty() {
-        true => format!(
+    let help = if names.is_empty() {
+        format!(
             "add a section [[repository]] with `name = \"{}\"`",
             found.value
-        ),
-        false => format!("the recipe has {}", names.join(", ")),
+        )
+    } else {
+        format!("the recipe has {}", names.join(", "))
     };
     Err(table.checker().report(
         mistake(found.span.clone(), message)

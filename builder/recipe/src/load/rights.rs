@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 /// Reads etcd's roles and users. Returns `None` if there are no users, since authentication is then
 /// disabled.
 pub(super) fn read(table: &Table<'_>) -> Result<Option<EtcdAccess>, Reported> {
-    let roles = table.sections(&keys::ROLE);
-    let roles = roles.and_then(|tables| read_roles(&tables));
+    let roles = table
+        .sections(&keys::ROLE)
+        .and_then(|tables| read_roles(&tables));
     let users = table.sections(&keys::USER)?;
     let users = read_users(&users, roles.as_ref().ok().map(Vec::as_slice));
     let (roles, users) = (roles?, users?);
@@ -43,8 +44,8 @@ fn read_role(
         (&role::READ, Permission::Read),
         (&role::WRITE, Permission::Write),
         (&role::READ_WRITE, Permission::ReadWrite),
-    ];
-    let lists = lists.map(|(key, permission)| (table.list(key), permission));
+    ]
+    .map(|(key, permission)| (table.list(key), permission));
     let name = name?.value;
     let mut keys = BTreeMap::new();
     for (list, permission) in lists {

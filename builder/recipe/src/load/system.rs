@@ -130,10 +130,11 @@ fn inherited<T>(found: &Result<T, Reported>) -> Result<&T, Reported> {
 /// Merges a node's items into the cluster's. A node item replaces any cluster item that `same`
 /// matches.
 fn over<T: Clone>(cluster: &[T], own: Vec<T>, same: impl Fn(&T, &T) -> bool) -> Vec<T> {
-    let kept = cluster
+    let mut all: Vec<T> = cluster
         .iter()
-        .filter(|shared| !own.iter().any(|own| same(own, shared)));
-    let mut all: Vec<T> = kept.cloned().collect();
+        .filter(|shared| !own.iter().any(|own| same(own, shared)))
+        .cloned()
+        .collect();
     all.extend(own);
     all
 }

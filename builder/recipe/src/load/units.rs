@@ -100,8 +100,11 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
         let found = mistake(span.clone(), message).label(label).help(help);
         Err(table.checker().report(found))
     };
-    let starts = written.enable.as_ref().map(|found| &found.span);
-    let starts = starts.or(written.wanted_by.as_ref().map(|found| &found.span));
+    let starts = written
+        .enable
+        .as_ref()
+        .map(|found| &found.span)
+        .or(written.wanted_by.as_ref().map(|found| &found.span));
     let owned = OWNED.contains(&name.as_str());
     if owned && written.drop_in.is_none() {
         return refuse(
@@ -126,8 +129,11 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
         );
     }
     if written.mask.value {
-        let other = written.content.as_ref().map(|found| &found.span);
-        let other = other.or(written.drop_in.as_ref().map(|found| &found.span));
+        let other = written
+            .content
+            .as_ref()
+            .map(|found| &found.span)
+            .or(written.drop_in.as_ref().map(|found| &found.span));
         return match other.or(starts) {
             None => Ok(UnitAction::Mask),
             Some(span) => refuse(

@@ -36,10 +36,10 @@ impl LockedDefaults {
         let Some(board) = board else {
             return Self::default();
         };
-        let silent = FORMER
+        let decided = FORMER
             .iter()
-            .filter(|former| find(recipe, former.key).is_none());
-        let decided = silent.map(|former| (former.key, default(former, board, recipe, lock)));
+            .filter(|former| find(recipe, former.key).is_none())
+            .map(|former| (former.key, default(former, board, recipe, lock)));
         Self(decided.collect())
     }
 
@@ -71,9 +71,10 @@ fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInput
         let name = node.get("name")?.get_ref().as_str()?;
         lock.get(&format!("node.{name}.{}", former.key))
     });
-    let locked = match former.of_any_node && stated.iter().any(is_of_another) {
-        true => None,
-        false => own.or(shared),
+    let locked = if former.of_any_node && stated.iter().any(is_of_another) {
+        None
+    } else {
+        own.or(shared)
     };
     match (locked.unwrap_or(before), before) {
         ("yes", _) => "true".to_owned(),

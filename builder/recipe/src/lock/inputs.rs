@@ -36,7 +36,6 @@ fn shown(value: &Option<String>) -> String {
 
 impl LockInputs {
     /// Extracts the lock inputs from a recipe.
-    #[must_use]
     pub fn of(recipe: &Recipe) -> Self {
         let image = &recipe.image;
         let words = |words: Vec<&str>| words.join(" ");
@@ -74,17 +73,22 @@ impl LockInputs {
                 }
                 Some(shared) if *shared == base => {}
                 Some(shared) => {
-                    let keys = shared.keys().chain(base.keys());
-                    let other = keys.filter(|key| shared.get(*key) != base.get(*key));
-                    let own = other.map(|key| {
-                        let value = base.get(key).map_or("no", String::as_str);
-                        (format!("node.{}.{key}", node.name), value.to_owned())
-                    });
+                    let own = shared
+                        .keys()
+                        .chain(base.keys())
+                        .filter(|key| shared.get(*key) != base.get(*key))
+                        .map(|key| {
+                            let value = base.get(key).map_or("no", String::as_str);
+                            (format!("node.{}.{key}", node.name), value.to_owned())
+                        });
                     inputs.extend(own);
                 }
             }
-            let own = node.system.base.named_packages();
-            let own = own.filter(|name| !image.packages.contains(name));
+            let own = node
+                .system
+                .base
+                .named_packages()
+                .filter(|name| !image.packages.contains(name));
             let own = words(own.map(|one| one.as_str()).collect());
             if !own.is_empty() {
                 inputs.insert(format!("node.{}.packages", node.name), own);
@@ -141,16 +145,16 @@ impl LockInputs {
     /// Returns the base layer settings that affect package selection, other than the package names.
     /// Values that match the behavior before these keys existed are omitted, so that older locks
     /// stay valid.
-    #[must_use]
     pub fn of_base(base: &BaseSpec, board: Board) -> Self {
         let essential = if base.essential { "yes" } else { "no" };
         let values = [
             ("image.essential", essential.to_owned()),
             ("image.kernel", base.kernel_package.to_string()),
         ];
-        let values = values.into_iter();
-        let recorded = values.filter_map(|(key, value)| recorded(key, value, board));
-        let mut keys: BTreeMap<String, String> = recorded.collect();
+        let mut keys: BTreeMap<String, String> = values
+            .into_iter()
+            .filter_map(|(key, value)| recorded(key, value, board))
+            .collect();
         if base.timezone.is_some() {
             keys.insert("image.timezone".to_owned(), "yes".to_owned());
         }
@@ -172,14 +176,12 @@ impl LockInputs {
         self.0.get(key).map(String::as_str)
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Hashes the keys in sorted order, each followed by its value, encoded with [`Hasher::field`].
     /// Changing the hashed data invalidates every lock.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         let mut hasher = Hasher::new();
         for (key, value) in &self.0 {
@@ -189,7 +191,6 @@ impl LockInputs {
     }
 
     /// Returns the keys whose values differ between `self` (from a recipe) and `locked`.
-    #[must_use]
     pub fn differences(&self, locked: &Self) -> Vec<InputDifference> {
         let mut keys: Vec<&String> = self.0.keys().chain(locked.0.keys()).collect();
         keys.sort();

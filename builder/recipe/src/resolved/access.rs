@@ -35,7 +35,6 @@ pub enum ConsoleAccess {
 
 impl ConsoleAccess {
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Log => "log",

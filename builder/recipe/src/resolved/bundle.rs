@@ -24,7 +24,6 @@ pub enum BundleKind {
 
 impl BundleKind {
     /// Returns the name of the required kernel module.
-    #[must_use]
     pub const fn module(self) -> &'static str {
         match self {
             Self::Bond { .. } => "bonding",
@@ -32,7 +31,6 @@ impl BundleKind {
         }
     }
 
-    #[must_use]
     pub const fn is_bond(self) -> bool {
         matches!(self, Self::Bond { .. })
     }
@@ -63,7 +61,6 @@ impl BondMode {
     ];
 
     /// Returns the name used by recipes, systemd and the kernel.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::ActiveBackup => "active-backup",

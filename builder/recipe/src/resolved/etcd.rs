@@ -30,13 +30,11 @@ pub struct Etcd {
 
 impl Etcd {
     /// Returns the requested version, or `None` for Debian's package.
-    #[must_use]
     pub const fn version(&self) -> Option<EtcdVersion> {
         self.source.version()
     }
 
     /// Returns the release series, which determines the available options. Debian trixie ships 3.5.
-    #[must_use]
     pub fn series(&self) -> Option<Series> {
         match self.version() {
             Some(version) => Series::of(version),
@@ -44,8 +42,9 @@ impl Etcd {
         }
     }
 
-    /// Whether the recipe asks for a configuration file in which this version cannot filter peers. etcd 3.5.13 and
-    /// older ignore `allowed-hostname` there, and 3.5.14 takes no list (`securityConfig` in server/embed/config.go).
+    /// Whether the recipe uses a configuration file with an etcd version that cannot read a peer
+    /// filter from it. etcd 3.5.13 and older ignore `allowed-hostname` in the file, and 3.5.14 does
+    /// not accept a list (`securityConfig` in server/embed/config.go).
     pub fn needs_flags(&self) -> bool {
         const FIRST: EtcdVersion = EtcdVersion {
             major: 3,
@@ -56,7 +55,6 @@ impl Etcd {
     }
 
     /// Returns the name and tag of the container image, if etcd runs in a container.
-    #[must_use]
     pub fn container_image(&self) -> Option<String> {
         match (self.run, self.version()) {
             (RunMode::StaticPod, Some(version)) => Some(format!("localhost/etcd:{version}")),
@@ -78,7 +76,6 @@ impl RunMode {
     pub const ALL: [Self; 2] = [Self::Service, Self::StaticPod];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Service => "service",
@@ -101,7 +98,6 @@ pub enum EtcdSource {
 
 impl EtcdSource {
     /// Returns the requested version, or `None` for Debian's package.
-    #[must_use]
     pub const fn version(&self) -> Option<EtcdVersion> {
         match self {
             Self::Release { version } | Self::Build { version } => Some(*version),
@@ -109,7 +105,6 @@ impl EtcdSource {
         }
     }
 
-    #[must_use]
     pub const fn kind(&self) -> EtcdSourceKind {
         match self {
             Self::Release { .. } => EtcdSourceKind::Release,
@@ -119,7 +114,6 @@ impl EtcdSource {
     }
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(&self) -> &'static str {
         self.kind().as_str()
     }
@@ -138,7 +132,6 @@ impl EtcdSourceKind {
     pub const ALL: [Self; 3] = [Self::Release, Self::Build, Self::Debian];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Release => "release",
@@ -164,7 +157,6 @@ impl ConfigStyle {
     pub const ALL: [Self; 3] = [Self::File, Self::Environment, Self::Flags];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::File => "file",
@@ -231,7 +223,6 @@ impl LogLevel {
     pub const ALL: [Self; 4] = [Self::Debug, Self::Info, Self::Warn, Self::Error];
 
     /// Returns the name that etcd uses.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Debug => "debug",

@@ -20,7 +20,6 @@ pub struct Firewall {
 
 impl Firewall {
     /// Whether a host that is not a member may reach etcd's client port.
-    #[must_use]
     pub fn admits(&self, client: IpAddr) -> bool {
         self.clients.iter().any(|network| network.contains(&client))
     }

@@ -47,7 +47,6 @@ impl ModuleSet {
     pub const ALL: [Self; 3] = [Self::Auto, Self::Needed, Self::All];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Auto => "auto",
@@ -126,7 +125,6 @@ impl Format {
     ];
 
     /// Returns the name used in recipes and with `--format`.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Img => "img",
@@ -147,7 +145,6 @@ impl Format {
         }
     }
 
-    #[must_use]
     pub const fn about(self) -> &'static str {
         match self {
             Self::Img => "a raw disk image, to be written to a card or given to a machine",
@@ -185,7 +182,6 @@ impl Format {
 
     /// Returns the suffix appended to the node's name to form the file name. `None` if the format
     /// has no per-node file, or the file is named after its content.
-    #[must_use]
     pub const fn suffix(self) -> Option<&'static str> {
         match self {
             Self::Img => Some(".img"),
@@ -205,7 +201,6 @@ impl Format {
     }
 
     /// Whether the format supports this board and architecture.
-    #[must_use]
     pub fn is_for(self, board: Board, arch: Arch) -> bool {
         match self {
             Self::Img | Self::ImgZst | Self::ImgXz | Self::Layers | Self::Overlay => true,
@@ -220,7 +215,6 @@ impl Format {
     }
 
     /// Whether the format includes an operating system.
-    #[must_use]
     pub const fn has_system(self) -> bool {
         !matches!(self, Self::Overlay)
     }
@@ -258,7 +252,6 @@ impl Board {
     pub const ALL: [Self; 2] = [Self::Vm, Self::RaspberryPi];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Vm => "vm",
@@ -267,7 +260,6 @@ impl Board {
     }
 
     /// Returns the supported architectures, default first.
-    #[must_use]
     pub const fn archs(self) -> &'static [Arch] {
         match self {
             Self::Vm => &[Arch::Amd64, Arch::Arm64],
@@ -289,13 +281,12 @@ impl FromStr for Board {
 
 impl Board {
     /// Returns a hint for an unsupported board name, including the models that it covers.
-    #[must_use]
     pub fn instead_of(text: &str) -> Option<String> {
         let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '.'], "");
         let is = |words: &[&str]| words.iter().any(|word| letters.contains(word));
         // Debian 13's Linux 6.12 has no drivers for the Pi 5's I/O chip, but the backports kernel
         // does. The Pi 1 and Pi Zero are ARMv6, which Debian's armhf does not support.
-        let said = match letters.trim_end_matches('b') {
+        let message = match letters.trim_end_matches('b') {
             "pi5" | "rpi5" | "raspberrypi5" | "cm5" => {
                 "a Raspberry Pi 5 needs a newer kernel than new recipes have: start from the output \
                  of `imgbuild show pi5-3node`, with board = \"raspberry-pi\""
@@ -315,7 +306,7 @@ impl Board {
             }
             _ => return None,
         };
-        Some(said.to_owned())
+        Some(message.to_owned())
     }
 }
 
@@ -339,7 +330,6 @@ impl Firmware {
     pub const ALL: [Self; 2] = [Self::Uefi, Self::Hybrid];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Uefi => "uefi",
@@ -348,7 +338,6 @@ impl Firmware {
     }
 
     /// Whether this is the board's standard firmware.
-    #[must_use]
     pub const fn is_usual(&self) -> bool {
         matches!(self, Self::Uefi)
     }
@@ -366,7 +355,6 @@ impl Suite {
     pub const ALL: [Self; 1] = [Self::Trixie];
 
     /// Returns the name under the archive's `dists/`.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Trixie => "trixie",
@@ -382,7 +370,6 @@ impl Suite {
 
     /// Returns the name of the backports suite. Its packages are installed only when named
     /// explicitly.
-    #[must_use]
     pub const fn backports(self) -> &'static str {
         match self {
             Self::Trixie => "trixie-backports",
@@ -416,7 +403,6 @@ impl ArchiveComponent {
     ];
 
     /// Returns the name used in the archive.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Main => "main",
@@ -443,7 +429,7 @@ pub enum DiskSize {
     /// A fixed size. The state partition fills the space after the boot partition.
     Exactly(ByteSize),
     /// The default for virtual machines: this size, or more if the content needs it.
-    // `show --json` has always reported the default like an explicit size.
+    // For compatibility, `show --json` reports the default in the same way as an explicit size.
     #[serde(rename = "exactly")]
     AtLeast(ByteSize),
 }

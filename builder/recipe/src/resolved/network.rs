@@ -57,7 +57,6 @@ impl Network {
     /// Returns the router to the other nodes in a routed network: the gateway if set, otherwise the
     /// subnet's first address, which such clouds use for the router. `None` with DHCP, which
     /// provides the routes, and for a single-address subnet.
-    #[must_use]
     pub fn router(&self, subnet: &IpNet) -> Option<IpAddr> {
         let Addressing::Static { gateway } = self.addressing else {
             return None;
@@ -71,7 +70,6 @@ impl Network {
     }
 
     /// Whether the interface that carries the node's address uses IPv6.
-    #[must_use]
     pub fn has_ipv6(&self, address: IpAddr) -> bool {
         address.is_ipv6()
             || self.addressing == Addressing::Dhcp
@@ -81,7 +79,6 @@ impl Network {
 
     /// Returns the interface that can reach `router` directly, or `None` if it is not in any known
     /// network.
-    #[must_use]
     pub fn interface_for(&self, router: IpAddr, subnet: &IpNet) -> Option<Interface<'_>> {
         let link_local = matches!(router, IpAddr::V6(six) if six.is_unicast_link_local());
         let is_gateway = self.addressing
@@ -163,7 +160,6 @@ pub struct Extra {
 
 impl Extra {
     /// Returns the static addresses with their prefix lengths. Empty with DHCP.
-    #[must_use]
     pub fn networks(&self) -> &[IpNet] {
         match &self.addressing {
             ExtraAddressing::Static { addresses, .. } => addresses,
@@ -227,7 +223,6 @@ impl WifiSecurity {
     pub const ALL: [Self; 3] = [Self::Wpa2, Self::Wpa2Wpa3, Self::Wpa3];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Wpa2 => "wpa2",

@@ -48,13 +48,11 @@ impl Node {
 
     /// Returns `https://ADDRESS:PORT`, with brackets around an IPv6 address (RFC 3986, section
     /// 3.2.2).
-    #[must_use]
     pub fn https(&self, port: u16) -> String {
         format!("https://{}", SocketAddr::new(self.address, port))
     }
 
     /// Returns the node as a cluster member, if it is one.
-    #[must_use]
     pub fn member(&self) -> Option<MemberNode<'_>> {
         let ClusterRole::Member(member) = &self.part else {
             return None;
@@ -73,7 +71,6 @@ impl Node {
     }
 
     /// Returns the source and directory of the node's etcd binaries, if it has any.
-    #[must_use]
     pub fn programs(&self) -> Option<(EtcdSource, &TreePath)> {
         match &self.part {
             ClusterRole::Member(member) => Some((member.etcd.source, &member.etcd.bin_dir)),
@@ -83,7 +80,6 @@ impl Node {
     }
 
     /// Returns the certificate and key pairs that the node holds in its layout.
-    #[must_use]
     pub fn certificates(&self) -> Vec<&FilePair> {
         let files = &self.pki.files;
         match (&self.part, &self.pki.layout) {

@@ -1,19 +1,20 @@
-//! The certificates that a member accepts on its peer port. etcd checks no user or role there, and one CA signs for
-//! members and clients, so the port needs a filter that no client passes.
+//! The certificates that a member accepts on its peer port. etcd does not check users or roles on
+//! that port, and one CA signs both member and client certificates, so the port needs a filter that
+//! rejects all clients.
 
 use super::{API_SERVER, ClusterRole, HEALTHCHECK, MemberNode, ROOT, Recipe};
 use crate::etcd_options::OptionValue;
 
-/// etcd's filter by common name. It cannot be combined with [`PEER_HOSTS`].
+/// The etcd option that filters peers by common name. It cannot be combined with [`PEER_HOSTS`].
 pub const PEER_NAMES: &str = "peer-cert-allowed-cn";
-/// etcd's filter by SAN.
+/// The etcd option that filters peers by SAN.
 pub const PEER_HOSTS: &str = "peer-cert-allowed-hostname";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerFilter<'a> {
-    /// imgbuild's own, because the recipe sets none.
+    /// The built-in filter, used when the recipe does not set one.
     Default,
-    /// imgbuild's own, because the recipe's [`PEER_NAMES`] would accept this client.
+    /// The built-in filter, used because the recipe's [`PEER_NAMES`] would accept `client`.
     Overridden { client: &'a str },
     /// The recipe's [`PEER_NAMES`].
     CommonNames(&'a [String]),
@@ -29,7 +30,7 @@ impl PeerFilter<'_> {
 
 impl Recipe {
     pub fn peer_filter<'a>(&'a self, member: MemberNode<'a>) -> PeerFilter<'a> {
-        // To etcd, an empty list means no filter.
+        // etcd treats an empty list as no filter.
         let list = |option: &str| match member.tuning.options.get(option) {
             Some(OptionValue::List(list)) if !list.is_empty() => Some(list.as_slice()),
             _ => None,
@@ -47,15 +48,16 @@ impl Recipe {
             })
     }
 
-    /// The common names of the client certificates that a build issues.
+    /// Returns the common names of the client certificates that a build issues.
     fn client_names(&self) -> impl Iterator<Item = &str> {
         let on_nodes = self
             .nodes
             .iter()
             .filter(|node| matches!(node.part, ClusterRole::Client { .. }))
             .map(|node| -> &str { node.pki.layout.client_name() });
-        let listed = self.pki.clients.iter();
-        listed
+        self.pki
+            .clients
+            .iter()
             .map(|client| client.common_name.as_str())
             .chain(on_nodes)
             .chain([ROOT, API_SERVER, HEALTHCHECK])

@@ -21,14 +21,17 @@ pub struct Pki {
 impl Pki {
     /// Returns the issuance settings of `clients` and `servers`.
     pub fn extra_leaves(&self) -> impl Iterator<Item = LeafPki> {
-        let clients = self.clients.iter().map(|client| client.leaf);
-        clients.chain(self.servers.iter().map(|server| server.leaf))
+        self.clients
+            .iter()
+            .map(|client| client.leaf)
+            .chain(self.servers.iter().map(|server| server.leaf))
     }
 
     /// Returns the service certificates on `node`.
     pub fn servers_of<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a PkiServer> {
-        let servers = self.servers.iter();
-        servers.filter(move |server| server.place.nodes.contains(node))
+        self.servers
+            .iter()
+            .filter(move |server| server.place.nodes.contains(node))
     }
 }
 
@@ -37,14 +40,14 @@ pub struct NodePki {
     /// The set of files and their directory.
     pub layout: PkiLayout,
     pub files: PkiFiles,
-    /// Whether the node holds `files.apiserver`.
+    /// Whether the node gets the API server's client certificate (`files.apiserver`).
     pub apiserver_client: bool,
     /// Issuance settings. The shared layout always uses the cluster's.
     pub leaf: LeafPki,
 }
 
 impl NodePki {
-    /// The files of a Kubernetes API server's certificate, if the node holds one.
+    /// Returns the Kubernetes API server's certificate and key files, if the node has them.
     pub fn apiserver_files(&self) -> Option<&FilePair> {
         let files = self.files.apiserver.as_ref();
         files.filter(|_| self.apiserver_client)
@@ -100,7 +103,6 @@ pub enum PkiLayout {
 
 impl PkiLayout {
     /// Returns the certificate directory.
-    #[must_use]
     pub const fn dir(&self) -> &TreePath {
         match self {
             Self::Kubeadm { dir } | Self::Shared { dir } => dir,
@@ -108,7 +110,6 @@ impl PkiLayout {
     }
 
     /// Returns the common name of the client certificate that a non-member node uses.
-    #[must_use]
     pub const fn client_name(&self) -> &'static str {
         match self {
             Self::Kubeadm { .. } => HEALTHCHECK,
@@ -200,7 +201,6 @@ impl KeyMode {
         Self::OwnerWritesGroupReads,
     ];
 
-    #[must_use]
     pub const fn bits(self) -> u16 {
         match self {
             Self::OwnerReads => 0o400,
@@ -211,7 +211,6 @@ impl KeyMode {
     }
 
     /// Returns the mode as written in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::OwnerReads => "0400",

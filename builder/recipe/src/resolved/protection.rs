@@ -15,12 +15,10 @@ pub enum SecureBoot {
 }
 
 impl SecureBoot {
-    #[must_use]
     pub const fn is_debian(&self) -> bool {
         matches!(self, Self::Debian)
     }
 
-    #[must_use]
     pub const fn is_own(&self) -> bool {
         !self.is_debian()
     }
@@ -47,7 +45,6 @@ impl Encryption {
     pub const ALL: [Self; 3] = [Self::No, Self::Key, Self::Tpm2];
 
     /// Returns the name used in recipes.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::No => "no",
@@ -56,12 +53,10 @@ impl Encryption {
         }
     }
 
-    #[must_use]
     pub const fn is_off(&self) -> bool {
         matches!(self, Self::No)
     }
 
-    #[must_use]
     pub const fn is_on(&self) -> bool {
         !self.is_off()
     }

@@ -41,12 +41,8 @@ pub enum Permission {
 }
 
 impl Permission {
-    #[must_use]
     pub fn and(self, other: Self) -> Self {
-        match self == other {
-            true => self,
-            false => Self::ReadWrite,
-        }
+        if self == other { self } else { Self::ReadWrite }
     }
 }
 

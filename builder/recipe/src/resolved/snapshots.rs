@@ -22,7 +22,6 @@ impl Period {
 
     /// Returns the name used in recipes. All except `never` are also systemd calendar expressions
     /// (systemd.time(7)).
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Never => "never",

@@ -62,7 +62,6 @@ pub struct Account {
 
 impl Account {
     /// Whether the user has an ssh key or a password.
-    #[must_use]
     pub fn can_log_in(&self) -> bool {
         !self.ssh_keys.is_empty() || self.password.is_some()
     }
@@ -123,7 +122,6 @@ pub enum ContentSource {
 
 impl ContentSource {
     /// Returns the source file, unless the content is inline.
-    #[must_use]
     pub fn source(&self) -> Option<&SourcePath> {
         match self {
             Self::Source(path) => Some(path),
@@ -175,7 +173,6 @@ pub enum UnitAction {
 
 impl UnitAction {
     /// Returns the content of the unit or drop-in, if any.
-    #[must_use]
     pub fn content(&self) -> Option<&ContentSource> {
         match self {
             Self::Write { content, .. } | Self::DropIn { content, .. } => Some(content),

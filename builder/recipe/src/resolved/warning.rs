@@ -231,31 +231,33 @@ pub(super) fn messages(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<String>
     let mut all: Vec<(Vec<&str>, String)> = Vec::new();
     for warning in warnings {
         let text = warning.to_string();
-        let of_node = text.split_once(": ").and_then(|(name, said)| {
+        let of_node = text.split_once(": ").and_then(|(name, message)| {
             let node = nodes.iter().find(|node| node.as_str() == name)?;
-            Some((node.as_str(), said.to_owned()))
+            Some((node.as_str(), message.to_owned()))
         });
-        let Some((name, said)) = of_node else {
+        let Some((name, message)) = of_node else {
             all.push((Vec::new(), text));
             continue;
         };
         match all
             .iter_mut()
-            .find(|(names, known)| !names.is_empty() && *known == said)
+            .find(|(names, known)| !names.is_empty() && *known == message)
         {
             Some((names, _)) => names.push(name),
-            None => all.push((vec![name], said)),
+            None => all.push((vec![name], message)),
         }
     }
-    let sentence = |(names, said): (Vec<&str>, String)| match names.is_empty() {
-        true => said,
-        false => format!("{}: {said}", names.join(", ")),
+    let sentence = |(names, message): (Vec<&str>, String)| {
+        if names.is_empty() {
+            message
+        } else {
+            format!("{}: {message}", names.join(", "))
+        }
     };
     all.into_iter().map(sentence).collect()
 }
 
 /// Returns the quorum size for a cluster of `members`.
-#[must_use]
 pub const fn majority(members: usize) -> usize {
     members / 2 + 1
 }

@@ -13,7 +13,6 @@ pub struct SshKey(String);
 
 impl SshKey {
     /// Returns the line, without a trailing newline.
-    #[must_use]
     pub fn line(&self) -> &str {
         &self.0
     }
@@ -75,7 +74,6 @@ pub struct PasswordHash(String);
 
 impl PasswordHash {
     /// Returns the hash, for shadow(5).
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -108,8 +106,10 @@ impl FromStr for PasswordHash {
                 plain(salt) && salt.len() <= 16 && hash.len() == 86 && plain(hash)
             }
             ["", "6", rounds, salt, hash] => {
-                let rounds = rounds.strip_prefix("rounds=").and_then(|n| n.parse().ok());
-                rounds.is_some_and(|n: u32| (1000..=999_999_999).contains(&n))
+                rounds
+                    .strip_prefix("rounds=")
+                    .and_then(|n| n.parse().ok())
+                    .is_some_and(|n: u32| (1000..=999_999_999).contains(&n))
                     && plain(salt)
                     && salt.len() <= 16
                     && hash.len() == 86

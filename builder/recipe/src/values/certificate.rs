@@ -10,7 +10,6 @@ use std::str::FromStr;
 pub struct SubjectName(String);
 
 impl SubjectName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -38,7 +37,6 @@ impl FromStr for SubjectName {
 pub struct PkiFileName(String);
 
 impl PkiFileName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -69,7 +67,6 @@ impl FromStr for PkiFileName {
 pub struct BesidePath(String);
 
 impl BesidePath {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

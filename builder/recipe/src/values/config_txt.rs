@@ -14,13 +14,11 @@ const MAX_LINE_LEN: usize = 98;
 pub struct ConfigLine(String);
 
 impl ConfigLine {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Returns the name of the setting.
-    #[must_use]
     pub fn key(&self) -> &str {
         let end = self.0.find(['=', ' ']);
         self.0
@@ -28,14 +26,13 @@ impl ConfigLine {
             .unwrap_or_default()
     }
 
-    /// The text after the setting's name and `=`, without a comment.
+    /// Returns the value after `=`, without any trailing comment.
     pub fn value(&self) -> &str {
         let value = self.0.split_once('=').map_or("", |(_, value)| value);
         value.split_whitespace().next().unwrap_or_default()
     }
 
     /// Returns the device tree overlay that this line loads, if any.
-    #[must_use]
     pub fn overlay(&self) -> Option<&str> {
         let value = self.0.strip_prefix("dtoverlay=")?;
         let name = value.split([',', ':']).next()?.trim();
@@ -43,7 +40,6 @@ impl ConfigLine {
     }
 
     /// Returns the path of a user-supplied overlay, next to the recipe.
-    #[must_use]
     pub fn overlay_file(&self) -> Option<SourcePath> {
         format!("{}.dtbo", self.overlay()?).parse().ok()
     }

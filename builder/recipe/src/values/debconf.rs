@@ -10,7 +10,6 @@ serialize_as_text!(DebconfQuestion, DebconfAnswer);
 pub struct DebconfQuestion(String);
 
 impl DebconfQuestion {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -38,7 +37,6 @@ impl FromStr for DebconfQuestion {
 pub struct DebconfAnswer(String);
 
 impl DebconfAnswer {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -48,9 +46,10 @@ impl FromStr for DebconfAnswer {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        match text.bytes().any(|byte| byte.is_ascii_control()) {
-            false => Ok(Self(text.to_owned())),
-            true => Err(wrong(text, "an answer for debconf: expected one line")),
+        if text.bytes().any(|byte| byte.is_ascii_control()) {
+            Err(wrong(text, "an answer for debconf: expected one line"))
+        } else {
+            Ok(Self(text.to_owned()))
         }
     }
 }

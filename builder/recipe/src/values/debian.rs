@@ -56,7 +56,6 @@ pub struct MirrorUrl(String);
 
 impl MirrorUrl {
     /// Returns the URL, without a trailing slash.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

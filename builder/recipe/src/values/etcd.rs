@@ -13,7 +13,6 @@ serialize_as_text!(ClusterToken, AutoCompaction);
 pub struct ClusterToken(String);
 
 impl ClusterToken {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -14,7 +14,6 @@ serialize_as_text!(FileMode, AccountName, SourcePath);
 pub struct FileText(String);
 
 impl FileText {
-    #[must_use]
     pub fn into_string(self) -> String {
         self.0
     }
@@ -46,19 +45,16 @@ impl FileMode {
     pub(crate) const SUDOERS: Self = Self(0o440);
 
     /// Returns the permission bits, at most 0o7777.
-    #[must_use]
     pub const fn bits(self) -> u16 {
         self.0
     }
 
     /// Whether the file is world-readable on the node.
-    #[must_use]
     pub const fn is_public(self) -> bool {
         self.0 & 0o004 != 0
     }
 
     /// Whether the file is executable by its owner.
-    #[must_use]
     pub const fn is_executable(self) -> bool {
         self.0 & 0o100 != 0
     }
@@ -101,7 +97,6 @@ impl FromStr for FileMode {
 pub struct AccountName(String);
 
 impl AccountName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -135,7 +130,6 @@ pub struct SourcePath(String);
 
 impl SourcePath {
     /// Resolves the path relative to `dir`.
-    #[must_use]
     pub fn below(&self, dir: &Path) -> PathBuf {
         dir.join(&self.0)
     }

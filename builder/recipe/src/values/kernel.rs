@@ -11,13 +11,11 @@ serialize_as_text!(KernelArg, ModuleName, SysctlName, SysctlValue);
 pub struct KernelArg(String);
 
 impl KernelArg {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Returns the part before the first `=`.
-    #[must_use]
     pub fn key(&self) -> &str {
         self.0.split('=').next().unwrap_or_default()
     }
@@ -46,7 +44,6 @@ impl FromStr for KernelArg {
 pub struct ModuleName(String);
 
 impl ModuleName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -81,7 +78,6 @@ impl SysctlName {
     ];
 
     /// Returns the name in sysctl.d(5) syntax.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -94,16 +90,16 @@ impl FromStr for SysctlName {
         let slashes = text
             .find(['.', '/'])
             .is_some_and(|at| text[at..].starts_with('/'));
-        let swapped: String = match slashes {
-            true => text
-                .chars()
+        let swapped: String = if slashes {
+            text.chars()
                 .map(|c| match c {
                     '/' => '.',
                     '.' => '/',
                     c => c,
                 })
-                .collect(),
-            false => text.to_owned(),
+                .collect()
+        } else {
+            text.to_owned()
         };
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'/');
         let mut parts = swapped.split('.');
@@ -129,7 +125,6 @@ impl FromStr for SysctlName {
 pub struct SysctlValue(String);
 
 impl SysctlValue {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

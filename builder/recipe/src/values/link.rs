@@ -15,7 +15,6 @@ pub struct MacAddress([u8; 6]);
 
 impl MacAddress {
     /// Returns the bytes in transmission order.
-    #[must_use]
     pub const fn octets(self) -> [u8; 6] {
         self.0
     }
@@ -67,14 +66,12 @@ impl FromStr for MacAddress {
 pub struct VlanId(u16);
 
 impl VlanId {
-    #[must_use]
     pub const fn get(self) -> u16 {
         self.0
     }
 }
 
 /// Returns the Linux name of an interface or of a VLAN on it.
-#[must_use]
 pub fn link_name(interface: &InterfaceName, vlan: Option<VlanId>) -> String {
     match vlan {
         None => interface.to_string(),
@@ -107,13 +104,11 @@ impl Mtu {
     pub const ETHERNET: Self = Self(1500);
 
     /// Returns the size in bytes.
-    #[must_use]
     pub const fn get(self) -> u16 {
         self.0
     }
 
     /// Whether the MTU is large enough for IPv6 (RFC 8200, section 5).
-    #[must_use]
     pub const fn fits_ipv6(self) -> bool {
         self.0 >= 1280
     }
@@ -137,7 +132,6 @@ pub struct DomainName(String);
 
 impl DomainName {
     /// Returns the name, without a trailing dot.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -163,13 +157,11 @@ pub struct HostsEntry {
 }
 
 impl HostsEntry {
-    #[must_use]
     pub const fn address(&self) -> IpAddr {
         self.address
     }
 
     /// Returns the names, canonical name first. There is at least one.
-    #[must_use]
     pub fn names(&self) -> &[DomainName] {
         &self.names
     }
@@ -221,7 +213,6 @@ pub enum Protocol {
 
 impl Protocol {
     /// Returns the name used by recipes and nftables.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Tcp => "tcp",

@@ -13,21 +13,18 @@ use std::str::FromStr;
 pub struct ListenAddress(SocketAddr);
 
 impl ListenAddress {
-    #[must_use]
     pub const fn socket(self) -> SocketAddr {
         self.0
     }
 
     /// Whether the two addresses conflict: they have the same port, and their IP addresses are
     /// equal or one is a wildcard that covers the other.
-    #[must_use]
     pub fn clashes(self, other: SocketAddr) -> bool {
         let (one, two) = (self.0.ip(), other.ip());
         self.0.port() == other.port() && (one == two || covers(one, two) || covers(two, one))
     }
 
     /// Whether this is a wildcard address (`0.0.0.0` or `[::]`) that also covers `other`.
-    #[must_use]
     pub fn covers(self, other: SocketAddr) -> bool {
         self.0.port() == other.port() && covers(self.0.ip(), other.ip())
     }
@@ -71,12 +68,10 @@ pub struct AdvertisedUrl {
 
 impl AdvertisedUrl {
     /// Returns the name or address, which the member's certificates must cover.
-    #[must_use]
     pub const fn host(&self) -> &San {
         &self.host
     }
 
-    #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }

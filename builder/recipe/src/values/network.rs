@@ -14,7 +14,6 @@ serialize_as_text!(InterfaceName, San);
 pub struct InterfaceName(String);
 
 impl InterfaceName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -12,7 +12,6 @@ serialize_as_text!(RepositoryName, RepositorySuite, RepositoryComponent);
 pub struct RepositoryName(String);
 
 impl RepositoryName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -24,8 +23,9 @@ impl FromStr for RepositoryName {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let letter = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
         let starts_well = text.bytes().next().is_some_and(letter);
-        let mut others = text.bytes();
-        let right = others.all(|byte| letter(byte) || b"._-".contains(&byte));
+        let right = text
+            .bytes()
+            .all(|byte| letter(byte) || b"._-".contains(&byte));
         if !starts_well || !right || text.len() > 32 {
             return Err(wrong(
                 text,
@@ -48,7 +48,6 @@ pub struct RepositorySuite(String);
 
 impl RepositorySuite {
     /// Returns the directory of the signed release file, relative to the repository URL.
-    #[must_use]
     pub fn dir(&self) -> String {
         match self.0.strip_suffix('/') {
             Some(dir) => dir.to_owned(),
@@ -57,7 +56,6 @@ impl RepositorySuite {
     }
 
     /// Whether this is a flat repository, with the packages and their index in one directory.
-    #[must_use]
     pub fn is_flat(&self) -> bool {
         self.0.ends_with('/')
     }
@@ -93,7 +91,6 @@ impl FromStr for RepositorySuite {
 pub struct RepositoryComponent(String);
 
 impl RepositoryComponent {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -103,12 +100,13 @@ impl FromStr for RepositoryComponent {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        match is_path(text) && !text.contains(|c: char| c.is_ascii_uppercase() || c == '~') {
-            true => Ok(Self(text.to_owned())),
-            false => Err(wrong(
+        if is_path(text) && !text.contains(|c: char| c.is_ascii_uppercase() || c == '~') {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(wrong(
                 text,
                 "a component: expected one name, such as main; write several as separate strings",
-            )),
+            ))
         }
     }
 }

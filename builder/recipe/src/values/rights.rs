@@ -10,7 +10,6 @@ serialize_as_text!(RoleName, KeyPattern);
 pub struct RoleName(String);
 
 impl RoleName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -42,12 +41,10 @@ pub struct KeyPattern(String);
 
 impl KeyPattern {
     /// Returns the prefix, or `None` for a single key.
-    #[must_use]
     pub fn prefix(&self) -> Option<&str> {
         self.0.strip_suffix('*')
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -30,18 +30,15 @@ pub struct TimeZone {
 }
 
 impl TimeZone {
-    #[must_use]
     pub fn area(&self) -> &str {
         &self.area
     }
 
-    #[must_use]
     pub fn place(&self) -> &str {
         &self.place
     }
 
     /// Whether this is UTC, the default on nodes.
-    #[must_use]
     pub fn is_utc(&self) -> bool {
         (self.area(), self.place()) == ("Etc", "UTC")
     }
@@ -49,9 +46,12 @@ impl TimeZone {
     /// Returns the entry of `places` that was probably intended.
     pub fn nearest<'a>(&self, places: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
         let distance = |place: &str| strsim::osa_distance(&self.place, place);
-        let places = places.into_iter().map(|place| (distance(place), place));
-        let near = places.filter(|(distance, _)| *distance <= 1 + self.place.len() / 4);
-        near.min().map(|(_, place)| place)
+        places
+            .into_iter()
+            .map(|place| (distance(place), place))
+            .filter(|(distance, _)| *distance <= 1 + self.place.len() / 4)
+            .min()
+            .map(|(_, place)| place)
     }
 }
 

@@ -10,7 +10,6 @@ serialize_as_text!(DropInName);
 pub struct DropInName(String);
 
 impl DropInName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -13,7 +13,6 @@ pub struct DirectoryUrl(String);
 
 impl DirectoryUrl {
     /// Returns the server's name or address, or `None` if it is not a valid one.
-    #[must_use]
     pub fn host(&self) -> Option<San> {
         let (_, rest) = self.0.split_once("://")?;
         let authority = rest.split('/').next()?;
@@ -48,9 +47,10 @@ impl FromStr for Region {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        match !text.is_empty() && text.bytes().all(plain) {
-            true => Ok(Self(text.to_owned())),
-            false => Err(wrong(text, "a region such as eu-central-1")),
+        if !text.is_empty() && text.bytes().all(plain) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(wrong(text, "a region such as eu-central-1"))
         }
     }
 }
@@ -95,17 +95,16 @@ pub struct UpdateWindow {
 impl UpdateWindow {
     /// Returns the start time as a calendar expression for systemd timers (systemd.time(7),
     /// "Calendar Events").
-    #[must_use]
     pub fn calendar(&self) -> String {
-        let days = match self.days.is_empty() {
-            true => String::new(),
-            false => format!("{} ", self.days),
+        let days = if self.days.is_empty() {
+            String::new()
+        } else {
+            format!("{} ", self.days)
         };
         format!("{days}*-*-* {}:00 UTC", clock(self.start))
     }
 
     /// Returns the duration in minutes.
-    #[must_use]
     pub const fn minutes(&self) -> u16 {
         self.length
     }

@@ -11,7 +11,6 @@ use std::str::FromStr;
 pub struct VariableName(String);
 
 impl VariableName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -46,7 +45,6 @@ impl FromStr for VariableName {
 pub struct VariableValue(String);
 
 impl VariableValue {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -14,7 +14,6 @@ serialize_as_text!(Ssid, Country, EnvName);
 pub struct Ssid(String);
 
 impl Ssid {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -68,7 +67,6 @@ impl FromStr for Country {
 pub struct EnvName(String);
 
 impl EnvName {
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -98,7 +96,6 @@ pub struct HostPath(PathBuf);
 
 impl HostPath {
     /// Returns the path as written.
-    #[must_use]
     pub fn as_path(&self) -> &Path {
         &self.0
     }

@@ -84,8 +84,9 @@ fn fill(
 
 /// Whether a section is in the document.
 fn is_written(document: &Table, path: &[&str]) -> bool {
-    let mut path = path.iter();
-    let found = path.try_fold(document, |table, name| table.get(*name)?.as_table());
+    let found = path
+        .iter()
+        .try_fold(document, |table, name| table.get(*name)?.as_table());
     found.is_some()
 }
 

@@ -65,11 +65,10 @@ pub struct DraftWifi {
 
 impl Source {
     /// Returns the default etcd source for `arch`.
-    #[must_use]
     pub fn usual(arch: Arch) -> Self {
         let usual = (etcd::SOURCE.default.0)(arch);
-        let said = |source: &Self| Value::from(source.as_str()).to_string() == usual;
-        Self::ALL.into_iter().find(said).unwrap_or(Self::Build)
+        let message = |source: &Self| Value::from(source.as_str()).to_string() == usual;
+        Self::ALL.into_iter().find(message).unwrap_or(Self::Build)
     }
 }
 
@@ -105,7 +104,6 @@ impl FromStr for DraftNode {
 /// Generates `count` nodes named `NAME-0`, `NAME-1` and so on, with addresses in `subnet`.
 /// Addresses start at `.10` or `::10` if there is enough space, since lower ones are often used by
 /// routers and reservations, and skip the gateway. Returns `None` if the subnet is too small.
-#[must_use]
 pub fn number_nodes(
     name: &str,
     subnet: IpNet,
@@ -120,27 +118,33 @@ pub fn number_nodes(
         IpNet::V6(_) => (16, 1),
     };
     let from = |skipped: usize| -> Vec<IpAddr> {
-        let hosts = subnet.hosts().skip(skipped);
-        let free = hosts.filter(|address| Some(*address) != gateway);
-        free.take(wanted).collect()
+        subnet
+            .hosts()
+            .skip(skipped)
+            .filter(|address| Some(*address) != gateway)
+            .take(wanted)
+            .collect()
     };
     let usual = from(early);
-    let addresses = match usual.len() == wanted {
-        true => usual,
-        false => from(routers),
+    let addresses = if usual.len() == wanted {
+        usual
+    } else {
+        from(routers)
     };
     if addresses.len() < wanted {
         return None;
     }
-    let named = addresses.into_iter().enumerate().map(|(at, address)| {
-        let name = format!("{name}-{at}").parse().ok()?;
-        Some(DraftNode { name, address })
-    });
-    named.collect()
+    addresses
+        .into_iter()
+        .enumerate()
+        .map(|(at, address)| {
+            let name = format!("{name}-{at}").parse().ok()?;
+            Some(DraftNode { name, address })
+        })
+        .collect()
 }
 
 impl Draft {
-    #[must_use]
     pub fn text(&self) -> String {
         let mut page = DraftText::default();
         self.head(&mut page);
@@ -184,9 +188,10 @@ impl Draft {
                 page.comment_with_example(&network::GATEWAY, Some(router.to_string().into()));
             }
         }
-        match self.dns.is_empty() {
-            true => page.comment(&network::DNS),
-            false => page.set(&network::DNS, texts(&self.dns)),
+        if self.dns.is_empty() {
+            page.comment(&network::DNS);
+        } else {
+            page.set(&network::DNS, texts(&self.dns));
         }
         page.comment(&network::NTP);
         page.comment(&network::MODE);
@@ -200,9 +205,10 @@ impl Draft {
         }
 
         page.section(&access::ACCESS, "[access]");
-        match self.ssh_keys.is_empty() {
-            true => page.comment(&access::SSH_KEYS),
-            false => page.set(&access::SSH_KEYS, texts(&self.ssh_keys)),
+        if self.ssh_keys.is_empty() {
+            page.comment(&access::SSH_KEYS);
+        } else {
+            page.set(&access::SSH_KEYS, texts(&self.ssh_keys));
         }
         page.set(&access::DEPLOY, true);
         page.comment(&access::CONSOLE);

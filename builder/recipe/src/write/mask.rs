@@ -1,4 +1,4 @@
-//! Hides the secrets of a recipe from output that ends up in terminals, logs and bug reports.
+//! Masks a recipe's secrets in output that may end up in terminals, logs and bug reports.
 
 use crate::resolved::Recipe;
 use crate::values::{DebconfQuestion, FileMode};
@@ -8,7 +8,8 @@ use toml_edit::{DocumentMut, Item, Table, Value};
 
 const HIDDEN: &str = "<hidden>";
 
-/// Removes `user:password@` from every http(s) URL in a text. A user name alone is often a token.
+/// Removes `user:password@` from every HTTP(S) URL in `text`. A bare user name is removed too,
+/// since it is often a token.
 pub fn without_credentials(text: &str) -> String {
     replace_credentials(text, "")
 }
@@ -45,10 +46,10 @@ impl DebconfQuestion {
     }
 }
 
-/// Masks the output of [`complete`](crate::complete): password hashes, the content of private files,
-/// credentials in URLs, and passwords for debconf.
+/// Masks the secrets in the output of [`complete`](crate::complete): password hashes, the contents
+/// of private files, credentials in URLs, and debconf passwords.
 ///
-/// A masked hash is invalid and masked content becomes a comment, so that a copy of the text fails to
+/// A masked hash is invalid and masked content is commented out, so a copy of the output fails to
 /// load instead of building nodes with the wrong values.
 pub fn masked_text(text: &str) -> Result<String, toml_edit::TomlError> {
     let mut document: DocumentMut = text.parse()?;
@@ -96,8 +97,8 @@ fn is_private_file(file: &Table) -> bool {
 }
 
 impl Recipe {
-    /// Masks credentials in URLs and passwords for debconf, for output as JSON. Password hashes and
-    /// private files are never serialized.
+    /// Masks URL credentials and debconf passwords for JSON output. Password hashes and private
+    /// files are never serialized.
     pub fn masked(mut self) -> Self {
         self.image.mirrors.iter_mut().for_each(mask_url);
         for repository in &mut self.repositories {

@@ -22,9 +22,10 @@ pub(crate) fn print(document: &Table, places: &KeyLocations) -> String {
 /// Appends `name` to a dotted path, quoting it if TOML requires that.
 pub(crate) fn dotted(path: &str, name: &str) -> String {
     let bare = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let name = match !name.is_empty() && name.chars().all(bare) {
-        true => name.to_owned(),
-        false => Value::from(name).to_string(),
+    let name = if !name.is_empty() && name.chars().all(bare) {
+        name.to_owned()
+    } else {
+        Value::from(name).to_string()
     };
     match path {
         "" => name,

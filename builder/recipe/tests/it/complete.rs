@@ -10,8 +10,11 @@ fn complete(text: &str, name: &str) -> Result<String, imgbuild_recipe::RecipeErr
 
 /// Returns the built-in recipes and the test recipes, which use many more keys.
 fn all() -> Vec<(String, String)> {
-    let shipped = builtin::ALL.iter().map(|one| one.source());
-    let mut all: Vec<_> = shipped.map(|one| (one.name, one.text)).collect();
+    let mut all: Vec<_> = builtin::ALL
+        .iter()
+        .map(|one| one.source())
+        .map(|one| (one.name, one.text))
+        .collect();
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/recipes");
     for entry in fs_err::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();

@@ -20,8 +20,10 @@ fn read(cluster: &str, b: &str) -> Recipe {
 
 /// Returns the warnings, except the one about an even number of members.
 fn warnings(cluster: &str, b: &str) -> Vec<Warning> {
-    let all = read(cluster, b).warnings.into_iter();
-    all.filter(|warning| !matches!(warning, Warning::EvenMembers { .. }))
+    read(cluster, b)
+        .warnings
+        .into_iter()
+        .filter(|warning| !matches!(warning, Warning::EvenMembers { .. }))
         .collect()
 }
 
@@ -237,10 +239,9 @@ fn accepts_consistent_settings() {
 fn warns_about_possibly_intentional_settings() {
     let kinds = |cluster: &str, b: &str| -> Vec<String> {
         let all = warnings(cluster, b);
-        let json = all
-            .iter()
-            .map(|warning| serde_json::to_value(warning).unwrap());
-        json.map(|warning| warning["kind"].as_str().unwrap().to_owned())
+        all.iter()
+            .map(|warning| serde_json::to_value(warning).unwrap())
+            .map(|warning| warning["kind"].as_str().unwrap().to_owned())
             .collect()
     };
     assert_eq!(
@@ -350,9 +351,10 @@ fn warns_about_possibly_intentional_settings() {
 #[test]
 fn rejects_kernel_settings_that_break_a_member() {
     let refused = |kernel: &str, six: bool| {
-        let (subnet, address) = match six {
-            true => ("fd00:1::/64", "fd00:1::10"),
-            false => ("10.0.0.0/24", "10.0.0.10"),
+        let (subnet, address) = if six {
+            ("fd00:1::/64", "fd00:1::10")
+        } else {
+            ("10.0.0.0/24", "10.0.0.10")
         };
         let text = format!(
             "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[network]\nsubnet = {subnet:?}\n\

@@ -145,8 +145,13 @@ fn generated_addresses_fit_the_subnet() {
     let addresses = |subnet: &str, gateway: Option<&str>, count| {
         let gateway = gateway.map(|text| text.parse().unwrap());
         let nodes = number_nodes("etcd", subnet.parse().unwrap(), gateway, count)?;
-        let texts = nodes.iter().map(|node| node.address.to_string());
-        Some(texts.collect::<Vec<_>>().join(" "))
+        Some(
+            nodes
+                .iter()
+                .map(|node| node.address.to_string())
+                .collect::<Vec<_>>()
+                .join(" "),
+        )
     };
     let some = |text: &str| Some(text.to_owned());
     assert_eq!(

@@ -46,8 +46,9 @@ fn one(name: &str, value: Value) -> Value {
 
 /// Returns a table with only the section's required keys.
 fn required(section: &'static Section) -> Table {
-    let keys = section.keys();
-    keys.filter(|key| matches!(key.absent, DefaultSpec::Mistake))
+    section
+        .keys()
+        .filter(|key| matches!(key.absent, DefaultSpec::Mistake))
         .map(|key| (key.spec.name.to_owned(), right(&key.shape())))
         .collect()
 }

@@ -112,8 +112,12 @@ fn repeated_sections_are_replaced_as_a_whole() {
     ]);
     let paths = |name: &str| -> Vec<String> {
         let recipe = files.settle(name).unwrap().recipe;
-        let files = recipe.nodes[0].system.files.iter();
-        files.map(|file| file.path.to_string()).collect()
+        recipe.nodes[0]
+            .system
+            .files
+            .iter()
+            .map(|file| file.path.to_string())
+            .collect()
     };
     assert_eq!(paths("site.toml"), ["etc/c"]);
     assert_eq!(paths("plain.toml"), ["etc/a", "etc/b"]);
@@ -253,11 +257,11 @@ fn rejects_cyclic_missing_and_too_deep_extends() {
     let texts: Vec<String> = (1..10)
         .map(|next| format!("extends = \"{next}.toml\"\n"))
         .collect();
-    let chain = names
+    let mut chain: Vec<(&str, &str)> = names
         .iter()
         .zip(&texts)
-        .map(|(name, text)| (&**name, &**text));
-    let mut chain: Vec<(&str, &str)> = chain.collect();
+        .map(|(name, text)| (&**name, &**text))
+        .collect();
     chain.push(("9.toml", BASE));
     let site = SITE.replace("base.toml", "2.toml");
     chain.push(("site.toml", &site));

@@ -1,6 +1,6 @@
 //! Tests for resolving a recipe name to a file.
 
-use imgbuild_recipe::{RecipeOrigin, doubt, find, list};
+use imgbuild_recipe::{RecipeOrigin, ambiguity_warning, find, list};
 
 #[test]
 fn finds_recipes_by_path_by_name_and_built_in() {
@@ -73,31 +73,37 @@ fn local_recipe_shadows_built_in_one() {
         fs_err::create_dir_all(path.parent().unwrap()).unwrap();
         fs_err::write(path, text).unwrap();
     };
-    let said = |name: &str| {
+    let output = |name: &str| {
         let found = find(name, dir.path()).unwrap();
-        let doubt = doubt(name, dir.path(), &found);
-        (found.file_name(), doubt.map(|doubt| doubt.to_string()))
+        let ambiguity_warning = ambiguity_warning(name, dir.path(), &found);
+        (
+            found.file_name(),
+            ambiguity_warning.map(|ambiguity_warning| ambiguity_warning.to_string()),
+        )
     };
-    assert_eq!(said("vm-3node").0, "vm-3node.toml (built in)");
+    assert_eq!(output("vm-3node").0, "vm-3node.toml (built in)");
     let recipe = "# mine\n[cluster]\nname = \"mine\"\n[[node]]\nname = \"a\"\n";
     write("vm-3node.toml", recipe);
     let surprise = "using vm-3node.toml in this directory, not the built-in recipe vm-3node";
     let mine = || "vm-3node.toml".to_owned();
-    assert_eq!(said("vm-3node"), (mine(), Some(surprise.to_owned())));
+    assert_eq!(output("vm-3node"), (mine(), Some(surprise.to_owned())));
     // A lock file shows that the shadowing is intentional.
     write("vm-3node.lock", "");
-    assert_eq!(said("vm-3node"), (mine(), None));
-    let listed = list(dir.path()).unwrap().into_iter();
-    let listed = listed.map(|one| one.file_name()).collect::<Vec<_>>();
+    assert_eq!(output("vm-3node"), (mine(), None));
+    let listed = list(dir.path())
+        .unwrap()
+        .into_iter()
+        .map(|one| one.file_name())
+        .collect::<Vec<_>>();
     assert!(listed.contains(&mine()), "{listed:?}");
 
     // recipes/ still takes precedence.
     write("recipes/vm-3node.toml", "# below\n");
     let choice = "using recipes/vm-3node.toml; to use ./vm-3node.toml, give its path";
     let below = "recipes/vm-3node.toml".to_owned();
-    assert_eq!(said("vm-3node"), (below, Some(choice.to_owned())));
+    assert_eq!(output("vm-3node"), (below, Some(choice.to_owned())));
     assert_eq!(
-        said("./vm-3node.toml"),
+        output("./vm-3node.toml"),
         ("./vm-3node.toml".to_owned(), None)
     );
 

@@ -94,8 +94,11 @@ impl Locked {
 }
 
 fn essential(recipe: &Recipe) -> Vec<bool> {
-    let nodes = recipe.nodes.iter();
-    nodes.map(|node| node.system.base.essential).collect()
+    recipe
+        .nodes
+        .iter()
+        .map(|node| node.system.base.essential)
+        .collect()
 }
 
 const NODES: [(&str, &str); 2] = [("a", ""), ("b", "")];
@@ -106,7 +109,11 @@ fn key_missing_from_lock_gets_the_former_default() {
     assert_eq!(essential(&locked.recipe()), [false, false]);
     assert_eq!(locked.differences(), [""; 0]);
     // A new lock uses the current default.
-    let new = locked.source().settle_with_current_defaults().unwrap().recipe;
+    let new = locked
+        .source()
+        .settle_with_current_defaults()
+        .unwrap()
+        .recipe;
     assert_eq!(essential(&new), [true, true]);
 }
 
@@ -160,8 +167,10 @@ fn nodes_without_overrides_keep_their_locked_values() {
     let inputs = [("image.kernel", "generic"), ("node.b.image.kernel", "no")];
     let locked = Locked::new("", &[own, ("b", "")], &inputs);
     let kernels = locked.recipe();
-    let kernels = kernels.nodes.iter();
-    let kernels = kernels.map(|node| node.system.base.kernel_package.to_string());
+    let kernels = kernels
+        .nodes
+        .iter()
+        .map(|node| node.system.base.kernel_package.to_string());
     assert_eq!(kernels.collect::<Vec<_>>(), ["generic", "cloud"]);
     assert_eq!(locked.differences(), [""; 0]);
 

@@ -146,8 +146,12 @@ fn bonds_and_bridges_load_their_modules() {
         ],
     );
     let names = |at: usize| {
-        let bundles = recipe.nodes[at].network.bundles.iter();
-        bundles.map(|one| one.name.to_string()).collect::<Vec<_>>()
+        recipe.nodes[at]
+            .network
+            .bundles
+            .iter()
+            .map(|one| one.name.to_string())
+            .collect::<Vec<_>>()
     };
     assert_eq!(
         (names(0), names(1)),

@@ -34,12 +34,13 @@ fn etcds(cluster: &str, b: &str) -> [Etcd; 2] {
 /// Returns the node section that overrides a cluster section.
 fn counterpart(section: &Section) -> &'static Section {
     fn find(within: &'static Section, name: &str) -> Option<&'static Section> {
-        within
-            .sections()
-            .find_map(|inner| match inner.name == name {
-                true => Some(inner),
-                false => find(inner, name),
-            })
+        within.sections().find_map(|inner| {
+            if inner.name == name {
+                Some(inner)
+            } else {
+                find(inner, name)
+            }
+        })
     }
     let name = format!("node.{}", section.name);
     find(&RECIPE, &name).unwrap_or_else(|| panic!("no [{name}]"))

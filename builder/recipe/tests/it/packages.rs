@@ -21,8 +21,9 @@ fn names(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
 }
 
 fn answers(base: &BaseSpec) -> Vec<String> {
-    let all = base.debconf.iter();
-    all.map(|(question, answer)| format!("{question}={answer}"))
+    base.debconf
+        .iter()
+        .map(|(question, answer)| format!("{question}={answer}"))
         .collect()
 }
 
@@ -102,13 +103,15 @@ fn utc_needs_tzdata_only_to_override_another_zone() {
 fn lock_inputs_include_keys_that_select_packages() {
     let inputs = |image: &str, rest: &str| {
         let inputs = LockInputs::of(&recipe(image, rest));
-        let all = inputs.iter().map(|(key, value)| format!("{key}={value}"));
-        all.filter(|input| {
-            !["image.board", "image.arch"]
-                .iter()
-                .any(|key| input.starts_with(key))
-        })
-        .collect::<Vec<_>>()
+        inputs
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .filter(|input| {
+                !["image.board", "image.arch"]
+                    .iter()
+                    .any(|key| input.starts_with(key))
+            })
+            .collect::<Vec<_>>()
     };
     // These values match the behavior before the keys existed.
     const OLD: &str = "essential = false\nkernel = \"cloud\"\nkernel_modules = \"needed\"";

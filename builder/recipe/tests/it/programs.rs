@@ -45,21 +45,24 @@ struct Case {
 }
 
 fn cases() -> Vec<Case> {
-    let cases = CASES.trim_end().split("\n\n").map(|case| {
-        let mut lines = case.lines();
-        let (place, text) = (lines.next().unwrap(), lines.next().unwrap());
-        let (path, mode) = place.split_once(' ').unwrap_or((place, "0644"));
-        let path = TreePath::new(path.trim_start_matches('/')).unwrap();
-        let content = text.replace("\\n", "\n").replace("\\r", "\r");
-        let content = content.replace("\\BOM", "\u{feff}");
-        let found = content::check(&path, mode.parse().unwrap(), content.as_bytes());
-        Case {
-            path,
-            content,
-            problem: found.err().map(|why| why.to_string()),
-        }
-    });
-    cases.collect()
+    CASES
+        .trim_end()
+        .split("\n\n")
+        .map(|case| {
+            let mut lines = case.lines();
+            let (place, text) = (lines.next().unwrap(), lines.next().unwrap());
+            let (path, mode) = place.split_once(' ').unwrap_or((place, "0644"));
+            let path = TreePath::new(path.trim_start_matches('/')).unwrap();
+            let content = text.replace("\\n", "\n").replace("\\r", "\r");
+            let content = content.replace("\\BOM", "\u{feff}");
+            let found = content::check(&path, mode.parse().unwrap(), content.as_bytes());
+            Case {
+                path,
+                content,
+                problem: found.err().map(|why| why.to_string()),
+            }
+        })
+        .collect()
 }
 
 /// Returns the cases under `dir` that a real program can check.
@@ -152,8 +155,8 @@ fn is_accepted(program: &str, options: &[&str], text: &str) -> bool {
         .arg(Path::new(&file))
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&ran.stderr).into_owned();
-    !said.contains("own.conf:")
+    let output = String::from_utf8_lossy(&ran.stderr).into_owned();
+    !output.contains("own.conf:")
 }
 
 #[test]

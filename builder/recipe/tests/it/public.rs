@@ -1,11 +1,12 @@
-//! The recipe in a release, and what `show` prints, hold none of a recipe's secrets.
+//! Checks that a recipe's secrets do not leak into the published recipe or the output of `show`.
 
 use crate::common::GOOD;
 use imgbuild_recipe::{
     KeyLocations, LockInputs, LockedDefaults, complete, load, masked_text, public_recipe,
 };
 
-/// Every secret contains "s3cret". Other private values contain "private".
+/// Returns a recipe in which every secret contains "s3cret" and every other private value contains
+/// "private".
 fn with_secrets() -> String {
     let hash = format!("$6$s3cret${}", "a".repeat(86));
     format!(
@@ -95,7 +96,7 @@ fn public_recipe_has_no_private_values() {
 }
 
 #[test]
-fn public_recipe_fits_the_same_lock() {
+fn public_recipe_has_the_same_lock_inputs() {
     for full in [GOOD.to_owned(), with_secrets().replace("user:s3cret@", "")] {
         let reduced = load(&public(&full), "home.toml").unwrap();
         let full = load(&full, "home.toml").unwrap();

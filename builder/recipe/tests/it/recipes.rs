@@ -192,8 +192,10 @@ fn node_etcd_options_merge_over_the_cluster() {
         OptionValue::Number(4_194_304)
     );
     let variables = |node: MemberNode<'_>| -> Vec<String> {
-        let all = node.tuning.environment.iter();
-        all.map(|(name, value)| format!("{name}={}", value.as_str()))
+        node.tuning
+            .environment
+            .iter()
+            .map(|(name, value)| format!("{name}={}", value.as_str()))
             .collect()
     };
     assert_eq!(variables(first), ["GOGC=75", "GOMEMLIMIT=200MiB"]);

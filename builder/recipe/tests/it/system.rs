@@ -128,8 +128,11 @@ fn nodes_inherit_and_override_system_settings() {
     assert_eq!(words(&a.system.kernel.blacklist), ["floppy"]);
     assert_eq!(words(&b.system.kernel.blacklist), ["tun"]);
     let settings = |node: &imgbuild_recipe::resolved::Node| -> Vec<String> {
-        let all = node.system.kernel.sysctl.iter();
-        all.map(|(name, value)| format!("{name} = {value}"))
+        node.system
+            .kernel
+            .sysctl
+            .iter()
+            .map(|(name, value)| format!("{name} = {value}"))
             .collect()
     };
     assert_eq!(
@@ -163,11 +166,14 @@ fn node_files_and_units_merge_over_the_cluster() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let [a, b] = &recipe.nodes[..] else { panic!() };
     let files = |node: &imgbuild_recipe::resolved::Node| -> Vec<String> {
-        let shown = node.system.files.iter().map(|file| {
-            let owner = format!("{}:{}", file.user, file.group);
-            format!("{} {} {owner} {}", file.path, file.mode, file.replace)
-        });
-        shown.collect()
+        node.system
+            .files
+            .iter()
+            .map(|file| {
+                let owner = format!("{}:{}", file.user, file.group);
+                format!("{} {} {owner} {}", file.path, file.mode, file.replace)
+            })
+            .collect()
     };
     assert_eq!(
         files(a),
@@ -188,25 +194,30 @@ fn node_files_and_units_merge_over_the_cluster() {
     assert_eq!(sources, ["motd", "units/backup.timer"]);
 
     let units = |node: &imgbuild_recipe::resolved::Node| -> Vec<String> {
-        let shown = node.system.units.iter().map(|unit| {
-            let what = match &unit.action {
-                UnitAction::Write {
-                    start: Start::Never,
-                    replace,
-                    ..
-                } => format!("write {replace}"),
-                UnitAction::Write { start, replace, .. } => format!("write {replace} {start:?}"),
-                UnitAction::DropIn { name, .. } => format!("drop-in {name}"),
-                UnitAction::Enable {
-                    start: Start::WantedBy(by),
-                } => format!("by {}", by[0]),
-                UnitAction::Enable { start } => format!("enable {start:?}"),
-                UnitAction::Disable => "disable".to_owned(),
-                UnitAction::Mask => "mask".to_owned(),
-            };
-            format!("{} {what}", unit.name)
-        });
-        shown.collect()
+        node.system
+            .units
+            .iter()
+            .map(|unit| {
+                let what = match &unit.action {
+                    UnitAction::Write {
+                        start: Start::Never,
+                        replace,
+                        ..
+                    } => format!("write {replace}"),
+                    UnitAction::Write { start, replace, .. } => {
+                        format!("write {replace} {start:?}")
+                    }
+                    UnitAction::DropIn { name, .. } => format!("drop-in {name}"),
+                    UnitAction::Enable {
+                        start: Start::WantedBy(by),
+                    } => format!("by {}", by[0]),
+                    UnitAction::Enable { start } => format!("enable {start:?}"),
+                    UnitAction::Disable => "disable".to_owned(),
+                    UnitAction::Mask => "mask".to_owned(),
+                };
+                format!("{} {what}", unit.name)
+            })
+            .collect()
     };
     assert_eq!(
         units(a),

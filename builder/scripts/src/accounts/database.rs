@@ -355,8 +355,11 @@ fn password(fields: &[&str]) -> Password {
 }
 
 fn list(field: &str) -> Vec<String> {
-    let names = field.split(',').filter(|name| !name.is_empty());
-    names.map(str::to_owned).collect()
+    field
+        .split(',')
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn lines<T>(

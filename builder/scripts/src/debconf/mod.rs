@@ -92,12 +92,15 @@ impl Debconf {
         let package = |question: &str| question.split('/').next().map(str::to_owned);
         let of = |question: &str| {
             let known = self.registered.iter();
-            let known = known.filter(|known| package(known) == package(question));
-            known.cloned().collect()
+            known
+                .filter(|known| package(known) == package(question))
+                .cloned()
+                .collect()
         };
-        let unasked = questions.filter(|question| !self.registered.contains(*question));
-        let unasked = unasked.map(|question| (question.clone(), of(question)));
-        unasked.collect()
+        questions
+            .filter(|question| !self.registered.contains(*question))
+            .map(|question| (question.clone(), of(question)))
+            .collect()
     }
 
     /// Returns a question's answer, falling back to its template's default.

@@ -52,9 +52,10 @@ pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplat
                     }
                 }
             }
-            match template.name.is_empty() {
-                true => Err(QuestionTemplateError::Unnamed),
-                false => Ok(template),
+            if template.name.is_empty() {
+                Err(QuestionTemplateError::Unnamed)
+            } else {
+                Ok(template)
             }
         })
         .collect()
@@ -63,8 +64,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplat
 /// Normalizes an extended description by stripping indentation and turning each lone `.` into a
 /// blank line.
 fn paragraphs(text: &str) -> String {
-    let lines = text.lines().map(str::trim);
-    let lines: Vec<&str> = lines
+    let lines: Vec<&str> = text
+        .lines()
+        .map(str::trim)
         .map(|line| if line == "." { "" } else { line })
         .collect();
     lines.join("\n")

@@ -140,9 +140,10 @@ fn add_group(
         // An existing group is an error unless `--system` is given.
         return Ok(CommandStatus::of(options.has("system")));
     }
-    let range = match options.has("system") {
-        true => IdRange::ADDUSER_SYSTEM,
-        false => IdRange::REGULAR,
+    let range = if options.has("system") {
+        IdRange::ADDUSER_SYSTEM
+    } else {
+        IdRange::REGULAR
     };
     let wished = options.value("gid").and_then(|text| text.parse().ok());
     let Some(gid) = wished.or_else(|| accounts.free_gid(range)) else {
@@ -197,25 +198,28 @@ fn add_user(
     let Some((gid, own_group)) = primary_group(call, &accounts, name, options)? else {
         return Ok(CommandStatus::FAILURE);
     };
-    let range = match system {
-        true => IdRange::ADDUSER_SYSTEM,
-        false => IdRange::REGULAR,
+    let range = if system {
+        IdRange::ADDUSER_SYSTEM
+    } else {
+        IdRange::REGULAR
     };
     let wished = options.value("uid").and_then(|text| text.parse().ok());
-    let free = || match own_group {
-        true => accounts.free_id(range),
-        false => accounts.free_uid(range),
+    let free = || {
+        if own_group {
+            accounts.free_id(range)
+        } else {
+            accounts.free_uid(range)
+        }
     };
     let Some(uid) = wished.or_else(free) else {
         call.complain("no user id is free")?;
         return Ok(CommandStatus::FAILURE);
     };
-    let gid = match own_group {
-        true => {
-            accounts.add_group(name, uid, "!");
-            uid
-        }
-        false => gid,
+    let gid = if own_group {
+        accounts.add_group(name, uid, "!");
+        uid
+    } else {
+        gid
     };
     let home = match options.value("home") {
         Some(home) => home.to_owned(),
@@ -227,8 +231,10 @@ fn add_user(
     } else {
         "/bin/bash"
     };
-    let gecos = options.value("comment").or_else(|| options.value("gecos"));
-    let gecos = gecos.unwrap_or(if system { "" } else { ",,," });
+    let gecos = options
+        .value("comment")
+        .or_else(|| options.value("gecos"))
+        .unwrap_or(if system { "" } else { ",,," });
     accounts.add_user(
         PasswdEntry {
             name: name.to_owned(),

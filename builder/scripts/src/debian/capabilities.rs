@@ -133,8 +133,7 @@ fn capabilities(names: &str) -> Option<u64> {
 
 /// `setcap [-q] CAPABILITIES FILE…`. Passing `-r` instead of capabilities removes them.
 pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let arguments = call.arguments.iter().filter(|word| *word != "-q");
-    let arguments: Vec<&String> = arguments.collect();
+    let arguments: Vec<&String> = call.arguments.iter().filter(|word| *word != "-q").collect();
     if arguments.is_empty() || !arguments.len().is_multiple_of(2) {
         call.complain("usage: setcap [-q] (-r|<caps>) <filename> [ ... ]")?;
         return Ok(CommandStatus::FAILURE);

@@ -121,8 +121,10 @@ fn canonical(name: &X509Name<'_>) -> Vec<u8> {
                 }
                 Tag::T61String => Some(value.data.iter().map(|&byte| char::from(byte)).collect()),
                 Tag::BmpString => {
-                    let units = value.data.chunks_exact(2);
-                    let units = units.map(|two| u16::from_be_bytes([two[0], two[1]]));
+                    let units = value
+                        .data
+                        .chunks_exact(2)
+                        .map(|two| u16::from_be_bytes([two[0], two[1]]));
                     Some(
                         char::decode_utf16(units)
                             .map(|one| one.unwrap_or('\u{fffd}'))

@@ -30,6 +30,8 @@ pub(super) fn named(files: &mut FileSystem, kind: &str, name: &str) -> Option<St
         return access::text(files, name);
     }
     let dirs = directories(kind);
-    let mut paths = dirs.iter().rev().map(|dir| format!("{dir}/{name}"));
-    paths.find_map(|path| access::text(files, &path))
+    dirs.iter()
+        .rev()
+        .map(|dir| format!("{dir}/{name}"))
+        .find_map(|path| access::text(files, &path))
 }

@@ -72,13 +72,12 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     };
     let rename = options.has("rename");
     let to = options.value("divert");
-    match options.has("remove") {
-        true => remove(call, diversions, path, to, rename),
-        false => {
-            let to = to.map_or_else(|| format!("{path}.distrib"), str::to_owned);
-            let path = path.to_owned();
-            add(call, diversions, Diversion { path, to, owner }, rename)
-        }
+    if options.has("remove") {
+        remove(call, diversions, path, to, rename)
+    } else {
+        let to = to.map_or_else(|| format!("{path}.distrib"), str::to_owned);
+        let path = path.to_owned();
+        add(call, diversions, Diversion { path, to, owner }, rename)
     }
 }
 

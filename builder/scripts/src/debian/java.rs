@@ -21,9 +21,12 @@ pub(super) fn java(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let password = call
         .arguments
         .iter()
-        .skip_while(|word| *word != "-storepass");
-    let password = password.skip(1).map(String::as_str).next();
-    let password = password.unwrap_or("changeit").to_owned();
+        .skip_while(|word| *word != "-storepass")
+        .skip(1)
+        .map(String::as_str)
+        .next()
+        .unwrap_or("changeit")
+        .to_owned();
     let input = call.input()?;
     let mut certificates = Vec::new();
     for path in decode(&input)

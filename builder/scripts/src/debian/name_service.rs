@@ -46,12 +46,15 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
                 .unwrap_or_default();
             let wanted = |line: &&str| {
                 keys.is_empty() || {
-                    let mut names = line.split_whitespace();
-                    names.any(|name| keys.iter().any(|key| name == key.as_str()))
+                    line.split_whitespace()
+                        .any(|name| keys.iter().any(|key| name == key.as_str()))
                 }
             };
-            let lines = text.lines().filter(|line| !line.starts_with('#'));
-            lines.filter(wanted).map(str::to_owned).collect()
+            text.lines()
+                .filter(|line| !line.starts_with('#'))
+                .filter(wanted)
+                .map(str::to_owned)
+                .collect()
         }
         ("hosts" | "ahosts" | "ahostsv4" | "ahostsv6", _) => {
             return Err(

@@ -50,8 +50,10 @@ impl CallArguments {
                     Some((name, value)) => (name, Some(value.to_owned())),
                     None => (long, None),
                 };
-                let found = known.iter().find(|known| known.name == name);
-                let found = found.ok_or_else(|| argument.clone())?;
+                let found = known
+                    .iter()
+                    .find(|known| known.name == name)
+                    .ok_or_else(|| argument.clone())?;
                 let value = match (found.takes_value, given) {
                     (false, None) => String::new(),
                     (false, Some(_)) => return Err(argument.clone()),
@@ -76,8 +78,10 @@ impl CallArguments {
         rest: &mut impl Iterator<Item = &'a String>,
     ) -> Result<(), String> {
         for (at, letter) in argument[1..].char_indices() {
-            let found = known.iter().find(|known| known.letter == Some(letter));
-            let found = found.ok_or_else(|| argument.to_owned())?;
+            let found = known
+                .iter()
+                .find(|known| known.letter == Some(letter))
+                .ok_or_else(|| argument.to_owned())?;
             if !found.takes_value {
                 self.given.push((found.name, String::new()));
                 continue;

@@ -38,9 +38,10 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     }
     for name in &options.operands {
         let value = value(&text, name);
-        match options.has("value") {
-            true => call.print(&format!("{value}\n"))?,
-            false => call.print(&format!("{name} = {value}\n"))?,
+        if options.has("value") {
+            call.print(&format!("{value}\n"))?
+        } else {
+            call.print(&format!("{name} = {value}\n"))?
         }
     }
     Ok(CommandStatus::SUCCESS)

@@ -171,12 +171,11 @@ fn field_value(name: &str, package: &DpkgPackage) -> String {
             "" => package.field("Package").to_owned(),
             source => source.split(' ').next().unwrap_or(source).to_owned(),
         },
-        "Conffiles" => {
-            let lines = package.conffiles.iter();
-            lines
-                .map(|(path, md5)| format!("\n {} {md5}", path.absolute()))
-                .collect()
-        }
+        "Conffiles" => package
+            .conffiles
+            .iter()
+            .map(|(path, md5)| format!("\n {} {md5}", path.absolute()))
+            .collect(),
         field => package.field(field).to_owned(),
     }
 }
@@ -283,16 +282,18 @@ pub(super) fn search(
     let mut all = CommandStatus::SUCCESS;
     for pattern in patterns {
         // A pattern that does not start with `/` or a wildcard matches any substring of a path.
-        let wanted = match pattern.starts_with(['/', '*', '?', '[']) {
-            true => pattern.clone(),
-            false => format!("*{pattern}*"),
+        let wanted = if pattern.starts_with(['/', '*', '?', '[']) {
+            pattern.clone()
+        } else {
+            format!("*{pattern}*")
         };
         let mut lines = String::new();
         for package in call.world.state.packages.iter() {
             for path in package.paths.iter().map(imgbuild_base::TreePath::absolute) {
-                let found = match is_glob(&wanted) {
-                    true => Pattern::new(&wanted).matches(&path),
-                    false => wanted == path,
+                let found = if is_glob(&wanted) {
+                    Pattern::new(&wanted).matches(&path)
+                } else {
+                    wanted == path
                 };
                 if found {
                     let _ = writeln!(lines, "{}: {path}", package.qualified_name());

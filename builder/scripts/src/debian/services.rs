@@ -54,16 +54,14 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
 
 /// Returns the runlevels listed under `key` in an init script's LSB header.
 fn runlevels(text: &str, key: &str) -> Vec<String> {
-    let lines = text
-        .lines()
-        .skip_while(|line| line.trim_end() != "### BEGIN INIT INFO");
-    let mut lines = lines.take_while(|line| line.trim_end() != "### END INIT INFO");
-    let found = lines.find_map(|line| {
-        line.strip_prefix("# ")?
-            .strip_prefix(key)?
-            .strip_prefix(':')
-    });
-    found
+    text.lines()
+        .skip_while(|line| line.trim_end() != "### BEGIN INIT INFO")
+        .take_while(|line| line.trim_end() != "### END INIT INFO")
+        .find_map(|line| {
+            line.strip_prefix("# ")?
+                .strip_prefix(key)?
+                .strip_prefix(':')
+        })
         .unwrap_or("")
         .split_whitespace()
         .map(str::to_owned)

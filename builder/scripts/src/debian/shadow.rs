@@ -63,9 +63,12 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     // USERGROUPS_ENAB: create a group named after the user unless a group is specified.
     let own_group = options.value("gid").is_none() && !options.has("no-user-group");
     let wished = options.value("uid").and_then(|text| text.parse().ok());
-    let free = || match own_group {
-        true => accounts.free_id(range),
-        false => accounts.free_uid(range),
+    let free = || {
+        if own_group {
+            accounts.free_id(range)
+        } else {
+            accounts.free_uid(range)
+        }
     };
     let Some(uid) = wished.or_else(free) else {
         call.complain("no user id is free")?;
@@ -223,9 +226,10 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         call.complain(format_args!("group '{name}' already exists"))?;
         return Ok(NAME_IN_USE);
     }
-    let range = match options.has("system") {
-        true => IdRange::SYSTEM,
-        false => IdRange::REGULAR,
+    let range = if options.has("system") {
+        IdRange::SYSTEM
+    } else {
+        IdRange::REGULAR
     };
     let wished = options.value("gid").and_then(|text| text.parse().ok());
     let Some(gid) = wished.or_else(|| accounts.free_gid(range)) else {
@@ -431,11 +435,16 @@ fn home(options: &CallArguments) -> Option<&str> {
 }
 
 fn listed(options: &CallArguments) -> impl Iterator<Item = &str> {
-    let groups = options.value("groups").unwrap_or("").split(',');
-    groups.filter(|group| !group.is_empty())
+    options
+        .value("groups")
+        .unwrap_or("")
+        .split(',')
+        .filter(|group| !group.is_empty())
 }
 
 fn group_id(accounts: &Accounts, group: &str) -> Option<u32> {
-    let named = accounts.named_group(group).map(|group| group.gid);
-    named.or_else(|| group.parse().ok())
+    accounts
+        .named_group(group)
+        .map(|group| group.gid)
+        .or_else(|| group.parse().ok())
 }

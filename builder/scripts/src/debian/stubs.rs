@@ -45,13 +45,14 @@ pub(super) fn dpkg_realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, 
 /// Stubs python3 for byte-compiling a package's modules. This is skipped because Python works
 /// without the bytecode.
 pub(super) fn python(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    match call
+    if call
         .arguments
         .iter()
         .any(|word| word.ends_with("/py_compile.py"))
     {
-        true => Ok(CommandStatus::SUCCESS),
-        false => Err(call.impossible("imgbuild does not interpret Python")),
+        Ok(CommandStatus::SUCCESS)
+    } else {
+        Err(call.impossible("imgbuild does not interpret Python"))
     }
 }
 
@@ -132,8 +133,9 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     };
     let text = access::text(&mut call.world.files, "/etc/os-release").unwrap_or_default();
     let setting = |name: &str| {
-        let mut lines = text.lines().filter_map(|line| line.split_once('='));
-        let value = lines
+        let value = text
+            .lines()
+            .filter_map(|line| line.split_once('='))
             .find(|(key, _)| *key == name)
             .map_or("n/a", |(_, value)| value);
         value.trim_matches('"').to_owned()
@@ -151,9 +153,10 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, In
         if !options.has(option) && !options.has("all") {
             continue;
         }
-        match options.has("short") {
-            true => call.print(&format!("{value}\n"))?,
-            false => call.print(&format!("{title}:\t{value}\n"))?,
+        if options.has("short") {
+            call.print(&format!("{value}\n"))?
+        } else {
+            call.print(&format!("{title}:\t{value}\n"))?
         }
     }
     Ok(CommandStatus::SUCCESS)

@@ -85,9 +85,10 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
     let Some((action, units)) = options.operands.split_first() else {
         return Ok(CommandStatus::FAILURE);
     };
-    let manager = match options.has("global") || options.has("user") {
-        true => Manager::User,
-        false => Manager::System,
+    let manager = if options.has("global") || options.has("user") {
+        Manager::User
+    } else {
+        Manager::System
     };
     let units = units.iter().map(|unit| with_suffix(unit));
     let files = &mut call.world.files;
@@ -157,9 +158,10 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
 
 fn with_suffix(unit: &str) -> String {
     let unit = unit.rsplit('/').next().unwrap_or(unit);
-    match unit.contains('.') {
-        true => unit.to_owned(),
-        false => format!("{unit}.service"),
+    if unit.contains('.') {
+        unit.to_owned()
+    } else {
+        format!("{unit}.service")
     }
 }
 
@@ -259,6 +261,8 @@ fn is_enabled(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
     };
     let own = manager.own();
     let links = install.links(unit).unwrap_or_default();
-    let mut links = links.iter().map(|link| format!("{own}/{link}"));
-    links.any(|link| access::link_target(files, &link).is_some())
+    links
+        .iter()
+        .map(|link| format!("{own}/{link}"))
+        .any(|link| access::link_target(files, &link).is_some())
 }

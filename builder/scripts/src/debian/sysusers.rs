@@ -104,9 +104,10 @@ fn add_group(accounts: &mut Accounts, name: &str, id: Option<u32>) -> Result<u32
     if let Some(group) = accounts.named_group(name) {
         return Ok(group.gid);
     }
-    let wished = id.filter(|&gid| accounts.group_by_id(gid).is_none());
-    let gid = wished.or_else(|| accounts.free_id(IdRange::SYSTEM));
-    let gid = gid.ok_or_else(|| format!("no id is free for group {name}"))?;
+    let gid = id
+        .filter(|&gid| accounts.group_by_id(gid).is_none())
+        .or_else(|| accounts.free_id(IdRange::SYSTEM))
+        .ok_or_else(|| format!("no id is free for group {name}"))?;
     accounts.add_group(name, gid, LOCKED);
     Ok(gid)
 }
@@ -124,19 +125,21 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
         None => (None, None),
     };
     let other = match group {
-        Some(group) => {
-            let named = accounts.named_group(group).map(|group| group.gid);
-            let gid = named.or_else(|| group.parse().ok());
-            Some(gid.ok_or_else(|| format!("the group {group} of user {name} does not exist"))?)
-        }
+        Some(group) => Some(
+            accounts
+                .named_group(group)
+                .map(|group| group.gid)
+                .or_else(|| group.parse().ok())
+                .ok_or_else(|| format!("the group {group} of user {name} does not exist"))?,
+        ),
         None => accounts.named_group(name).map(|group| group.gid),
     };
     let uid = uid.filter(|&uid: &u32| accounts.user_by_id(uid).is_none());
     // If a group has the user's name, reuse its ID.
-    let uid =
-        uid.or_else(|| other.filter(|&gid| group.is_none() && accounts.user_by_id(gid).is_none()));
-    let uid = uid.or_else(|| accounts.free_id(IdRange::SYSTEM));
-    let uid = uid.ok_or_else(|| format!("no id is free for user {name}"))?;
+    let uid = uid
+        .or_else(|| other.filter(|&gid| group.is_none() && accounts.user_by_id(gid).is_none()))
+        .or_else(|| accounts.free_id(IdRange::SYSTEM))
+        .ok_or_else(|| format!("no id is free for user {name}"))?;
     let gid = match other {
         Some(gid) => gid,
         None => add_group(accounts, name, Some(uid))?,

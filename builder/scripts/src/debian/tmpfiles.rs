@@ -167,9 +167,10 @@ impl TmpfilesLine<'_> {
             }
             'w' => {
                 for path in matching(files, path) {
-                    let before = match self.modifiers.contains('+') {
-                        true => access::text(files, &path).unwrap_or_default(),
-                        false => String::new(),
+                    let before = if self.modifiers.contains('+') {
+                        access::text(files, &path).unwrap_or_default()
+                    } else {
+                        String::new()
                     };
                     access::put(files, &path, &format!("{before}{}", self.argument), 0o644);
                 }

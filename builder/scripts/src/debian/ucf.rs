@@ -48,9 +48,10 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     };
     let (new, old) = (call.process.absolute(new), call.process.absolute(old));
     let files = &mut call.world.files;
-    let old = match files.exists(&old) {
-        true => files.canonical(&old).unwrap_or(old),
-        false => old,
+    let old = if files.exists(&old) {
+        files.canonical(&old).unwrap_or(old)
+    } else {
+        old
     };
     let Ok(mut entry) = files.stat(&new, Follow::Yes) else {
         call.complain(format_args!("the new file {new} does not exist!"))?;
@@ -109,14 +110,17 @@ pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     };
     let owners = access::text(&mut call.world.files, OWNERS).unwrap_or_default();
     for path in &options.operands {
-        let mut lines = owners.lines().map(str::split_whitespace);
-        let owner = lines.find_map(|mut words| {
-            let package = words.next()?;
-            (words.next() == Some(path)).then_some(package)
-        });
-        let state = match call.world.files.exists(path) {
-            true => "Yes:No",
-            false => "No:",
+        let owner = owners
+            .lines()
+            .map(str::split_whitespace)
+            .find_map(|mut words| {
+                let package = words.next()?;
+                (words.next() == Some(path)).then_some(package)
+            });
+        let state = if call.world.files.exists(path) {
+            "Yes:No"
+        } else {
+            "No:"
         };
         call.print(&format!("{}:{path}:{state}\n", owner.unwrap_or_default()))?;
     }
@@ -132,7 +136,12 @@ fn rewrite(
 ) {
     let files = &mut call.world.files;
     let text = access::text(files, path).unwrap_or_default();
-    let kept = text.lines().filter(|line| keep(line)).map(str::to_owned);
-    let lines: String = kept.chain(added).map(|line| line + "\n").collect();
+    let lines: String = text
+        .lines()
+        .filter(|line| keep(line))
+        .map(str::to_owned)
+        .chain(added)
+        .map(|line| line + "\n")
+        .collect();
     access::put(files, path, &lines, 0o644);
 }

@@ -233,9 +233,10 @@ fn query(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, Interpr
             .iter()
             .map(|(name, path)| format!(" {name} {path}\n"))
             .collect();
-        match lines.is_empty() {
-            true => String::new(),
-            false => format!("Slaves:\n{}", lines.concat()),
+        if lines.is_empty() {
+            String::new()
+        } else {
+            format!("Slaves:\n{}", lines.concat())
         }
     };
     let mut text = format!(

@@ -13,8 +13,8 @@ pub(super) fn update_passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, 
     let files = &mut call.world.files;
     let passwd = access::text(files, PASSWD).unwrap_or_default();
     let group = access::text(files, GROUP).unwrap_or_default();
-    let masters = Accounts::parse(&passwd, &group, None, None);
-    let masters = masters.map_err(|error| call.impossible(error.to_string()))?;
+    let masters = Accounts::parse(&passwd, &group, None, None)
+        .map_err(|error| call.impossible(error.to_string()))?;
     let mut accounts = account_files::read(call)?;
     for group in masters.groups() {
         if accounts.named_group(&group.name).is_none() {

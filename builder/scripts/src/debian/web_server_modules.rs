@@ -48,12 +48,11 @@ pub(super) fn apache(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     let mut good = true;
     for name in names {
         let name = name.trim_end_matches(sort.suffix);
-        good &= match enable {
-            true => enable_apache(call, &sort, name, who)?,
-            false => {
-                disable_apache(call, &sort, name, who);
-                true
-            }
+        good &= if enable {
+            enable_apache(call, &sort, name, who)?
+        } else {
+            disable_apache(call, &sort, name, who);
+            true
         };
     }
     Ok(CommandStatus::of(good))
@@ -125,8 +124,10 @@ pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         .iter()
         .filter_map(|file| file.strip_suffix(sort.suffix));
     if option == Some("-M") {
-        let mut ways = enabled.filter_map(|module| module.strip_prefix("mpm_"));
-        let way = ways.next().unwrap_or("invalid");
+        let way = enabled
+            .filter_map(|module| module.strip_prefix("mpm_"))
+            .next()
+            .unwrap_or("invalid");
         call.print(&format!("{way}\n"))?;
         return Ok(CommandStatus::SUCCESS);
     }
@@ -185,11 +186,15 @@ pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
             continue;
         }
         let text = access::text(files, &format!("{AVAILABLE}/{file}")).unwrap_or_default();
-        let depends = text.lines().find_map(|line| {
-            let (_, list) = line.split_once("-*- depends: ")?;
-            Some(list.split_once(" -*-")?.0)
-        });
-        let depends = depends.unwrap_or("").split(',').map(str::trim);
+        let depends = text
+            .lines()
+            .find_map(|line| {
+                let (_, list) = line.split_once("-*- depends: ")?;
+                Some(list.split_once(" -*-")?.0)
+            })
+            .unwrap_or("")
+            .split(',')
+            .map(str::trim);
         for module in depends.filter(|module| !module.is_empty()) {
             wanted.push(module.to_owned());
         }

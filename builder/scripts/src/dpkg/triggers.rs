@@ -69,11 +69,14 @@ impl Triggers {
     pub(crate) fn activate(&mut self, trigger: &str) {
         let interested = self.interests.get(trigger).into_iter().flatten();
         for package in interested.filter(|package| self.configured.contains(*package)) {
-            let at = self.pending.iter().position(|(name, _)| name == package);
-            let at = at.unwrap_or_else(|| {
-                self.pending.push((package.clone(), Vec::new()));
-                self.pending.len() - 1
-            });
+            let at = self
+                .pending
+                .iter()
+                .position(|(name, _)| name == package)
+                .unwrap_or_else(|| {
+                    self.pending.push((package.clone(), Vec::new()));
+                    self.pending.len() - 1
+                });
             let triggers = &mut self.pending[at].1;
             if !triggers.iter().any(|found| found == trigger) {
                 triggers.push(trigger.to_owned());

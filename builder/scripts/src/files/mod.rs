@@ -26,7 +26,6 @@ pub struct FileSystem {
 
 impl FileSystem {
     /// Creates a file system backed by `tree`. Changes are timestamped `now`.
-    #[must_use]
     pub fn new(tree: Tree, now: Epoch) -> Self {
         let root = Entry {
             meta: Meta::root(0o755, now),
@@ -60,7 +59,6 @@ impl FileSystem {
     }
 
     /// Flushes pending writes and converts into the underlying tree.
-    #[must_use]
     pub fn into_tree(mut self) -> Tree {
         self.flush_pending();
         self.tree

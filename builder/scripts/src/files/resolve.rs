@@ -57,7 +57,6 @@ impl StandardDevice {
     }
 
     /// Returns the device as a tree entry, using the numbers from Linux's `devices.txt`.
-    #[must_use]
     pub fn entry(self, mtime: Epoch) -> Entry {
         let (major, minor) = match self {
             Self::Null => (1, 3),
@@ -129,9 +128,10 @@ pub(super) fn locate(
         *compared += at.len();
         let last = ahead.is_empty();
         if let Some(device) = StandardDevice::named(&at) {
-            return match last && !wants_directory {
-                true => Ok(ResolvedPath::Device(device)),
-                false => Err(FileError::NotDirectory),
+            return if last && !wants_directory {
+                Ok(ResolvedPath::Device(device))
+            } else {
+                Err(FileError::NotDirectory)
             };
         }
         let here = TreePath::new(&at).map_err(|_| FileError::Invalid)?;
@@ -160,6 +160,8 @@ pub(super) fn locate(
 
 /// Returns a path's components in reverse order, skipping empty ones and `.`.
 fn components(path: &str) -> Vec<String> {
-    let parts = path.rsplit('/').filter(|part| !matches!(*part, "" | "."));
-    parts.map(str::to_owned).collect()
+    path.rsplit('/')
+        .filter(|part| !matches!(*part, "" | "."))
+        .map(str::to_owned)
+        .collect()
 }

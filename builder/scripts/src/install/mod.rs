@@ -329,8 +329,10 @@ fn other_language(text: &[u8]) -> Option<String> {
 }
 
 fn declared(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
-    let text = deb.control_file(ControlFile::Triggers);
-    let text = text.map(|bytes| decode(bytes)).unwrap_or_default();
+    let text = deb
+        .control_file(ControlFile::Triggers)
+        .map(|bytes| decode(bytes))
+        .unwrap_or_default();
     DeclaredTriggers::parse(&text).map_err(|source| InstallError::Triggers {
         package: deb.name().to_owned(),
         source,

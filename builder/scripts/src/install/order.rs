@@ -96,8 +96,11 @@ impl DependencyGraph {
                 open.extend(&self.depends[at]);
             }
         }
-        let by_name = self.by_name.values().copied();
-        by_name.filter(|at| found.contains(at)).collect()
+        self.by_name
+            .values()
+            .copied()
+            .filter(|at| found.contains(at))
+            .collect()
     }
 }
 

@@ -66,27 +66,33 @@ pub(super) fn remove(world: &mut World) {
 }
 
 fn programs(is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
-    let wanted = PROGRAMS
+    PROGRAMS
         .iter()
-        .filter(move |(package, _)| is_wanted(package));
-    wanted.flat_map(|(_, names)| names.iter().map(|name| format!("/usr/sbin/{name}")))
+        .filter(move |(package, _)| is_wanted(package))
+        .flat_map(|(_, names)| names.iter().map(|name| format!("/usr/sbin/{name}")))
 }
 
 /// Returns the dependencies that are not in `packages`.
 fn missing(packages: &[&Stanza]) -> BTreeSet<String> {
-    let named = packages.iter().filter_map(|package| package.get("Package"));
-    let named: BTreeSet<&str> = named.collect();
-    let fields = packages.iter().flat_map(|package| {
-        let fields = ["Pre-Depends", "Depends"].into_iter();
-        fields.filter_map(|field| package.get(field))
-    });
-    let dependencies = fields.flat_map(|field| parse_list(field).unwrap_or_default());
-    let names = dependencies.flat_map(|dependency| {
-        let names = dependency.alternatives().iter();
-        let names = names.map(|relation| relation.name.as_str().to_owned());
-        names.collect::<Vec<_>>()
-    });
-    names
+    let named: BTreeSet<&str> = packages
+        .iter()
+        .filter_map(|package| package.get("Package"))
+        .collect();
+    packages
+        .iter()
+        .flat_map(|package| {
+            ["Pre-Depends", "Depends"]
+                .into_iter()
+                .filter_map(|field| package.get(field))
+        })
+        .flat_map(|field| parse_list(field).unwrap_or_default())
+        .flat_map(|dependency| {
+            dependency
+                .alternatives()
+                .iter()
+                .map(|relation| relation.name.as_str().to_owned())
+                .collect::<Vec<_>>()
+        })
         .filter(|name| !named.contains(name.as_str()))
         .collect()
 }

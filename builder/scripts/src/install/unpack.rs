@@ -200,8 +200,9 @@ fn same(one: &Entry, other: &Entry) -> bool {
 fn replaced(deb: &UnpackedDeb) -> BTreeSet<String> {
     let field = deb.control().get("Replaces").unwrap_or("");
     let relations = parse_list(field).unwrap_or_default();
-    let names = relations.iter().flat_map(|one| one.alternatives());
-    names
+    relations
+        .iter()
+        .flat_map(|one| one.alternatives())
         .map(|relation| relation.name.as_str().to_owned())
         .collect()
 }

@@ -105,9 +105,10 @@ impl PamProfile {
             return None;
         }
         let initial = self.field(&format!("{stack}-Initial"));
-        Some(match first && !initial.is_empty() {
-            true => initial,
-            false => self.field(&stack),
+        Some(if first && !initial.is_empty() {
+            initial
+        } else {
+            self.field(&stack)
         })
     }
 }
@@ -203,14 +204,16 @@ fn block_text(kind: &str, block: &str, profiles: &[(&str, &str)]) -> String {
 
 /// Splits a line into its control and module part, and its options.
 fn module_and_options(line: &str) -> (&str, &str) {
-    let control = match line.starts_with('[') {
-        true => line.find(']').map_or(line.len(), |at| at + 1),
-        false => line.find(char::is_whitespace).unwrap_or(line.len()),
+    let control = if line.starts_with('[') {
+        line.find(']').map_or(line.len(), |at| at + 1)
+    } else {
+        line.find(char::is_whitespace).unwrap_or(line.len())
     };
     let rest = &line[control..];
     let module = rest.len() - rest.trim_start().len();
-    let end = rest[module..].find(char::is_whitespace);
-    let end = end.map_or(line.len(), |at| control + module + at);
+    let end = rest[module..]
+        .find(char::is_whitespace)
+        .map_or(line.len(), |at| control + module + at);
     (&line[..end], &line[end..])
 }
 

@@ -31,9 +31,10 @@ impl Shell<'_> {
         }
         let value = expression.assignment()?;
         expression.blanks();
-        match expression.at == expression.chars.len() {
-            true => Ok(value),
-            false => expression.error("expecting EOF"),
+        if expression.at == expression.chars.len() {
+            Ok(value)
+        } else {
+            expression.error("expecting EOF")
         }
     }
 }
@@ -77,8 +78,9 @@ impl ArithmeticParser<'_, '_> {
     }
 
     fn looking_at(&self, text: &str) -> bool {
-        let mut chars = text.chars().enumerate();
-        chars.all(|(offset, char)| self.chars.get(self.at + offset) == Some(&char))
+        text.chars()
+            .enumerate()
+            .all(|(offset, char)| self.chars.get(self.at + offset) == Some(&char))
     }
 
     fn eat(&mut self, text: &str) -> bool {

@@ -29,8 +29,8 @@ impl Shell<'_> {
                     return self.fail(&format!("{expression}: not a regular expression"));
                 };
                 let groups = regex.captures(&text).map(|captures| {
-                    let groups = captures.iter();
-                    groups
+                    captures
+                        .iter()
                         .map(|group| group.map_or_else(String::new, |it| it.as_str().to_owned()))
                         .collect()
                 });

@@ -19,9 +19,10 @@ impl Shell<'_> {
     pub(super) fn list(&mut self, list: &CommandList, tested: bool) -> Flow {
         let mut status = CommandStatus::SUCCESS;
         for item in &list.0 {
-            status = match item.background {
-                true => self.background(item)?,
-                false => self.item(item, tested)?,
+            status = if item.background {
+                self.background(item)?
+            } else {
+                self.item(item, tested)?
             };
             self.status = status;
         }
@@ -62,9 +63,10 @@ impl Shell<'_> {
                 self.check_exit(status, inner_tested)?
             }
         };
-        Ok(match pipeline.negated {
-            true => CommandStatus::of(!status.success()),
-            false => status,
+        Ok(if pipeline.negated {
+            CommandStatus::of(!status.success())
+        } else {
+            status
         })
     }
 
@@ -111,9 +113,10 @@ impl Shell<'_> {
     /// Exits the shell if `set -e` applies to `status`.
     pub(super) fn check_exit(&mut self, status: CommandStatus, tested: bool) -> Flow {
         self.status = status;
-        match self.options.errexit && !tested && !status.success() {
-            true => Err(Unwind::Exit(status)),
-            false => Ok(status),
+        if self.options.errexit && !tested && !status.success() {
+            Err(Unwind::Exit(status))
+        } else {
+            Ok(status)
         }
     }
 

@@ -144,9 +144,10 @@ impl Shell<'_> {
             Expansion::Fields(values) if manner.split => {
                 for (position, value) in values.iter().enumerate() {
                     if position > 0 {
-                        match manner.quoted {
-                            true => to.end(),
-                            false => to.end_if_started(),
+                        if manner.quoted {
+                            to.end()
+                        } else {
+                            to.end_if_started()
                         }
                     }
                     self.add_text(value, manner, to);
@@ -205,7 +206,7 @@ impl Shell<'_> {
         let line = passwd
             .lines()
             .find(|line| line.split(':').next() == Some(user));
-        let home = line.and_then(|line| line.split(':').nth(5));
-        home.map_or_else(|| format!("~{user}"), str::to_owned)
+        line.and_then(|line| line.split(':').nth(5))
+            .map_or_else(|| format!("~{user}"), str::to_owned)
     }
 }

@@ -7,12 +7,10 @@ pub struct Interpreter {
 }
 
 impl Interpreter {
-    #[must_use]
     pub const fn new(registry: Registry) -> Self {
         Self { registry }
     }
 
-    #[must_use]
     pub const fn registry(&self) -> &Registry {
         &self.registry
     }

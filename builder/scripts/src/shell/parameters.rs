@@ -121,9 +121,10 @@ impl Shell<'_> {
             (Fallback::Fail, true) => {
                 let mut message = self.expand_text(word)?;
                 if message.is_empty() {
-                    message = match colon {
-                        true => "parameter not set or null".to_owned(),
-                        false => "parameter not set".to_owned(),
+                    message = if colon {
+                        "parameter not set or null".to_owned()
+                    } else {
+                        "parameter not set".to_owned()
                     };
                 }
                 self.fail(&format!("{}: {message}", parameter.name))
@@ -174,8 +175,9 @@ impl Shell<'_> {
                 .ok()
                 .and_then(|length| usize::try_from(length + index).ok()),
         };
-        let value = index.and_then(|index| values.get(index).cloned());
-        Ok(value.map_or(ParameterValue::Unset, ParameterValue::Text))
+        Ok(index
+            .and_then(|index| values.get(index).cloned())
+            .map_or(ParameterValue::Unset, ParameterValue::Text))
     }
 
     /// Joins values with the first character of IFS, as in `"$*"`.
@@ -272,15 +274,12 @@ fn window(count: usize, offset: i64, length: Option<i64>) -> (usize, usize) {
 }
 
 fn removed(text: &str, pattern: &Pattern, suffix: bool, longest: bool) -> String {
-    match suffix {
-        true => {
-            let length = pattern.suffix(text, longest).unwrap_or(0);
-            text[..text.len() - length].to_owned()
-        }
-        false => {
-            let length = pattern.prefix(text, longest).unwrap_or(0);
-            text[length..].to_owned()
-        }
+    if suffix {
+        let length = pattern.suffix(text, longest).unwrap_or(0);
+        text[..text.len() - length].to_owned()
+    } else {
+        let length = pattern.prefix(text, longest).unwrap_or(0);
+        text[length..].to_owned()
     }
 }
 
@@ -313,13 +312,17 @@ fn replaced(value: &str, pattern: &str, text: &str, all: bool) -> String {
 }
 
 fn cased(text: &str, upper: bool, all: bool) -> String {
-    let change = |text: &str| match upper {
-        true => text.to_uppercase(),
-        false => text.to_lowercase(),
+    let change = |text: &str| {
+        if upper {
+            text.to_uppercase()
+        } else {
+            text.to_lowercase()
+        }
     };
     let first = text.chars().next().map_or(0, char::len_utf8);
-    match all {
-        true => change(text),
-        false => format!("{}{}", change(&text[..first]), &text[first..]),
+    if all {
+        change(text)
+    } else {
+        format!("{}{}", change(&text[..first]), &text[first..])
     }
 }

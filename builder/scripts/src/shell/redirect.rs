@@ -97,9 +97,10 @@ impl Shell<'_> {
             }
             RedirectionKind::WriteBoth { to, append } => {
                 let path = self.expand_text(to)?;
-                let mode = match append {
-                    true => OpenMode::Append,
-                    false => OpenMode::Truncate { clobber: true },
+                let mode = if *append {
+                    OpenMode::Append
+                } else {
+                    OpenMode::Truncate { clobber: true }
                 };
                 let stream = self.open_to_write(&path, mode)?;
                 saved.push((2, self.process.streams.set(2, stream.clone())));

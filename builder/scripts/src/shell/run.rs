@@ -165,9 +165,10 @@ fn shebang(line: &str) -> (Dialect, String) {
     if name.ends_with("/env") {
         name = words.next().unwrap_or_default();
     }
-    let dialect = match name.ends_with("bash") {
-        true => Dialect::Bash,
-        false => Dialect::Posix,
+    let dialect = if name.ends_with("bash") {
+        Dialect::Bash
+    } else {
+        Dialect::Posix
     };
     let options = words
         .next()

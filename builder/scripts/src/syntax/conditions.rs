@@ -8,9 +8,10 @@ impl ConstructParser<'_> {
     /// Parses a condition and the closing `]]`. The opening `[[` has already been consumed.
     pub(super) fn condition(&mut self) -> Result<Condition, SyntaxError> {
         let condition = self.alternatives()?;
-        match self.eat_keyword("]]")? {
-            true => Ok(condition),
-            false => self.lexer.error("\"]]\" expected"),
+        if self.eat_keyword("]]")? {
+            Ok(condition)
+        } else {
+            self.lexer.error("\"]]\" expected")
         }
     }
 

@@ -236,17 +236,22 @@ impl Lexer {
                 if char == '\n' {
                     // In an unquoted here-document, continuation lines are joined before checking
                     // for the delimiter.
-                    let slashes = line.trim_end_matches('\n').chars().rev();
-                    let slashes = slashes.take_while(|char| *char == '\\').count();
+                    let slashes = line
+                        .trim_end_matches('\n')
+                        .chars()
+                        .rev()
+                        .take_while(|char| *char == '\\')
+                        .count();
                     if document.quoted || slashes % 2 == 0 {
                         break;
                     }
                     line.truncate(line.len() - 2);
                 }
             }
-            let content = match document.strip_tabs {
-                true => line.trim_start_matches('\t'),
-                false => &line,
+            let content = if document.strip_tabs {
+                line.trim_start_matches('\t')
+            } else {
+                &line
             };
             if content.strip_suffix('\n').unwrap_or(content) == document.delimiter {
                 break;

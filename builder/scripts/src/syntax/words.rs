@@ -83,9 +83,10 @@ impl Lexer {
     /// Parses an arithmetic expression and consumes the closing `))`.
     pub(super) fn arithmetic(&mut self) -> Result<ShellWord, SyntaxError> {
         let parts = self.parts(WordContext::Arithmetic)?;
-        match self.eat("))") {
-            true => Ok(ShellWord(parts)),
-            false => self.error("Missing '))'"),
+        if self.eat("))") {
+            Ok(ShellWord(parts))
+        } else {
+            self.error("Missing '))'")
         }
     }
 
@@ -363,9 +364,10 @@ impl Lexer {
         };
         if let Some(kind) = fallback {
             self.next();
-            let inner = match context.is_double() {
-                true => WordContext::DoubleBraces,
-                false => WordContext::Braces,
+            let inner = if context.is_double() {
+                WordContext::DoubleBraces
+            } else {
+                WordContext::Braces
             };
             let parts = self.parts(inner)?;
             let word = ShellWord(match inner {
@@ -380,9 +382,10 @@ impl Lexer {
                 return Ok(Operation::Bad);
             }
             let offset = ShellWord(self.parts(WordContext::Colon)?);
-            let length = match self.eat(":") {
-                true => Some(ShellWord(self.parts(WordContext::Braces)?)),
-                false => None,
+            let length = if self.eat(":") {
+                Some(ShellWord(self.parts(WordContext::Braces)?))
+            } else {
+                None
             };
             return Ok(Operation::Substring { offset, length });
         }
@@ -402,9 +405,10 @@ impl Lexer {
                 self.next();
                 let all = self.eat("/");
                 let pattern = ShellWord(self.parts(WordContext::Slash)?);
-                let text = match self.eat("/") {
-                    true => ShellWord(self.parts(WordContext::Braces)?),
-                    false => ShellWord::default(),
+                let text = if self.eat("/") {
+                    ShellWord(self.parts(WordContext::Braces)?)
+                } else {
+                    ShellWord::default()
                 };
                 Ok(Operation::Replace { all, pattern, text })
             }

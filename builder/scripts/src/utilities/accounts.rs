@@ -5,10 +5,10 @@ use crate::{World, decode};
 fn field(world: &mut World, file: &str, key: (usize, &str), wanted: usize) -> Option<String> {
     let content = world.files.read(file).ok()?;
     let content = decode(&content);
-    let mut lines = content
+    let line = content
         .lines()
-        .map(|line| line.split(':').collect::<Vec<_>>());
-    let line = lines.find(|line| line.get(key.0) == Some(&key.1))?;
+        .map(|line| line.split(':').collect::<Vec<_>>())
+        .find(|line| line.get(key.0) == Some(&key.1))?;
     line.get(wanted).map(|text| (*text).to_owned())
 }
 

@@ -91,20 +91,19 @@ fn each_pair(
     let mut good = true;
     for source in sources {
         call.step(1)?;
-        let to = match into {
-            true => {
-                let name = source
-                    .trim_end_matches('/')
-                    .rsplit('/')
-                    .next()
-                    .unwrap_or(&source);
-                // The contents of `dir/.` are copied directly into the target.
-                match name {
-                    "." | ".." | "" => target.clone(),
-                    name => format!("{}/{name}", target.trim_end_matches('/')),
-                }
+        let to = if into {
+            let name = source
+                .trim_end_matches('/')
+                .rsplit('/')
+                .next()
+                .unwrap_or(&source);
+            // The contents of `dir/.` are copied directly into the target.
+            match name {
+                "." | ".." | "" => target.clone(),
+                name => format!("{}/{name}", target.trim_end_matches('/')),
             }
-            false => target.clone(),
+        } else {
+            target.clone()
         };
         good &= act(call, &source, &to)?;
     }
@@ -365,9 +364,10 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             .or(options.operands.last().map(String::as_str))
     {
         let target = call.process.absolute(target);
-        let parent = match options.has("t") {
-            true => target.as_str(),
-            false => target.rsplit_once('/').map_or("/", |(parent, _)| parent),
+        let parent = if options.has("t") {
+            target.as_str()
+        } else {
+            target.rsplit_once('/').map_or("/", |(parent, _)| parent)
         };
         make_parents(call, parent, 0o755, 0o755).ok();
     }

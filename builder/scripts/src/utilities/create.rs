@@ -32,9 +32,10 @@ pub(super) fn mkdir(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     for operand in &options.operands {
         call.step(1)?;
         let path = call.process.absolute(operand);
-        let made = match options.has("p") {
-            true => make_parents(call, &path, mode, plain),
-            false => call.world.files.make_directory(&path, mode),
+        let made = if options.has("p") {
+            make_parents(call, &path, mode, plain)
+        } else {
+            call.world.files.make_directory(&path, mode)
         };
         if let Err(error) = made {
             call.complain(format!("cannot create directory '{operand}': {error}"))?;
@@ -163,9 +164,10 @@ pub(super) fn mktemp(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
             .unwrap_or("/tmp")
             .to_owned(),
     };
-    let name = match in_directory {
-        true => format!("{directory}/{template}"),
-        false => template.to_owned(),
+    let name = if in_directory {
+        format!("{directory}/{template}")
+    } else {
+        template.to_owned()
     };
     let suffix = options.value('s').unwrap_or_default();
     let Some((start, end)) = placeholder_range(&name) else {

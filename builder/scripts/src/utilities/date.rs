@@ -152,9 +152,12 @@ pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
             0 => 12,
             hour => hour,
         };
-        let two = |number: u64| match unpadded {
-            true => number.to_string(),
-            false => format!("{number:02}"),
+        let two = |number: u64| {
+            if unpadded {
+                number.to_string()
+            } else {
+                format!("{number:02}")
+            }
         };
         text.push_str(&match letter {
             'Y' => at.year.to_string(),

@@ -80,11 +80,15 @@ impl GetoptSettings {
 
     /// Looks up a long option by its name or an unambiguous prefix.
     fn of_name(&self, given: &str) -> Option<(&str, ValueRule)> {
-        let all = self.long.iter().map(|entry| {
-            let name = entry.trim_end_matches(':');
-            (name, value(&entry[name.len()..]))
-        });
-        let all: Vec<(&str, ValueRule)> = all.filter(|(name, _)| name.starts_with(given)).collect();
+        let all: Vec<(&str, ValueRule)> = self
+            .long
+            .iter()
+            .map(|entry| {
+                let name = entry.trim_end_matches(':');
+                (name, value(&entry[name.len()..]))
+            })
+            .filter(|(name, _)| name.starts_with(given))
+            .collect();
         match all[..] {
             [only] => Some(only),
             _ => all.into_iter().find(|(name, _)| *name == given),
@@ -104,9 +108,12 @@ fn value(colons: &str) -> ValueRule {
 /// Returns the line for `eval set --` and any error messages.
 fn parse(own: &GetoptSettings) -> (String, Vec<String>) {
     let (mut line, mut operands, mut wrong) = (String::new(), Vec::new(), Vec::new());
-    let quoted = |text: &str| match own.unquoted {
-        true => text.to_owned(),
-        false => format!("'{}'", text.replace('\'', "'\\''")),
+    let quoted = |text: &str| {
+        if own.unquoted {
+            text.to_owned()
+        } else {
+            format!("'{}'", text.replace('\'', "'\\''"))
+        }
     };
     // Writing to a `String` cannot fail.
     let mut put = |option: &str, value: Option<&str>| {

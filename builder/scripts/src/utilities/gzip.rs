@@ -58,9 +58,10 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             call.write(&changed)?;
             continue;
         }
-        let target = match unpacks {
-            true => file.strip_suffix(&suffix).map(str::to_owned),
-            false => Some(format!("{file}{suffix}")),
+        let target = if unpacks {
+            file.strip_suffix(&suffix).map(str::to_owned)
+        } else {
+            Some(format!("{file}{suffix}"))
         };
         let Some(target) = target else {
             call.complain(format!("{file}: unknown suffix -- ignored"))?;
@@ -90,9 +91,10 @@ fn convert(
     content: &Bytes,
     unpacks: bool,
 ) -> Result<Option<Vec<u8>>, InterpretError> {
-    let mut reader: Box<dyn Read + '_> = match unpacks {
-        true => Box::new(MultiGzDecoder::new(content.as_ref())),
-        false => Box::new(GzEncoder::new(content.as_ref(), Compression::default())),
+    let mut reader: Box<dyn Read + '_> = if unpacks {
+        Box::new(MultiGzDecoder::new(content.as_ref()))
+    } else {
+        Box::new(GzEncoder::new(content.as_ref(), Compression::default()))
     };
     let mut result = Vec::new();
     let mut part = vec![0; STEP];

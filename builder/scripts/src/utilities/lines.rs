@@ -96,9 +96,10 @@ pub(super) fn tee(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
-        let mut content = match options.has("a") {
-            true => call.world.files.read(&path).unwrap_or_default().to_vec(),
-            false => Vec::new(),
+        let mut content = if options.has("a") {
+            call.world.files.read(&path).unwrap_or_default().to_vec()
+        } else {
+            Vec::new()
         };
         content.extend_from_slice(&input);
         let mode = 0o666 & !call.process.umask;
@@ -172,9 +173,10 @@ fn rewrite_obsolete_count(arguments: &[String]) -> Vec<String> {
 pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '-', |content, part| {
         let pieces = pieces(content, part.bytes);
-        let count = match part.other_end {
-            true => pieces.saturating_sub(part.count),
-            false => part.count,
+        let count = if part.other_end {
+            pieces.saturating_sub(part.count)
+        } else {
+            part.count
         };
         (0, offset(content, count, part.bytes))
     })
@@ -184,9 +186,10 @@ pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
 pub(super) fn tail(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     ends(call, '+', |content, part| {
         let pieces = pieces(content, part.bytes);
-        let skipped = match part.other_end {
-            true => part.count.saturating_sub(1),
-            false => pieces.saturating_sub(part.count),
+        let skipped = if part.other_end {
+            part.count.saturating_sub(1)
+        } else {
+            pieces.saturating_sub(part.count)
         };
         (offset(content, skipped, part.bytes), content.len())
     })
@@ -201,9 +204,10 @@ fn pieces(content: &[u8], bytes: bool) -> usize {
 }
 
 fn offset(content: &[u8], count: usize, bytes: bool) -> usize {
-    match bytes {
-        true => count.min(content.len()),
-        false => lines(content).take(count).map(<[u8]>::len).sum(),
+    if bytes {
+        count.min(content.len())
+    } else {
+        lines(content).take(count).map(<[u8]>::len).sum()
     }
 }
 
@@ -351,18 +355,20 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
                 }
                 continue;
             }
-            let pieces: Vec<String> = match by_field {
-                true => line.split(&delimiter).map(str::to_owned).collect(),
-                false => encode(&line)
+            let pieces: Vec<String> = if by_field {
+                line.split(&delimiter).map(str::to_owned).collect()
+            } else {
+                encode(&line)
                     .iter()
                     .map(|byte| decode(&[*byte]).into_owned())
-                    .collect(),
+                    .collect()
             };
-            let kept = pieces
+            let kept: Vec<String> = pieces
                 .into_iter()
                 .enumerate()
-                .filter(|(at, _)| wanted(at + 1));
-            let kept: Vec<String> = kept.map(|(_, piece)| piece).collect();
+                .filter(|(at, _)| wanted(at + 1))
+                .map(|(_, piece)| piece)
+                .collect();
             output.push_str(&kept.join(&joint));
             output.push('\n');
         }
@@ -412,9 +418,12 @@ pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         let mut groups: Vec<(&[u8], usize)> = Vec::new();
         for line in lines(&content) {
             let line = chomp(line);
-            let same = |old: &[u8]| match options.has("i") {
-                true => old.eq_ignore_ascii_case(line),
-                false => old == line,
+            let same = |old: &[u8]| {
+                if options.has("i") {
+                    old.eq_ignore_ascii_case(line)
+                } else {
+                    old == line
+                }
             };
             match groups.last_mut() {
                 Some((old, count)) if same(old) => *count += 1,
@@ -460,18 +469,17 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         );
         Ok(())
     })?;
-    let rows: Vec<Vec<String>> = match options.has("s") {
-        true => columns,
-        false => {
-            let height = columns.iter().map(Vec::len).max().unwrap_or(0);
-            let row = |at: usize| {
-                columns
-                    .iter()
-                    .map(|column| column.get(at).cloned().unwrap_or_default())
-                    .collect()
-            };
-            (0..height).map(row).collect()
-        }
+    let rows: Vec<Vec<String>> = if options.has("s") {
+        columns
+    } else {
+        let height = columns.iter().map(Vec::len).max().unwrap_or(0);
+        let row = |at: usize| {
+            columns
+                .iter()
+                .map(|column| column.get(at).cloned().unwrap_or_default())
+                .collect()
+        };
+        (0..height).map(row).collect()
     };
     for row in rows {
         let mut line = String::new();

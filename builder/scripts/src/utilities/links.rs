@@ -58,9 +58,10 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
             .rsplit('/')
             .next()
             .unwrap_or(&source);
-        let to = match into {
-            true => format!("{}/{name}", target.trim_end_matches('/')),
-            false => target.clone(),
+        let to = if into {
+            format!("{}/{name}", target.trim_end_matches('/'))
+        } else {
+            target.clone()
         };
         if let Err(error) = link_one(call, &source, &to, &options) {
             call.complain(format!("failed to create link '{to}': {error}"))?;
@@ -89,17 +90,16 @@ fn link_one(
         call.world.files.unlink(&path)?;
     }
     if options.has("s") {
-        let target = match options.has("r") {
-            true => {
-                let from = call.world.files.canonical(&call.process.absolute(source))?;
-                let parent = path
-                    .trim_end_matches('/')
-                    .rsplit_once('/')
-                    .map_or("", |(dir, _)| dir);
-                let parent = call.world.files.canonical(&format!("{parent}/"))?;
-                relative(&from, &parent)
-            }
-            false => source.to_owned(),
+        let target = if options.has("r") {
+            let from = call.world.files.canonical(&call.process.absolute(source))?;
+            let parent = path
+                .trim_end_matches('/')
+                .rsplit_once('/')
+                .map_or("", |(dir, _)| dir);
+            let parent = call.world.files.canonical(&format!("{parent}/"))?;
+            relative(&from, &parent)
+        } else {
+            source.to_owned()
         };
         return call.world.files.symlink(&target, &path);
     }
@@ -132,9 +132,10 @@ fn relative(path: &str, from: &str) -> String {
         .count();
     let up = std::iter::repeat_n("..".to_owned(), from.len() - common);
     let way: Vec<String> = up.chain(path[common..].iter().cloned()).collect();
-    match way.is_empty() {
-        true => ".".to_owned(),
-        false => way.join("/"),
+    if way.is_empty() {
+        ".".to_owned()
+    } else {
+        way.join("/")
     }
 }
 

@@ -31,9 +31,10 @@ pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         Some([first, step, last]) if *step != 0 => (*first, *step, *last),
         _ => return Err(call.unknown_argument(&call.arguments.join(" "))),
     };
-    let width = match padded {
-        true => first.to_string().len().max(last.to_string().len()),
-        false => 0,
+    let width = if padded {
+        first.to_string().len().max(last.to_string().len())
+    } else {
+        0
     };
     let mut text = String::new();
     let mut number = first;

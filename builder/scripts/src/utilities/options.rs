@@ -119,14 +119,19 @@ impl ParsedOptions {
 
     /// Returns all values given for an option.
     pub(super) fn values(&self, letter: char) -> impl Iterator<Item = &str> {
-        let given = self.given.iter().filter(move |(own, _)| *own == letter);
-        given.filter_map(|(_, value)| value.as_deref())
+        self.given
+            .iter()
+            .filter(move |(own, _)| *own == letter)
+            .filter_map(|(_, value)| value.as_deref())
     }
 
     /// Returns whichever option in `letters` was given last.
     pub(super) fn last_of(&self, letters: &str) -> Option<char> {
-        let mut given = self.given.iter().rev().map(|(letter, _)| *letter);
-        given.find(|letter| letters.contains(*letter))
+        self.given
+            .iter()
+            .rev()
+            .map(|(letter, _)| *letter)
+            .find(|letter| letters.contains(*letter))
     }
 }
 
@@ -145,12 +150,13 @@ impl OptionGrammar {
     fn long(&self, name: &str) -> Option<(char, Takes)> {
         let exact = self.long.iter().find(|(own, _, _)| *own == name);
         let mut abbreviated = self.long.iter().filter(|(own, _, _)| own.starts_with(name));
-        let found = exact.or_else(|| {
-            let first = abbreviated.next()?;
-            abbreviated
-                .all(|(_, letter, _)| *letter == first.1)
-                .then_some(first)
-        });
-        found.map(|(_, letter, takes)| (*letter, *takes))
+        exact
+            .or_else(|| {
+                let first = abbreviated.next()?;
+                abbreviated
+                    .all(|(_, letter, _)| *letter == first.1)
+                    .then_some(first)
+            })
+            .map(|(_, letter, takes)| (*letter, *takes))
     }
 }

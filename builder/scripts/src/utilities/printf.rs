@@ -88,7 +88,8 @@ impl<'a> FormatPrinter<'a> {
         rest = after;
         if let Some(width) = width {
             flags.left |= width < 0;
-            flags.width = usize::try_from(width.unsigned_abs()).map_or(MAX_WIDTH, |it| it.min(MAX_WIDTH));
+            flags.width =
+                usize::try_from(width.unsigned_abs()).map_or(MAX_WIDTH, |it| it.min(MAX_WIDTH));
         }
         if let Some(after) = rest.strip_prefix('.') {
             let (precision, after) = self.count(after);

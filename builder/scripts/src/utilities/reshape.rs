@@ -80,9 +80,12 @@ pub(super) fn base64(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
             return call.write(&encode(&text));
         }
         let garbage = options.has("i");
-        let kept = content.iter().copied().filter(|&byte| match garbage {
-            true => byte.is_ascii_alphanumeric() || b"+/=".contains(&byte),
-            false => byte != b'\n',
+        let kept = content.iter().copied().filter(|&byte| {
+            if garbage {
+                byte.is_ascii_alphanumeric() || b"+/=".contains(&byte)
+            } else {
+                byte != b'\n'
+            }
         });
         match STANDARD.decode(kept.collect::<Vec<u8>>()) {
             Ok(bytes) => call.write(&bytes),

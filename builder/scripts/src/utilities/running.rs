@@ -41,13 +41,16 @@ pub(super) fn env(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     }
     if operands.is_empty() {
         let end = if options.has("0") { '\0' } else { '\n' };
-        let lines = child.variables.iter().map(|(name, variable)| {
-            format!(
-                "{name}={}{end}",
-                variable.value.as_deref().unwrap_or_default()
-            )
-        });
-        let text: String = lines.collect();
+        let text: String = child
+            .variables
+            .iter()
+            .map(|(name, variable)| {
+                format!(
+                    "{name}={}{end}",
+                    variable.value.as_deref().unwrap_or_default()
+                )
+            })
+            .collect();
         call.print(&text)?;
         return Ok(CommandStatus::SUCCESS);
     }
@@ -86,9 +89,10 @@ fn launch_after(
         }
     }
     let words = words.get(operands..).unwrap_or_default();
-    match words.is_empty() {
-        true => Ok(CommandStatus::SUCCESS),
-        false => call.launch(words),
+    if words.is_empty() {
+        Ok(CommandStatus::SUCCESS)
+    } else {
+        call.launch(words)
     }
 }
 
@@ -142,15 +146,17 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     let items: Vec<String> = match separator {
         Some(separator) => {
             let text = text.strip_suffix(separator).unwrap_or(&text);
-            match text.is_empty() {
-                true => Vec::new(),
-                false => text.split(separator).map(str::to_owned).collect(),
+            if text.is_empty() {
+                Vec::new()
+            } else {
+                text.split(separator).map(str::to_owned).collect()
             }
         }
-        None if marker.is_some() || options.has("Ll") => {
-            let lines = text.lines().map(|line| line.trim_start().to_owned());
-            lines.filter(|line| !line.is_empty()).collect()
-        }
+        None if marker.is_some() || options.has("Ll") => text
+            .lines()
+            .map(|line| line.trim_start().to_owned())
+            .filter(|line| !line.is_empty())
+            .collect(),
         None => match split_words(&text) {
             Some(words) => words,
             None => {
@@ -159,9 +165,10 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
             }
         },
     };
-    let command = match options.operands.is_empty() {
-        true => vec!["echo".to_owned()],
-        false => options.operands.clone(),
+    let command = if options.operands.is_empty() {
+        vec!["echo".to_owned()]
+    } else {
+        options.operands.clone()
     };
     let by_line = options
         .value('L')

@@ -61,8 +61,9 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let end = if options.has("z") { b'\0' } else { b'\n' };
     let mut all: Vec<String> = Vec::new();
     let status = each_file(call, &options.operands, |call, _, content| {
-        let pieces = content.split_inclusive(|byte| *byte == end);
-        let pieces = pieces.map(|line| line.strip_suffix(&[end]).unwrap_or(line));
+        let pieces = content
+            .split_inclusive(|byte| *byte == end)
+            .map(|line| line.strip_suffix(&[end]).unwrap_or(line));
         let before = all.len();
         all.extend(pieces.map(|line| decode(line).into_owned()));
         call.step((all.len() - before) / 8)
@@ -74,11 +75,12 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         if keys.is_empty() {
             return compare(one, two, global);
         }
-        let orders = keys.iter().map(|key| {
-            let order = key.order.unwrap_or(global);
-            compare(key.part(one, separator), key.part(two, separator), order)
-        });
-        orders.fold(Ordering::Equal, Ordering::then)
+        keys.iter()
+            .map(|key| {
+                let order = key.order.unwrap_or(global);
+                compare(key.part(one, separator), key.part(two, separator), order)
+            })
+            .fold(Ordering::Equal, Ordering::then)
     };
     let full = |one: &String, two: &String| match by_key(one, two) {
         Ordering::Equal if !options.has("su") => {
@@ -169,13 +171,12 @@ impl SortKey {
             match fields.get(field.saturating_sub(1)) {
                 None => line.len(),
                 Some((start, end)) if char == 0 => (*end).max(*start),
-                Some((start, end)) => {
-                    let indices = line[*start..*end].char_indices().map(|(at, _)| at);
-                    indices
-                        .chain([end - start])
-                        .nth(char - 1)
-                        .map_or(*end, |at| start + at)
-                }
+                Some((start, end)) => line[*start..*end]
+                    .char_indices()
+                    .map(|(at, _)| at)
+                    .chain([end - start])
+                    .nth(char - 1)
+                    .map_or(*end, |at| start + at),
             }
         };
         let start = place(self.from.0, self.from.1);
@@ -215,12 +216,13 @@ fn fields(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
 }
 
 fn compare(one: &str, two: &str, order: SortOrder) -> Ordering {
-    let (one, two) = match order.blanks {
-        true => (
+    let (one, two) = if order.blanks {
+        (
             one.trim_start_matches([' ', '\t']),
             two.trim_start_matches([' ', '\t']),
-        ),
-        false => (one, two),
+        )
+    } else {
+        (one, two)
     };
     let result = if order.numeric {
         numeric(one).total_cmp(&numeric(two))

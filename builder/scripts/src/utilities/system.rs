@@ -125,13 +125,20 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         ('o', "GNU/Linux"),
     ];
     let given = options.has("mnoprsv");
-    let wanted = all.iter().filter(|(letter, _)| match given {
-        // `-a` omits the unknown processor type.
-        _ if options.has("a") => *letter != 'p',
-        true => options.has(&letter.to_string()),
-        false => *letter == 's',
-    });
-    let words: Vec<&str> = wanted.map(|(_, word)| *word).collect();
+    let words: Vec<&str> = all
+        .iter()
+        .filter(|(letter, _)| {
+            if options.has("a") {
+                // `-a` omits the unknown processor type.
+                *letter != 'p'
+            } else if given {
+                options.has(&letter.to_string())
+            } else {
+                *letter == 's'
+            }
+        })
+        .map(|(_, word)| *word)
+        .collect();
     call.print(&format!("{}\n", words.join(" ")))?;
     Ok(CommandStatus::SUCCESS)
 }

@@ -121,9 +121,10 @@ impl TestEvaluator<'_> {
             .operands
             .get(self.at + 1)
             .is_some_and(|next| is_binary(next));
-        let holds = match !compares && self.eat("!") {
-            true => !self.not()?,
-            false => self.primary()?,
+        let holds = if !compares && self.eat("!") {
+            !self.not()?
+        } else {
+            self.primary()?
         };
         self.depth -= 1;
         Ok(holds)
@@ -153,9 +154,10 @@ impl TestEvaluator<'_> {
         if first == "(" {
             self.at += 1;
             let holds = self.or()?;
-            return match self.eat(")") {
-                true => Ok(holds),
-                false => Err("closing paren expected".to_owned()),
+            return if self.eat(")") {
+                Ok(holds)
+            } else {
+                Err("closing paren expected".to_owned())
             };
         }
         if is_unary(first)
@@ -169,9 +171,10 @@ impl TestEvaluator<'_> {
     }
 
     fn entry(&mut self, path: &str, follow: Follow) -> Option<Entry> {
-        let path = match path.is_empty() {
-            true => return None,
-            false => self.process.absolute(path),
+        let path = if path.is_empty() {
+            return None;
+        } else {
+            self.process.absolute(path)
         };
         self.world.files.stat(&path, follow).ok()
     }

@@ -48,10 +48,11 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
                 continue;
             }
             if let Some(second) = &second {
-                let place = match complement {
-                    true => second.len().checked_sub(1),
+                let place = if complement {
+                    second.len().checked_sub(1)
+                } else {
                     // If a character appears more than once, its last mapping wins.
-                    false => first.iter().rposition(|own| *own == char),
+                    first.iter().rposition(|own| *own == char)
                 };
                 if let Some(new) = place.and_then(|place| second.get(place)) {
                     result = *new;

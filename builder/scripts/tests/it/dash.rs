@@ -122,8 +122,7 @@ fn run_with_interpreter(script: &str) -> Result {
         Kind::Symlink(target) => format!("-> {target}"),
         Kind::CharDevice { .. } => "device".to_owned(),
     };
-    let files = world.files.tree().iter();
-    let files = files.filter_map(|(path, entry)| {
+    let files = world.files.tree().iter().filter_map(|(path, entry)| {
         let path = path.as_str().strip_prefix("case/")?;
         Some((path.to_owned(), describe(entry)))
     });
@@ -203,7 +202,10 @@ files!(
 /// Checks the harness itself, which would pass everything if it compared nothing.
 #[test]
 fn harness_detects_differences() {
-    let (one, two) = (run_with_dash("echo a; echo b >f"), run_with_interpreter("echo a; echo c >f"));
+    let (one, two) = (
+        run_with_dash("echo a; echo b >f"),
+        run_with_interpreter("echo a; echo c >f"),
+    );
     assert_eq!(one.output, two.output);
     assert_ne!(one, two);
     let mut tree = Tree::new();

@@ -111,10 +111,10 @@ fn rejects_reads_from_endless_devices() {
             format!("while read -r a; do :; done <{device}"),
         ] {
             let stopped = run(&interpreter, Tree::new(), &script).unwrap_err();
-            let said = stopped.to_string();
+            let output = stopped.to_string();
             assert!(
-                said.contains(&format!("{device} is not available")),
-                "{script}: {said}"
+                output.contains(&format!("{device} is not available")),
+                "{script}: {output}"
             );
         }
     }

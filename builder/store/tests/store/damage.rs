@@ -53,11 +53,11 @@ fn corrupt_objects_are_treated_as_missing_and_rebuilt() {
         assert_eq!(store.output(&given, "out").unwrap(), None, "{damage}");
         assert!(fs_err::symlink_metadata(&path).is_err(), "{damage}");
         assert_eq!(store.result(&step).unwrap(), None, "{damage}");
-        let said = warnings.lock().unwrap().join("\n");
+        let output = warnings.lock().unwrap().join("\n");
         for word in ["unpack:libc6", "damaged", "disk", "imgbuild store verify"] {
-            assert!(said.contains(word), "{damage}: {said}");
+            assert!(output.contains(word), "{damage}: {output}");
         }
-        assert_eq!(warnings.lock().unwrap().len(), 1, "{damage}: {said}");
+        assert_eq!(warnings.lock().unwrap().len(), 1, "{damage}: {output}");
 
         let made = store.realise(&step, "libc6", || {
             Ok::<_, StoreError>(result(&store, "unpack:libc6", b"content"))
@@ -95,8 +95,8 @@ fn wrong_length_is_detected_without_reading() {
     assert!(store.holds(&of_len(7)).unwrap(), "it is not read");
     replace(&object_path(&store, digest), b"cont");
     assert!(!store.holds(&of_len(7)).unwrap());
-    let said = warnings.lock().unwrap().join("\n");
-    assert!(said.contains("4 bytes instead of 7"), "{said}");
+    let output = warnings.lock().unwrap().join("\n");
+    assert!(output.contains("4 bytes instead of 7"), "{output}");
 }
 
 #[test]

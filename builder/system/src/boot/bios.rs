@@ -1,6 +1,7 @@
 //! BIOS boot with GRUB, which is embedded before the boot partition.
 //!
-//! GRUB's own part only reads `overlays/vm/grub.cfg` from the boot partition, which chooses a generation.
+//! The GRUB core only loads `overlays/vm/grub.cfg` from the boot partition. That script selects the
+//! generation.
 
 use imgbuild_base::{Kind, Tree};
 use imgbuild_formats::boot_partition::FIRST_START;

@@ -42,7 +42,6 @@ pub enum BootError {
 
 impl BootError {
     /// Whether the recipe requested something that is missing or unsupported.
-    #[must_use]
     pub const fn is_recipe_error(&self) -> bool {
         matches!(
             self,

@@ -27,7 +27,10 @@ pub struct BootOptions<'a> {
 /// Returns the board's kernel command line plus the additional arguments, as a single line.
 pub(super) fn command_line(options: &BootOptions<'_>, file: &str) -> Result<String, OverlayError> {
     let text = options.overlays.text(file)?;
-    let own = text.split_whitespace().map(str::to_owned);
-    let words: Vec<String> = own.chain(options.command_line.iter().cloned()).collect();
+    let words: Vec<String> = text
+        .split_whitespace()
+        .map(str::to_owned)
+        .chain(options.command_line.iter().cloned())
+        .collect();
     Ok(words.join(" "))
 }

@@ -31,8 +31,9 @@ const LOADER_CONF: &str = "timeout 0\neditor no\nsecure-boot-enroll if-safe\n";
 /// arguments that a boot entry adds.
 const LONGEST_COMMAND_LINE: usize = 2048 - 64;
 
-/// The newest systemd-stub that was seen to refuse the `initrd` of a loader's entry. From 261 on, it adds that file
-/// to the signed initramfs instead (systemd pull request 41748). Before raising this, boot the test `secured`.
+/// The newest systemd-stub version known to reject an `initrd` from a boot loader entry. Since 261,
+/// the stub adds that file to the signed initramfs instead (systemd pull request 41748). Run the
+/// `secured` boot test before raising this.
 const NEWEST_STUB: u32 = 257;
 
 /// Wraps an error that is not caused by the recipe.
@@ -83,7 +84,7 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
     Ok(files.tree)
 }
 
-/// Refuses a stub that may let unsigned files into the initramfs.
+/// Rejects a stub that may allow unsigned files into the initramfs.
 fn check_stub(stub: &EfiProgram<'_>) -> Result<(), AnyError> {
     // `#### LoaderInfo: systemd-stub 257.13-1 ####`
     let magic = String::from_utf8_lossy(stub.section(".sdmagic").unwrap_or_default());

@@ -12,7 +12,7 @@ use imgbuild_base::Arch;
 use imgbuild_formats::boot_partition::BootAttempts;
 use imgbuild_formats::boot_partition::systemd_boot::{KernelFiles, entry, entry_path};
 
-/// Adds the entry of generation 0.
+/// Adds the boot entry for generation 0.
 pub(super) fn put_first_entry(
     files: &mut BootPartition,
     kernel: KernelFiles<'_>,

@@ -10,8 +10,10 @@ use std::collections::BTreeSet;
 fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
-    let names = text.lines().filter_map(|line| line.split(':').next());
-    names.map(str::to_owned).collect()
+    text.lines()
+        .filter_map(|line| line.split(':').next())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Search directories for tmpfiles.d(5).

@@ -57,7 +57,6 @@ pub enum Finding {
 
 impl Finding {
     /// Whether this is only a warning, because the rest of the system still works.
-    #[must_use]
     pub const fn is_warning(&self) -> bool {
         matches!(
             self,

@@ -82,15 +82,17 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
 
 /// Returns the units that the layer defines or overrides, each with the file responsible.
 fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
-    let files = layer.iter().filter_map(|(path, entry)| {
-        let below = path.as_str().strip_prefix(ADMIN_DIR)?.strip_prefix('/')?;
-        let unit = match below.split_once('/') {
-            None => below,
-            Some((dir, _)) => dir.strip_suffix(".d")?,
-        };
-        matches!(entry.kind, Kind::File(_)).then(|| (path.clone(), unit.to_owned()))
-    });
-    files.collect()
+    layer
+        .iter()
+        .filter_map(|(path, entry)| {
+            let below = path.as_str().strip_prefix(ADMIN_DIR)?.strip_prefix('/')?;
+            let unit = match below.split_once('/') {
+                None => below,
+                Some((dir, _)) => dir.strip_suffix(".d")?,
+            };
+            matches!(entry.kind, Kind::File(_)).then(|| (path.clone(), unit.to_owned()))
+        })
+        .collect()
 }
 
 /// Whether the unit exists as a unit file or an init script.
@@ -160,10 +162,10 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
         ));
     }
     let conditions = ["ConditionPathExists", "ConditionFileIsExecutable"];
-    let conditions = conditions
+    let conditions: Vec<&str> = conditions
         .iter()
-        .flat_map(|key| settings.values("Unit", key));
-    let conditions: Vec<&str> = conditions.collect();
+        .flat_map(|key| settings.values("Unit", key))
+        .collect();
     let lines = [
         "ExecCondition",
         "ExecStartPre",
@@ -175,11 +177,12 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
         if is_changing(&program) || conditions.contains(&&*program) {
             continue;
         }
-        let place = match program.contains('/') {
-            true => resolve(&own.whole, &program),
-            false => SEARCH_PATH
+        let place = if program.contains('/') {
+            resolve(&own.whole, &program)
+        } else {
+            SEARCH_PATH
                 .iter()
-                .find_map(|dir| resolve(&own.whole, &format!("{dir}/{program}"))),
+                .find_map(|dir| resolve(&own.whole, &format!("{dir}/{program}")))
         };
         let is_runnable = |meta: Meta| meta.mode & 0o111 != 0;
         match place.as_ref().and_then(|place| own.whole.get(place)) {
@@ -208,8 +211,9 @@ fn has_directory(tree: &Tree, dir: &str, settings: &UnitFile) -> bool {
     let is_within = |made: &str| made == dir || made.starts_with(&format!("{dir}/"));
     let by_service = MANAGED_DIRS.iter().any(|(key, parent)| {
         let names = settings.words("Service", key);
-        let names = names.iter().filter_map(|name| name.split(':').next());
         names
+            .iter()
+            .filter_map(|name| name.split(':').next())
             .into_iter()
             .any(|name| is_within(&format!("{parent}/{name}")))
     });

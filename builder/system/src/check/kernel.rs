@@ -119,9 +119,10 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
     // covers.
     if path.is_within("etc/modules-load.d") && path.name() != "recipe.conf" {
         let text = text();
-        let lines = text.lines().map(str::trim);
-        let names = lines.filter(|line| !line.is_empty() && !line.starts_with(['#', ';']));
-        return names
+        return text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !line.starts_with(['#', ';']))
             .map(|name| NeededModule {
                 what: path.absolute(),
                 module: name.replace('-', "_"),
@@ -131,11 +132,12 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
     }
     if path.as_str() == "etc/fstab" {
         let text = text();
-        let lines = text
+        return text
             .lines()
-            .filter(|line| !line.trim_start().starts_with('#'));
-        let types = lines.filter_map(|line| line.split_whitespace().nth(2));
-        return types.filter_map(of_file_system).collect();
+            .filter(|line| !line.trim_start().starts_with('#'))
+            .filter_map(|line| line.split_whitespace().nth(2))
+            .filter_map(of_file_system)
+            .collect();
     }
     if path.name().ends_with(".mount") {
         let unit = UnitFile::parse(&text());
@@ -149,8 +151,8 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
         let file = UnitFile::parse(&text());
         let kind = file.value("NetDev", "Kind").unwrap_or_default();
         let mut known = DEVICES.iter();
-        let known = known.find(|(known, _)| *known == kind);
         return known
+            .find(|(known, _)| *known == kind)
             .map(|(_, module)| NeededModule {
                 what: format!("a network device of kind {kind}"),
                 module: (*module).to_owned(),
@@ -167,7 +169,8 @@ fn modules_of(tree: &Tree) -> BTreeSet<String> {
     let Ok(dir) = TreePath::new("usr/lib/modules") else {
         return BTreeSet::new();
     };
-    let files = tree.below(&dir).map(|(path, _)| path.name());
-    let names = files.filter_map(|name| Some(name.split_once(".ko")?.0.replace('-', "_")));
-    names.collect()
+    tree.below(&dir)
+        .map(|(path, _)| path.name())
+        .filter_map(|name| Some(name.split_once(".ko")?.0.replace('-', "_")))
+        .collect()
 }

@@ -46,13 +46,13 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
         }
         for library in &linked.missing {
             let (file, library) = (file.clone(), library.clone());
-            match started.contains(path) {
-                true => findings.insert(Finding::Library { file, library }),
-                // The host program has often already loaded the plugin's dependency from a private
-                // directory.
-                false if names.contains(&*library) => continue,
-                false => findings.insert(Finding::Plugin { file, library }),
-            };
+            if started.contains(path) {
+                findings.insert(Finding::Library { file, library });
+            } else if !names.contains(&*library) {
+                // A library that exists elsewhere is fine: the host program has often already loaded it
+                // from a private directory.
+                findings.insert(Finding::Plugin { file, library });
+            }
         }
     }
     findings
@@ -60,9 +60,11 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
 
 /// Returns all programs and the libraries that they load at startup.
 fn started<'a>(linked: &'a BTreeMap<&'a TreePath, Linked>) -> BTreeSet<&'a TreePath> {
-    let programs = linked.iter();
-    let programs = programs.filter(|(_, linked)| linked.interpreter.is_some());
-    let mut open: Vec<&TreePath> = programs.map(|(path, _)| *path).collect();
+    let mut open: Vec<&TreePath> = linked
+        .iter()
+        .filter(|(_, linked)| linked.interpreter.is_some())
+        .map(|(path, _)| *path)
+        .collect();
     let mut started = BTreeSet::new();
     while let Some(path) = open.pop() {
         if let Some(linked) = linked.get(path)

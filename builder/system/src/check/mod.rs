@@ -33,15 +33,15 @@ pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
     findings.extend(pam::missing(tree, arch));
     findings.extend(accounts::missing(tree));
     let (warnings, errors): (Vec<_>, Vec<_>) = findings.into_iter().partition(Finding::is_warning);
-    match errors.is_empty() {
-        true => Ok(warnings),
-        false => Err(CheckError(errors)),
+    if errors.is_empty() {
+        Ok(warnings)
+    } else {
+        Err(CheckError(errors))
     }
 }
 
 impl NodeFiles<'_> {
     /// Returns the unmet requirements of the files in the layer, each attributed to its file.
-    #[must_use]
     pub fn mistakes(&self) -> Vec<NodeMistake> {
         let mut found = halves::check(self);
         found.extend(readers::check(self));
@@ -71,8 +71,9 @@ impl NodeFiles<'_> {
     pub fn check(&self) -> Result<(), CheckError> {
         let findings = missing_units(&self.whole).chain(accounts::missing(&self.whole));
         let programs = programs::missing(&self.whole).into_iter();
-        let findings = findings.chain(programs.filter(|finding| !finding.is_warning()));
-        let findings: BTreeSet<Finding> = findings.collect();
+        let findings: BTreeSet<Finding> = findings
+            .chain(programs.filter(|finding| !finding.is_warning()))
+            .collect();
         if findings.is_empty() {
             Ok(())
         } else {

@@ -12,7 +12,6 @@ pub struct NodeFiles<'a> {
 impl<'a> NodeFiles<'a> {
     /// Overlays a node layer on the layers below it. `programs` are the binaries in intermediate
     /// layers.
-    #[must_use]
     pub fn new(below: &Tree, programs: &[TreePath], layer: &'a Tree) -> Self {
         let mut whole = below.clone();
         for path in programs {

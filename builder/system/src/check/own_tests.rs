@@ -48,10 +48,10 @@ fn mistakes(files: &[(&str, &str)]) -> Vec<String> {
     ));
     let layer = tree(files);
     let found = NodeFiles::new(&tree(&below), &[], &layer).mistakes();
-    let said = found
+    found
         .into_iter()
-        .map(|one| format!("{}; {}", one.problem, one.instead));
-    said.collect()
+        .map(|one| format!("{}; {}", one.problem, one.instead))
+        .collect()
 }
 
 /// Returns the single error reported for a unit, or an empty string if there is none.

@@ -28,8 +28,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
         let text = String::from_utf8_lossy(body.bytes());
         let lines = text.lines().map(str::trim_start);
         for line in lines.filter(|line| !line.starts_with(['#', '-', '@'])) {
-            let mut words = line.split_whitespace();
-            let module = words.find(|word| word.ends_with(".so"));
+            let module = line.split_whitespace().find(|word| word.ends_with(".so"));
             let Some(module) = module.filter(|module| !module.starts_with('/')) else {
                 continue;
             };

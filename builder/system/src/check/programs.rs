@@ -39,9 +39,10 @@ pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
             && resolve(tree, &interpreter).is_none()
         {
             let file = path.as_str().to_owned();
-            findings.insert(match is_called {
-                true => Finding::Interpreter { file, interpreter },
-                false => Finding::Script { file, interpreter },
+            findings.insert(if is_called {
+                Finding::Interpreter { file, interpreter }
+            } else {
+                Finding::Script { file, interpreter }
             });
         }
     }
@@ -52,12 +53,15 @@ pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
 /// (systemd.service(5)). Excludes programs that are allowed to fail and those whose absence makes
 /// systemd skip the unit.
 fn programs(unit: &UnitFile) -> Vec<String> {
-    let conditions = unit.values("Unit", "ConditionPathExists").into_iter();
-    let conditions = conditions.chain(unit.values("Unit", "ConditionFileIsExecutable"));
-    let conditions: Vec<&str> = conditions.collect();
+    let conditions: Vec<&str> = unit
+        .values("Unit", "ConditionPathExists")
+        .into_iter()
+        .chain(unit.values("Unit", "ConditionFileIsExecutable"))
+        .collect();
     let lines = ["ExecStartPre", "ExecStart"];
-    let lines = lines.iter().flat_map(|key| unit.values("Service", key));
     lines
+        .iter()
+        .flat_map(|key| unit.values("Service", key))
         .filter_map(|line| {
             let line = line.trim();
             let program = line.trim_start_matches(['@', ':', '+', '!', '|']);
@@ -74,11 +78,12 @@ fn interpreter(content: &[u8]) -> Option<String> {
     let line = String::from_utf8_lossy(first.into_iter().next()?).into_owned();
     let mut words = line.split_whitespace();
     let program = words.next()?;
-    match program.ends_with("/env") {
-        true => words
+    if program.ends_with("/env") {
+        words
             .find(|word| !word.starts_with('-') && !word.contains('='))
-            .map(|name| format!("/usr/bin/{name}")),
-        false => Some(program.to_owned()),
+            .map(|name| format!("/usr/bin/{name}"))
+    } else {
+        Some(program.to_owned())
     }
 }
 

@@ -29,7 +29,6 @@ pub enum ComposeError {
 
 impl ComposeError {
     /// Whether the recipe requested something that does not exist.
-    #[must_use]
     pub const fn is_recipe_error(&self) -> bool {
         matches!(self, Self::Modules(SelectError::Unknown { .. }))
     }

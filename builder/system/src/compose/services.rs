@@ -19,11 +19,13 @@ pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mu
         let is_unit = |unit: &TreePath| UNIT_DIRS.iter().any(|dir| unit.is_within(dir));
         path.is_within(ADMIN_DIR) && unit.is_some_and(|unit| is_unit(&unit) && !named.ships(&unit))
     };
-    let links = tree.iter().filter_map(|(path, entry)| match &entry.kind {
-        Kind::Symlink(_) if is_unneeded(path) => Some(path.clone()),
-        _ => None,
-    });
-    let links: Vec<TreePath> = links.collect();
+    let links: Vec<TreePath> = tree
+        .iter()
+        .filter_map(|(path, entry)| match &entry.kind {
+            Kind::Symlink(_) if is_unneeded(path) => Some(path.clone()),
+            _ => None,
+        })
+        .collect();
     for link in links {
         tree.remove(&link);
     }
@@ -31,10 +33,12 @@ pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mu
 
 /// Returns the units enabled so far, excluding those that packages enable statically.
 pub(super) fn enabled(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
-    let started = units::started(tree).into_iter();
-    let enabled = started.filter(|(link, _)| link.is_within(ADMIN_DIR));
-    let enabled = enabled.map(|(_, unit)| unit);
-    enabled.chain(of_init_scripts(tree, named)).collect()
+    units::started(tree)
+        .into_iter()
+        .filter(|(link, _)| link.is_within(ADMIN_DIR))
+        .map(|(_, unit)| unit)
+        .chain(of_init_scripts(tree, named))
+        .collect()
 }
 
 /// The generator that converts init scripts to units at boot.

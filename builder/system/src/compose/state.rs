@@ -52,9 +52,10 @@ fn line(path: &TreePath, kind: &Kind, meta: Meta) -> Option<String> {
 /// Escapes a field for tmpfiles.d(5), where `%` starts a specifier and spaces separate fields.
 fn quoted(text: &str) -> String {
     let text = text.replace('\\', "\\\\").replace('%', "%%");
-    match text.contains([' ', '"', '\'']) {
-        true => format!("\"{}\"", text.replace('"', "\\\"")),
-        false => text,
+    if text.contains([' ', '"', '\'']) {
+        format!("\"{}\"", text.replace('"', "\\\""))
+    } else {
+        text
     }
 }
 

@@ -33,8 +33,10 @@ pub fn depmod(
         .collect();
     sorted.sort_by(|(a, x), (b, y)| (a, &x.file).cmp(&(b, &y.file)));
 
-    let places = modules.all.iter().enumerate();
-    let places: ModulePositions<'_> = places
+    let places: ModulePositions<'_> = modules
+        .all
+        .iter()
+        .enumerate()
         .map(|(at, module)| (module.name.as_str(), at))
         .collect();
     let mut dep = String::new();
@@ -102,7 +104,6 @@ pub fn depmod(
 /// Generates `modules.dep` and `modules.alias` for busybox's modprobe, with modules stored next to
 /// them as `NAME.ko`. busybox does not support soft dependencies, so they are listed as regular
 /// ones.
-#[must_use]
 pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
     let (mut dep, mut alias) = (String::new(), String::new());
     for name in &modules.found {
@@ -147,11 +148,14 @@ fn add(index: &mut IndexEntries, key: String, priority: u32, value: String) {
 
 /// Returns the position of each module in `modules.order`, by canonical name.
 fn ranks(order: &str) -> BTreeMap<String, u32> {
-    let names = order.lines().filter_map(|line| {
-        let file = line.rsplit('/').next()?;
-        Some(canonical(file.split('.').next()?))
-    });
-    names.zip(0..).collect()
+    order
+        .lines()
+        .filter_map(|line| {
+            let file = line.rsplit('/').next()?;
+            Some(canonical(file.split('.').next()?))
+        })
+        .zip(0..)
+        .collect()
 }
 
 /// Indices into [`Modules::all`], by module name.
@@ -174,8 +178,11 @@ fn needs<'a>(
         }
     }
     // `all` lists each module after its dependencies.
-    let last_first = wanted.into_iter().rev();
-    last_first.map(|at| &modules.all[at]).collect()
+    wanted
+        .into_iter()
+        .rev()
+        .map(|at| &modules.all[at])
+        .collect()
 }
 
 /// Normalises an alias for lookup: hyphens become underscores, except in a character class such as

@@ -120,7 +120,6 @@ fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32,
 const EXPANSION: usize = 64;
 
 /// Reads an index; `None` when it is malformed, or larger than [`EXPANSION`] allows.
-#[must_use]
 pub fn read(bytes: &[u8]) -> Option<IndexEntries> {
     let number = |at: usize| {
         Some(u32::from_be_bytes(

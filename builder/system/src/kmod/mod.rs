@@ -24,7 +24,6 @@ pub use select::{
 };
 
 /// Normalises a module name by replacing hyphens with underscores, as the kernel does.
-#[must_use]
 pub fn canonical(name: &str) -> String {
     name.replace('-', "_")
 }

@@ -38,9 +38,10 @@ impl ModulesOfPackages {
             }
             for module in modules.split_whitespace() {
                 let is_path = module.contains('/');
-                let glob = match is_path {
-                    true => Glob::new(module),
-                    false => Glob::new(&super::canonical(module)),
+                let glob = if is_path {
+                    Glob::new(module)
+                } else {
+                    Glob::new(&super::canonical(module))
                 };
                 let patterns = if is_path { &mut paths } else { &mut names };
                 patterns.add(glob.map_err(|error| wrong(error.to_string()))?);
@@ -60,13 +61,11 @@ impl ModulesOfPackages {
     }
 
     /// Whether the packages need no modules.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.names.is_empty() && self.paths.is_empty()
     }
 
     /// Returns the matching modules of the given kernel version.
-    #[must_use]
     pub fn of(&self, tree: &Tree, version: &str) -> Vec<WantedModule> {
         let Ok(dir) = TreePath::new(&format!("usr/lib/modules/{version}/kernel")) else {
             return Vec::new();
@@ -75,11 +74,13 @@ impl ModulesOfPackages {
             let below = path.as_str().get(dir.as_str().len() + 1..);
             self.names.is_match(name) || below.is_some_and(|below| self.paths.is_match(below))
         };
-        let wanted = tree.below(&dir).filter_map(|(path, _)| {
-            let name = name_of(path)?;
-            matches(path, &name).then_some(name)
-        });
-        wanted.map(WantedModule::of_package).collect()
+        tree.below(&dir)
+            .filter_map(|(path, _)| {
+                let name = name_of(path)?;
+                matches(path, &name).then_some(name)
+            })
+            .map(WantedModule::of_package)
+            .collect()
     }
 }
 
@@ -105,8 +106,11 @@ mod tests {
             let packages = packages.iter().map(|name| (*name).to_owned()).collect();
             let found = ModulesOfPackages::new(&Overlays::builtin(), &packages).unwrap();
             assert_eq!(found.is_empty(), packages.contains("bash"));
-            let found = found.of(&tree, "6").into_iter();
-            found.map(|module| module.name).collect()
+            found
+                .of(&tree, "6")
+                .into_iter()
+                .map(|module| module.name)
+                .collect()
         };
         assert_eq!(of(&["wireguard-tools", "lvm2"]), ["dm_mod", "wireguard"]);
         assert_eq!(of(&["iptables"]), ["xt_mark"]);

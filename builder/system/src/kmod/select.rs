@@ -52,7 +52,6 @@ impl WantedModule {
         }
     }
 
-    #[must_use]
     pub fn of_recipe(name: &ModuleName) -> Self {
         Self {
             optional: false,
@@ -136,10 +135,11 @@ pub fn of_servers(
     let keep = Keep::of_base(overlays, PruneOptions::default())?;
     let keep = keep.judge()?;
     let dir = format!("usr/lib/modules/{version}/kernel");
-    let modules = tree.iter().map(|(path, _)| path);
-    let modules = modules.filter(|path| path.is_within(&dir) && keep.stays(path));
-    let names = modules.filter_map(name_of);
-    Ok(names
+    Ok(tree
+        .iter()
+        .map(|(path, _)| path)
+        .filter(|path| path.is_within(&dir) && keep.stays(path))
+        .filter_map(name_of)
         .map(|name| WantedModule::spare(name, ModuleRequester::Servers))
         .collect())
 }
@@ -177,7 +177,6 @@ pub struct Modules {
 
 impl Modules {
     /// Looks up a module by canonical name.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&KernelModule> {
         self.all.iter().find(|module| module.name == name)
     }
@@ -255,11 +254,13 @@ impl<'a> Shipped<'a> {
 
     /// Returns the dependencies missing from the kernel, each with the module that needs it.
     fn lacking(&self, read: &Read) -> Vec<(String, String)> {
-        let needs = read.values().flat_map(|module| {
-            let needs = module.depends();
-            needs.map(|need| (need, module.name.clone()))
-        });
-        needs.filter(|(need, _)| !self.has(need)).collect()
+        read.values()
+            .flat_map(|module| {
+                let needs = module.depends();
+                needs.map(|need| (need, module.name.clone()))
+            })
+            .filter(|(need, _)| !self.has(need))
+            .collect()
     }
 }
 
@@ -271,10 +272,11 @@ impl<'a> Shipped<'a> {
 pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Modules, SelectError> {
     let shipped = Shipped::new(tree, version);
     let absent = |of: ModuleRequester| -> Vec<String> {
-        let absent = wanted
+        let names: BTreeSet<String> = wanted
             .iter()
-            .filter(|want| want.origin == of && !want.optional && !shipped.has(&want.name));
-        let names: BTreeSet<String> = absent.map(|want| want.name.clone()).collect();
+            .filter(|want| want.origin == of && !want.optional && !shipped.has(&want.name))
+            .map(|want| want.name.clone())
+            .collect();
         names.into_iter().collect()
     };
     let unknown = absent(ModuleRequester::Recipe);
@@ -286,8 +288,10 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
     }
 
     let names = |chosen: fn(&WantedModule) -> bool| {
-        let chosen = wanted.iter().filter(move |want| chosen(want));
-        chosen.map(|want| want.name.clone())
+        wanted
+            .iter()
+            .filter(move |want| chosen(want))
+            .map(|want| want.name.clone())
     };
     let mut read = Read::new();
     shipped.read(&mut read, names(|want| want.stage != LoadStage::Late), true)?;
@@ -296,8 +300,10 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
         names(|want| want.origin != ModuleRequester::Servers),
         false,
     )?;
-    let lacking = shipped.lacking(&read).into_iter();
-    let lacking = lacking.map(|(need, module)| format!("{need} (needed by {module})"));
+    let lacking = shipped
+        .lacking(&read)
+        .into_iter()
+        .map(|(need, module)| format!("{need} (needed by {module})"));
     let missing: BTreeSet<String> = absent(ModuleRequester::Board)
         .into_iter()
         .chain(lacking)
@@ -314,12 +320,16 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
         false,
     )?;
     // Drop modules that depend on one that was pruned as unnecessary for servers.
-    let lacking = shipped.lacking(&read).into_iter();
-    let mut gone: BTreeSet<String> = lacking.map(|(_, module)| module).collect();
+    let mut gone: BTreeSet<String> = shipped
+        .lacking(&read)
+        .into_iter()
+        .map(|(_, module)| module)
+        .collect();
     while !gone.is_empty() {
         read.retain(|name, _| !gone.contains(name));
-        let left = read.values();
-        let left = left.filter(|module| module.depends().any(|need| gone.contains(&need)));
+        let left = read
+            .values()
+            .filter(|module| module.depends().any(|need| gone.contains(&need)));
         gone = left.map(|module| module.name.clone()).collect();
     }
 

@@ -67,8 +67,10 @@ fn tool(name: &str) -> Command {
 
 fn lines(text: &[u8]) -> BTreeSet<String> {
     let text = String::from_utf8_lossy(text).into_owned();
-    let kept = text.lines().filter(|line| !line.starts_with('#'));
-    kept.map(str::to_owned).collect()
+    text.lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -114,11 +116,12 @@ fn modprobe_reads_the_binary_indexes() {
             .output()
             .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
-        let names = text.lines().map(|line| {
-            let file = line.split_whitespace().last().unwrap();
-            file.rsplit('/').next().unwrap().to_owned()
-        });
-        names.collect::<Vec<_>>()
+        text.lines()
+            .map(|line| {
+                let file = line.split_whitespace().last().unwrap();
+                file.rsplit('/').next().unwrap().to_owned()
+            })
+            .collect::<Vec<_>>()
     };
     assert_eq!(shown("vfat"), ["fat.ko", "vfat.ko"]);
     assert_eq!(shown("fs-vfat"), ["fat.ko", "vfat.ko"]);

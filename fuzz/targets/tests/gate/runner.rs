@@ -139,8 +139,9 @@ impl Runner {
 fn report(target: &Target, output: &Output, took: f32) {
     let text = String::from_utf8_lossy(&output.stderr);
     let stat = |name: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(name));
-        line.map_or("?", |value| value.trim_start_matches(':').trim())
+        text.lines()
+            .find_map(|line| line.strip_prefix(name))
+            .map_or("?", |value| value.trim_start_matches(':').trim())
     };
     let runs = stat("stat::number_of_executed_units");
     let slowest = stat("stat::slowest_unit_time_sec");

@@ -209,8 +209,8 @@ fn zip_of(name: &str, content: &[u8]) -> Vec<u8> {
 fn programs() -> Vec<(&'static str, Vec<u8>)> {
     let module = programs::kernel_module();
     let value = |text: &str| vec![(7, text.to_owned())];
-    let entries = [("ab", "x"), ("ac", "y"), ("pci:v1*", "z")];
-    let entries = entries.map(|(key, text)| (key.to_owned(), value(text)));
+    let entries = [("ab", "x"), ("ac", "y"), ("pci:v1*", "z")]
+        .map(|(key, text)| (key.to_owned(), value(text)));
     vec![
         ("elf/go-program", programs::go_program()),
         ("build_info/go-program", programs::go_program()),
@@ -358,8 +358,11 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         name: "home",
         arch: Arch::Amd64,
         epoch: TIME,
+        debian: "13",
+        embedded: BTreeSet::new(),
         parts: vec![SbomItem {
             material,
+            source: None,
             licences: BTreeSet::new(),
             copyright: None,
             files: BTreeMap::new(),

@@ -44,9 +44,9 @@ fn remembered_digest(bytes: Vec<u8>) -> Digest {
 
 /// Returns the value of the `KEY=VALUE` line for `key`.
 fn value<'t>(text: &'t str, key: &str) -> Result<&'t str, String> {
-    let mut lines = text.lines();
-    let found = lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-    found.ok_or_else(|| format!("{text:?} has no {key}"))
+    text.lines()
+        .find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
+        .ok_or_else(|| format!("{text:?} has no {key}"))
 }
 
 impl<'a> Boot<'a> {
@@ -88,8 +88,10 @@ impl<'a> Boot<'a> {
             ];
             path.ends_with(".squashfs") || path.ends_with("cmdline.txt") || names.contains(path)
         };
-        let paths = self.files.keys().map(TreePath::as_str).filter(is_started);
-        paths
+        self.files
+            .keys()
+            .map(TreePath::as_str)
+            .filter(is_started)
             .map(|path| (path.to_owned(), Digest::of(&self.file(path).unwrap())))
             .collect()
     }
@@ -102,13 +104,14 @@ impl<'a> Boot<'a> {
         if end.trim_end() != format!("end {}", Digest::of(body.as_bytes())) {
             return Err("the list is damaged".to_owned());
         }
-        let parts = body.lines().map(|line| {
-            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            words
-                .try_into()
-                .map_err(|words| format!("{words:?} is no line of a list"))
-        });
-        parts.collect()
+        body.lines()
+            .map(|line| {
+                let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+                words
+                    .try_into()
+                    .map_err(|words| format!("{words:?} is no line of a list"))
+            })
+            .collect()
     }
 
     /// Checks that a generation's files are intact, except for those in the encrypted state.
@@ -119,14 +122,15 @@ impl<'a> Boot<'a> {
                 _ => Err(format!("{path} is another one")),
             };
         if number == 0 {
-            let mut files = first.iter();
-            return files.try_for_each(|(path, digest)| is_right(path, &digest.to_string()));
+            return first
+                .iter()
+                .try_for_each(|(path, digest)| is_right(path, &digest.to_string()));
         }
         let parts = self.parts(number)?;
-        let mut files = parts
+        parts
             .iter()
-            .filter(|[_, digest, path]| digest != "-" && !path.starts_with("private/"));
-        files.try_for_each(|[_, digest, path]| is_right(path, digest))
+            .filter(|[_, digest, path]| digest != "-" && !path.starts_with("private/"))
+            .try_for_each(|[_, digest, path]| is_right(path, digest))
     }
 
     /// Returns the path of a generation's boot loader configuration.
@@ -135,8 +139,9 @@ impl<'a> Boot<'a> {
             return Ok("loader/factory.cfg".to_owned());
         }
         let parts = self.parts(number)?;
-        let start = parts.into_iter().find(|[role, ..]| role == "start");
-        start
+        parts
+            .into_iter()
+            .find(|[role, ..]| role == "start")
             .map(|[.., path]| path)
             .ok_or_else(|| format!("nothing starts {number}"))
     }
@@ -158,21 +163,24 @@ impl<'a> Boot<'a> {
     /// Returns the next and the confirmed generation, based on the entry names (systemd-boot(7),
     /// "Boot counting").
     pub(super) fn by_entries(&self) -> Result<(u32, u32), String> {
-        let names = self.files.keys().filter_map(|path| {
-            let name = path.as_str().strip_prefix("loader/entries/")?;
-            let name = name.strip_suffix(".conf")?;
-            let (number, tries) = match name.split_once('+') {
-                Some((number, tries)) => (number, Some(tries)),
-                None => (name, None),
-            };
-            let left = tries.map(|tries| tries.split('-').next().unwrap().parse::<u32>().unwrap());
-            Some((number.parse::<u32>().ok()?, left))
-        });
-        let mut names: Vec<_> = names.collect();
+        let mut names: Vec<_> = self
+            .files
+            .keys()
+            .filter_map(|path| {
+                let name = path.as_str().strip_prefix("loader/entries/")?;
+                let name = name.strip_suffix(".conf")?;
+                let (number, tries) = match name.split_once('+') {
+                    Some((number, tries)) => (number, Some(tries)),
+                    None => (name, None),
+                };
+                let left =
+                    tries.map(|tries| tries.split('-').next().unwrap().parse::<u32>().unwrap());
+                Some((number.parse::<u32>().ok()?, left))
+            })
+            .collect();
         names.sort_by_key(|(number, left)| (*left == Some(0), std::cmp::Reverse(*number)));
         let (next, _) = names.first().ok_or("there is no entry")?;
-        let mut names = names.iter();
-        let good = names.find(|(_, left)| left.is_none());
+        let good = names.iter().find(|(_, left)| left.is_none());
         Ok((*next, good.ok_or("all are on trial")?.0))
     }
 
@@ -184,9 +192,10 @@ impl<'a> Boot<'a> {
         }
         let generation = |name: &str| {
             let number = value(&text, name)?.parse().map_err(|_| text.clone())?;
-            match value(&text, &format!("{name}_start"))? == self.start_of(number)? {
-                true => Ok(number),
-                false => Err(format!("{text:?} has another generation's start")),
+            if value(&text, &format!("{name}_start"))? == self.start_of(number)? {
+                Ok(number)
+            } else {
+                Err(format!("{text:?} has another generation's start"))
             }
         };
         let good = generation("good")?;
@@ -209,21 +218,26 @@ impl<'a> Boot<'a> {
         }
         let initramfs = lines
             .lines()
-            .find_map(|line| line.strip_prefix("initramfs "));
-        let initramfs = initramfs.and_then(|rest| rest.split(' ').next());
+            .find_map(|line| line.strip_prefix("initramfs "))
+            .and_then(|rest| rest.split(' ').next());
         self.file(initramfs.ok_or("no initramfs")?)?;
 
         let chosen = self.text("generations/chosen").unwrap_or_default();
-        let numbers = chosen.split_whitespace().take(3).map(str::parse::<u32>);
-        let numbers: Vec<u32> = numbers.collect::<Result<_, _>>().unwrap_or_default();
+        let numbers: Vec<u32> = chosen
+            .split_whitespace()
+            .take(3)
+            .map(str::parse::<u32>)
+            .collect::<Result<_, _>>()
+            .unwrap_or_default();
         let [good, next, tries] = numbers[..] else {
             return Ok((0, 0));
         };
         // If config.txt doesn't select the new generation's kernel, that generation is discarded
         // and the old one boots.
-        match tries > 0 && starts(next)? {
-            true => Ok((next, good)),
-            false => Ok((good, good)),
+        if tries > 0 && starts(next)? {
+            Ok((next, good))
+        } else {
+            Ok((good, good))
         }
     }
 }

@@ -99,10 +99,12 @@ pub(super) fn kept_files(file_system: &Path) -> Option<BTreeMap<String, Digest>>
         .arg(file_system));
     repair.status.success().then(|| {
         let root = dir.path().join("imgbuild");
-        let files = files_below(&root).into_iter().map(|file| {
-            let name = file.strip_prefix(&root).unwrap().display().to_string();
-            (name, Digest::of(&fs_err::read(file).unwrap()))
-        });
-        files.collect()
+        files_below(&root)
+            .into_iter()
+            .map(|file| {
+                let name = file.strip_prefix(&root).unwrap().display().to_string();
+                (name, Digest::of(&fs_err::read(file).unwrap()))
+            })
+            .collect()
     })
 }

@@ -27,7 +27,7 @@ use std::sync::Mutex;
 fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
     let file = dir.join("volume");
     fs_err::write(&file, volume).unwrap();
-    let said = Command::new("sh")
+    let output = Command::new("sh")
         .args([
             "-c",
             r#"for _ in 1 2 3; do fsck.fat -a "$0" && break; done"#,
@@ -35,9 +35,9 @@ fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
         .arg(&file)
         .output()
         .unwrap();
-    match said.status.code() {
+    match output.status.code() {
         Some(0 | 1) => Ok(fs_err::read(&file).unwrap()),
-        _ => Err(String::from_utf8_lossy(&said.stdout).into_owned()),
+        _ => Err(String::from_utf8_lossy(&output.stdout).into_owned()),
     }
 }
 
@@ -69,10 +69,11 @@ fn judge(
                     let number = number
                         .ok()
                         .map(|number| number.unwrap_or_else(|why| panic!("{fates:?}: {why}")));
-                    let volume = repaired(&volume, dir.path());
-                    let volume = volume.unwrap_or_else(|why| panic!("{fates:?}: fsck.fat: {why}"));
-                    let repaired = Boot::read(&volume).and_then(|boot| boot.started(loader, first));
-                    repaired.unwrap_or_else(|why| panic!("{fates:?}, repaired: {why}"));
+                    let volume = repaired(&volume, dir.path())
+                        .unwrap_or_else(|why| panic!("{fates:?}: fsck.fat: {why}"));
+                    Boot::read(&volume)
+                        .and_then(|boot| boot.started(loader, first))
+                        .unwrap_or_else(|why| panic!("{fates:?}, repaired: {why}"));
                     let mut seen = seen.lock().unwrap();
                     seen.states += 1;
                     match number {

@@ -1,4 +1,4 @@
-//! The agent and the initramfs agree with `imgbuild_formats::boot_partition`, byte for byte.
+//! Checks that the agent and the initramfs match `imgbuild_formats::boot_partition` byte for byte.
 
 use super::machine::{Machine, PI_SETTINGS, Release, TRIAL, upload};
 use crate::support::nodes::sandbox::{AGENT, BOOT, Files, Sandbox};
@@ -27,7 +27,7 @@ fn assert_boot_partition(node: &Sandbox, expected: &Files, when: &str) {
     assert_eq!(text(&node.files(BOOT)), text(expected), "{when}");
 }
 
-/// Checks that both Rust and the agent expect this generation to boot next.
+/// Checks that both the Rust code and the agent expect this generation to boot next.
 fn assert_next(node: &Sandbox, expected: u32) {
     assert_eq!(node.state().next(), expected);
     let script = format!(
@@ -43,7 +43,8 @@ fn confirmed(node: &Sandbox) -> Option<u32> {
     confirmed_generation(text(raspberry_pi::CHOSEN), text(grub::ENVIRONMENT), paths)
 }
 
-/// Runs the initramfs' choice of a generation on a Pi. Returns `GENERATION ON_TRIAL TRIAL_SECONDS`, and the layers.
+/// Runs the initramfs code that selects a generation on a Pi. Returns
+/// `GENERATION ON_TRIAL TRIAL_SECONDS` and the layers.
 fn run_pi_initramfs(node: &Sandbox) -> (String, Vec<String>) {
     let output = node.sh(r#"
         MEDIA=/run/initramfs GENERATION= ON_TRIAL= TRIAL_SECONDS=600
@@ -63,11 +64,11 @@ fn run_pi_initramfs(node: &Sandbox) -> (String, Vec<String>) {
     (lines.next().unwrap(), lines.collect())
 }
 
-/// Boots generation 1 on trial, which uses up its attempt.
+/// Simulates a trial boot of generation 1, which uses up its boot attempt.
 fn boot_on_trial(machine: Machine, node: &Sandbox) {
     match machine {
         Machine::Pi => assert_eq!(run_pi_initramfs(node).0, "1 yes 900"),
-        // As `overlays/vm/grub.cfg` does.
+        // Mirrors `overlays/vm/grub.cfg`.
         Machine::Bios => node.edit_boot("sed -i s/^tries=1/tries=0/ loader/grubenv"),
         // systemd-boot(7), "Boot counting".
         _ => node.edit_boot("mv loader/entries/1+1.conf loader/entries/1+0-1.conf"),
@@ -75,8 +76,8 @@ fn boot_on_trial(machine: Machine, node: &Sandbox) {
     node.write("/run/imgbuild/generation", "1\n");
 }
 
-/// Installs a release as an automatic update does, and compares the whole boot partition after each step with the
-/// files that Rust writes for the same system.
+/// Installs a release the way an automatic update does. After each step, compares the whole boot
+/// partition with the files that the Rust code writes for the same system.
 fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
     let node = machine.node();
     let state = node.state();
@@ -210,7 +211,7 @@ fn pi_boots_a_deployed_kernel_once_and_then_rolls_back() {
         [format!("layers/{NODE_LAYER_PREFIX}a.squashfs")]
     );
 
-    // Power fails between the two writes of a confirmation.
+    // Simulate a power failure between the two writes that confirm a generation.
     node.call("take 1", "");
     node.edit_boot("dd if=loader/factory.cfg of=config.txt conv=notrunc status=none");
     assert_eq!(run_pi_initramfs(&node).0, "reboot");

@@ -1,4 +1,5 @@
-//! A call may be killed at any moment: the node stays bootable, and repeating the call completes it.
+//! Checks that an agent call can be killed at any point: the node stays bootable, and retrying the
+//! call completes it.
 
 use super::machine::{Machine, Release, TRIAL, upload};
 use crate::support::nodes::sandbox::{BOOT, Sandbox};
@@ -11,7 +12,7 @@ use std::process::Command;
 
 const FORKS: &str = "clone,clone3,fork,vfork";
 
-/// Checks that the generation that the boot loader would select is complete.
+/// Checks that the boot loader would select a complete generation.
 fn assert_bootable(machine: Machine, node: &Sandbox, when: &str) {
     let files = node.files(BOOT);
     let text = |path: &str| files.get(path).map(|bytes| str::from_utf8(bytes).unwrap());
@@ -49,7 +50,7 @@ fn assert_bootable(machine: Machine, node: &Sandbox, when: &str) {
     }
 }
 
-/// Everything that a finished call leaves behind.
+/// Captures the output and side effects of a finished call.
 fn outcome(node: &Sandbox, output: String) -> impl PartialEq + std::fmt::Debug + use<> {
     let mounts_and_lock = node.sh(
         "grep -E 'squashfs|initramfs' /proc/mounts; flock -n /run/imgbuild/agent.lock true || echo locked",
@@ -68,8 +69,8 @@ fn outcome(node: &Sandbox, output: String) -> impl PartialEq + std::fmt::Debug +
     )
 }
 
-/// Kills the agent before every `stride`th program that it starts, calls it again, and compares the result with
-/// that of an uninterrupted call. Leaves the node in that state, and returns the call's output.
+/// Kills the agent at every `stride`th fork, retries the call, and compares the result with that of
+/// an uninterrupted call. Leaves the node in the final state and returns the call's output.
 fn interrupt(machine: Machine, node: &Sandbox, action: &str, input: &str, stride: usize) -> String {
     node.sh(&format!(
         "rm -rf /run/saved; mkdir /run/saved; cp -a {BOOT} /srv /run/imgbuild /run/saved; : >/run/calls"
@@ -133,23 +134,23 @@ fn interrupt_trial(machine: Machine) {
 }
 
 #[test]
-fn trial_with_systemd_boot() {
+fn trial_survives_interruption_with_systemd_boot() {
     interrupt_trial(Machine::Uefi);
 }
 
 #[test]
-fn trial_with_grub() {
+fn trial_survives_interruption_with_grub() {
     interrupt_trial(Machine::Bios);
 }
 
 #[test]
-fn trial_on_a_pi() {
+fn trial_survives_interruption_on_a_pi() {
     interrupt_trial(Machine::Pi);
 }
 
-/// With GRUB, `stage` does the most: it also writes a start file.
+/// Uses GRUB, where `stage` does the most work: it also writes a start file.
 #[test]
-fn staging_a_release() {
+fn staging_a_release_survives_interruption() {
     let machine = Machine::Bios;
     let node = machine.node();
     interrupt(
@@ -169,7 +170,7 @@ fn staging_a_release() {
 }
 
 #[test]
-fn applying_a_layer() {
+fn applying_a_layer_survives_interruption() {
     let machine = Machine::Uefi;
     let node = machine.node();
     let dir = scratch();

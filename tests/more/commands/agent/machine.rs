@@ -1,4 +1,4 @@
-//! Tiny systems and releases for each boot loader, and nodes that run them in a sandbox.
+//! Minimal systems and releases for each boot loader, and sandboxed nodes that run them.
 
 use crate::support::nodes::sandbox::{Files, Sandbox};
 use imgbuild_base::{Body, Digest, Epoch, Meta, Tree, TreePath};
@@ -30,9 +30,9 @@ pub(super) enum Machine {
     Uefi,
     /// UEFI with the cluster's own Secure Boot keys.
     Signed,
-    /// A disk for both BIOS and UEFI, booted by UEFI.
+    /// A disk that supports both BIOS and UEFI, booted via UEFI.
     Hybrid,
-    /// The same disk, booted by a BIOS.
+    /// A disk that supports both BIOS and UEFI, booted via BIOS.
     Bios,
     Pi,
 }
@@ -46,7 +46,7 @@ impl Machine {
         matches!(self, Self::Hybrid | Self::Bios)
     }
 
-    /// A system with these versions of the kernel and of the base layer.
+    /// Returns a system with the given kernel and base layer versions.
     pub(super) fn system(self, kernel: u32, base: u32) -> NodeSystem {
         let mut boot = Tree::new();
         let mut put = |path, text: String| {
@@ -87,7 +87,7 @@ impl Machine {
         }
     }
 
-    /// A node that has booted `system(0, 0)` from its image.
+    /// Creates a node that has booted `system(0, 0)` from its image.
     pub(super) fn node(self) -> Sandbox {
         let system = self.system(0, 0);
         let mut files = Files::new();
@@ -144,9 +144,9 @@ fn command_line(version: u32) -> String {
     format!("console=ttyS0,115200 version={version} * a=$b;{{c}}")
 }
 
-/// A release as a node downloads it (see `builder/publish/src/release/updates.rs`).
+/// A release in the format that nodes download (see `builder/publish/src/release/updates.rs`).
 pub(super) struct Release {
-    /// The input of `stage`.
+    /// Input for `stage`.
     pub(super) list: String,
     files: BTreeMap<String, Vec<u8>>,
 }
@@ -184,7 +184,7 @@ impl Release {
         Self { list, files }
     }
 
-    /// Gives the node the files that it lacks, as `overlays/updates/update` does.
+    /// Sends the node its missing files, as `overlays/updates/update` does.
     pub(super) fn download(&self, node: &Sandbox) {
         for line in node.call("stage", &self.list).lines() {
             let ["missing", place, digest, _, name] = line.split(' ').collect::<Vec<_>>()[..]

@@ -1,11 +1,11 @@
-//! The client understands today's agent and those of released versions.
+//! Checks that the client is compatible with the current agent and all released agents.
 
 use super::machine::{Machine, TRIAL, upload};
 use crate::released::kept;
 use crate::support::nodes::sandbox::{AGENT, Sandbox};
 use imgbuild_operate::node::{PROTOCOL_VERSION, Refusal};
 
-/// The paths of the released agents in a sandbox.
+/// Returns the paths of the released agents inside the sandbox.
 fn released_agents() -> impl Iterator<Item = String> {
     kept("node/agent").into_iter().map(|path| {
         let version = path.ancestors().nth(2).unwrap().file_name().unwrap();
@@ -23,7 +23,7 @@ fn refusal(node: &Sandbox, wrapper: &[&str], action: &str) -> Refusal {
 }
 
 #[test]
-fn agent_states_its_version() {
+fn agent_reports_its_protocol_version() {
     let node = Machine::Uefi.node();
     assert_eq!(node.state().protocol, PROTOCOL_VERSION);
     let output = node.try_call(&[], "try 9", b"");
@@ -35,7 +35,7 @@ fn agent_states_its_version() {
 }
 
 #[test]
-fn errors_of_every_agent_are_classified() {
+fn classifies_errors_from_every_agent_version() {
     let mut node = Machine::Uefi.node();
     let locked = [
         "flock",

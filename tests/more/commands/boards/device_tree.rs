@@ -1,12 +1,12 @@
-//! The enabled devices of a device tree and their suppliers, as dtc prints them.
+//! Parses the enabled devices of a device tree, and their suppliers, from dtc output.
 
 use crate::support::tool;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Properties that list suppliers, each with the property in which a supplier gives the number of its arguments.
-/// See `of_supplier_bindings` in Linux's drivers/of/property.c.
-const LISTS: [(&str, &str); 13] = [
+/// Properties that list suppliers, each paired with the supplier's property that holds its argument
+/// count. See `of_supplier_bindings` in Linux's drivers/of/property.c.
+const SUPPLIERS_WITH_ARGS: [(&str, &str); 13] = [
     ("clocks", "#clock-cells"),
     ("dmas", "#dma-cells"),
     ("hwlocks", "#hwlock-cells"),
@@ -23,7 +23,7 @@ const LISTS: [(&str, &str); 13] = [
 ];
 
 /// Properties that list suppliers without arguments.
-const PLAIN: [&str; 7] = [
+const SUPPLIERS_WITHOUT_ARGS: [&str; 7] = [
     "extcon",
     "firmware",
     "i2c-parent",
@@ -43,8 +43,10 @@ struct Node {
 impl Node {
     fn strings(&self, property: &str) -> Vec<String> {
         let value = self.properties.get(property).map_or("", String::as_str);
-        let quoted = value.split('"').skip(1).step_by(2);
-        quoted
+        value
+            .split('"')
+            .skip(1)
+            .step_by(2)
             .flat_map(|text| text.split("\\0"))
             .map(str::to_owned)
             .collect()
@@ -52,19 +54,19 @@ impl Node {
 
     fn cells(&self, property: &str) -> Vec<usize> {
         let value = self.properties.get(property).map_or("", String::as_str);
-        let words = value.split(['<', '>', ' ']);
-        words
+        value
+            .split(['<', '>', ' '])
             .filter_map(|word| usize::from_str_radix(word.strip_prefix("0x")?, 16).ok())
             .collect()
     }
 }
 
-/// A node with a `compatible`, including its children without one.
+/// A node with a `compatible` property, together with any children that lack one.
 pub(super) struct Device {
     /// The node's generic name: `mmc`, `usb`, `ethernet`.
     pub(super) class: String,
     pub(super) compatible: Vec<String>,
-    /// The devices that must have a driver first, by their number. The parent is one of them.
+    /// Indices of the devices that need a driver before this one, including the parent.
     pub(super) suppliers: Vec<usize>,
     pub(super) parent: Option<usize>,
     pub(super) led_triggers: Vec<String>,
@@ -74,8 +76,9 @@ pub(super) fn devices(file: &Path) -> BTreeMap<usize, Device> {
     let nodes = parse(&tool("dtc", &["-q", "-O", "dts", file.to_str().unwrap()]));
     let lineage = |at: usize| std::iter::successors(Some(at), |&at| nodes[at].parent);
     let is_enabled = |at| {
-        let mut states = lineage(at).flat_map(|at| nodes[at].strings("status"));
-        states.all(|status| status.starts_with("ok"))
+        lineage(at)
+            .flat_map(|at| nodes[at].strings("status"))
+            .all(|status| status.starts_with("ok"))
     };
     // The root describes the board, which needs no driver.
     let device_of =
@@ -132,20 +135,23 @@ fn parse(source: &str) -> Vec<Node> {
     nodes
 }
 
-/// The nodes that a node refers to as its suppliers.
+/// Returns the indices of the nodes that `node` references as suppliers.
 fn suppliers(node: &Node, nodes: &[Node]) -> Vec<usize> {
     let mut found = Vec::new();
     for property in node.properties.keys().map(String::as_str) {
         let pin_state = property.strip_prefix("pinctrl-");
-        let count = if let Some((_, count)) = LISTS.iter().find(|(list, _)| *list == property) {
+        let count = if let Some((_, count)) = SUPPLIERS_WITH_ARGS
+            .iter()
+            .find(|(list, _)| *list == property)
+        {
             *count
         } else if matches!(property.rsplit('-').next(), Some("gpio" | "gpios")) {
-            // A hog numbers the pins of its parent.
+            // A GPIO hog lists its parent's pin numbers, not suppliers.
             if node.properties.contains_key("gpio-hog") {
                 continue;
             }
             "#gpio-cells"
-        } else if PLAIN.contains(&property)
+        } else if SUPPLIERS_WITHOUT_ARGS.contains(&property)
             || property.ends_with("-supply")
             || pin_state.is_some_and(|state| state.parse::<u8>().is_ok())
         {
@@ -157,12 +163,12 @@ fn suppliers(node: &Node, nodes: &[Node]) -> Vec<usize> {
         let mut at = 0;
         while let Some(&phandle) = cells.get(at) {
             at += 1;
-            // Zero leaves a place in the list empty.
+            // A zero phandle marks an empty slot in the list.
             if phandle != 0 {
                 let supplier = nodes
                     .iter()
-                    .position(|node| node.cells("phandle") == [phandle]);
-                let supplier = supplier.unwrap_or_else(|| panic!("{property} of {}", node.name));
+                    .position(|node| node.cells("phandle") == [phandle])
+                    .unwrap_or_else(|| panic!("{property} of {}", node.name));
                 at += nodes[supplier].cells(count).first().unwrap_or(&0);
                 found.push(supplier);
             }

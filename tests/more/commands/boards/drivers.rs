@@ -1,6 +1,7 @@
-//! Derives the drivers that each board needs from its device tree and the kernel, and looks for them on the card.
+//! Derives the drivers that each board needs from its device tree and the kernel, and checks that
+//! they are on the card.
 //!
-//! `overlays/pi/modules.txt` is a list, and a driver that it lacks fails in silence.
+//! `overlays/pi/modules.txt` is a fixed list, so a missing driver would otherwise go unnoticed.
 
 use super::Cards;
 use super::device_tree::{Device, devices};
@@ -11,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-/// Drivers that a node can do without, each with the reason from its source. No entry excuses a supplier.
+/// Drivers that a node does not need, each with a justification from its source code. A listed
+/// driver is still required if its device is a supplier.
 const OPTIONAL: [(&str, &str); 3] = [
     (
         "gpio_keys",
@@ -27,10 +29,11 @@ const OPTIONAL: [(&str, &str); 3] = [
     ),
 ];
 
-/// Generic node names of the devices that can lead to the boot disk.
+/// Generic node names of devices that may be on the path to the boot disk.
 const STORAGE: [&str; 3] = ["mmc", "pcie", "usb"];
 
-/// A module that calls one of these creates devices that no tree names (drivers/base/platform.c, drivers/mfd).
+/// Functions that a module calls to create devices that are not in any device tree
+/// (drivers/base/platform.c, drivers/mfd).
 const REGISTERS_DEVICES: [&str; 4] = [
     "devm_mfd_add_devices",
     "mfd_add_devices",
@@ -38,7 +41,8 @@ const REGISTERS_DEVICES: [&str; 4] = [
     "platform_device_register_full",
 ];
 
-/// A module that calls one of these restarts the board (kernel/reboot.c, drivers/watchdog/watchdog_core.c).
+/// Functions that a module calls to register a restart handler (kernel/reboot.c,
+/// drivers/watchdog/watchdog_core.c).
 const REGISTERS_RESTART: [&str; 3] = [
     "devm_register_restart_handler",
     "register_restart_handler",
@@ -49,7 +53,7 @@ const REGISTERS_RESTART: [&str; 3] = [
 struct CardModules {
     layers: BTreeSet<String>,
     initramfs: BTreeSet<String>,
-    /// Those that the initramfs always loads, in their order.
+    /// Modules that the initramfs always loads, in load order.
     early: Vec<String>,
 }
 
@@ -72,7 +76,7 @@ impl CardModules {
     }
 }
 
-/// Modules, each with the reason why it is needed.
+/// Maps each required module to the reason it is needed.
 type Needed = BTreeMap<String, String>;
 
 struct Board<'a> {
@@ -86,16 +90,17 @@ fn is_storage(device: &Device) -> bool {
 
 impl Board<'_> {
     fn modules(&self, device: &Device) -> BTreeSet<String> {
-        let compatible = device.compatible.iter();
-        compatible
+        device
+            .compatible
+            .iter()
             .flat_map(|name| self.kernel.modules_for(name))
             .collect()
     }
 
     fn has_driver(&self, device: &Device) -> bool {
-        // The USB core drives every hub (drivers/usb/core/hub.c).
+        // The USB core handles all hubs (drivers/usb/core/hub.c).
         let is_hub = device.class.starts_with("usb") && device.compatible[0].starts_with("usb");
-        // Processors are the parents of their caches, and bind no driver.
+        // CPUs are the parents of their caches, but do not bind to a driver.
         is_hub
             || device.class == "cpu"
             || !self.modules(device).is_empty()
@@ -110,10 +115,14 @@ impl Board<'_> {
         self.has_driver(device) && !OPTIONAL.iter().any(|(module, _)| modules.contains(*module))
     }
 
-    /// The selected devices and their suppliers, transitively.
+    /// Returns the selected devices and their transitive suppliers.
     fn with_suppliers(&self, select: impl Fn(&Device) -> bool) -> Vec<&Device> {
-        let selected = self.devices.iter().filter(|(_, device)| select(device));
-        let mut open: Vec<usize> = selected.map(|(number, _)| *number).collect();
+        let mut open: Vec<usize> = self
+            .devices
+            .iter()
+            .filter(|(_, device)| select(device))
+            .map(|(number, _)| *number)
+            .collect();
         let mut seen = BTreeSet::new();
         while let Some(number) = open.pop() {
             if seen.insert(number) {
@@ -123,7 +132,8 @@ impl Board<'_> {
         seen.iter().map(|number| &self.devices[number]).collect()
     }
 
-    /// The drivers of these devices, `registered`, and the drivers of all devices that those register in turn.
+    /// Returns the drivers for `devices`, the modules in `registered`, and the drivers for any
+    /// devices that these modules register in turn.
     fn needed(&self, devices: &[&Device], registered: BTreeSet<String>) -> Needed {
         let mut open: Vec<(String, String)> = registered
             .into_iter()
@@ -170,13 +180,16 @@ impl Board<'_> {
         functions.iter().any(|function| strings.contains(*function))
     }
 
-    /// The devices that a node uses and the kernel has no driver for. No card can serve such a board.
+    /// Returns the devices that a node needs but the kernel has no driver for. If there are any, no
+    /// card can support the board.
     fn unsupported_devices(&self) -> Vec<&str> {
         let used = self.with_suppliers(|device| {
             device.class == "ethernet" || is_storage(device) || self.is_wanted(device)
         });
-        let unsupported = used.into_iter().filter(|device| !self.has_driver(device));
-        unsupported.map(|device| &*device.compatible[0]).collect()
+        used.into_iter()
+            .filter(|device| !self.has_driver(device))
+            .map(|device| &*device.compatible[0])
+            .collect()
     }
 
     fn faults(&self, card: &CardModules) -> Vec<String> {
@@ -208,8 +221,9 @@ impl Board<'_> {
         faults
     }
 
-    /// A driver for a hub takes it over from the USB core, which disconnects everything behind it
-    /// (`__usb_bus_reprobe_drivers` in drivers/usb/core/driver.c). So it must be loaded before the controller's.
+    /// Reports hub drivers that are loaded after the USB controller's driver. A hub driver takes
+    /// the hub over from the USB core, which disconnects all downstream devices
+    /// (`__usb_bus_reprobe_drivers` in drivers/usb/core/driver.c).
     fn late_hub_drivers(&self, card: &CardModules) -> Vec<String> {
         let position = |module: &String| card.early.iter().position(|early| early == module);
         let mut faults = Vec::new();
@@ -239,7 +253,8 @@ impl Board<'_> {
     }
 }
 
-/// Checks every device tree of a recipe's card, and returns the chips on which the kernel lacks drivers.
+/// Checks every device tree on a recipe's card, and returns the chips for which the kernel lacks
+/// drivers.
 fn check(recipe: &str, boards: &str) -> BTreeSet<String> {
     let cards = Cards::build(recipe, &[""]);
     let boot = cards.boot(0);
@@ -277,21 +292,22 @@ fn check(recipe: &str, boards: &str) -> BTreeSet<String> {
     unsupported
 }
 
-/// The card has the trees of the Pi 4 only to boot far enough to refuse it.
+/// The card includes the Pi 4 device trees only so that it can boot far enough to reject that
+/// board.
 #[test]
-fn pi_2node_has_the_drivers_of_its_boards() {
+fn pi_2node_has_drivers_for_its_boards() {
     let unsupported = check("pi-2node", "2, 3 or Zero 2 W (not 4 or 5)");
     assert_eq!(Vec::from_iter(unsupported), ["bcm2711"]);
 }
 
 #[test]
-fn pi_3node_has_the_drivers_of_its_boards() {
+fn pi_3node_has_drivers_for_its_boards() {
     let unsupported = check("pi-3node", "3, 4, 400, Zero 2 W or CM4 (not 5)");
     assert_eq!(unsupported, BTreeSet::new());
 }
 
 #[test]
-fn pi5_3node_has_the_drivers_of_its_boards() {
+fn pi5_3node_has_drivers_for_its_boards() {
     let unsupported = check("pi5-3node", "2 v1.2, 3, 4, 400, 5, Zero 2 W or CM4");
     assert_eq!(unsupported, BTreeSet::new());
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-/// Settings that load no file.
+/// Settings that do not load a file.
 const WITHOUT_FILES: [&str; 6] = [
     "arm_64bit",
     "avoid_warnings",
@@ -17,8 +17,9 @@ const WITHOUT_FILES: [&str; 6] = [
     "upstream_kernel",
 ];
 
-/// The files that a Pi 2 or 3 and a Pi 4 load for a config.txt, after "Boot options" and "Legacy memory options" in
-/// Raspberry Pi's documentation of it, and the strings in bootcode.bin. An unknown setting fails the test.
+/// Returns the files that a Pi 2, 3 or 4 loads for a given config.txt. Based on "Boot options" and
+/// "Legacy memory options" in the Raspberry Pi config.txt documentation, and on the strings in
+/// bootcode.bin. An unknown setting fails the test.
 fn loaded_files(config: &str) -> Vec<String> {
     let lines = config.lines().filter(|line| !line.starts_with('#'));
     let mut files = vec!["bootcode.bin".to_owned()];
@@ -97,20 +98,21 @@ fn cards_have_the_files_that_config_txt_selects() {
     }
 }
 
-/// A tree as sorted source, without the labels of GPIO lines.
+/// Decompiles a device tree to sorted source, omitting GPIO line names.
 fn source(tree: &Path) -> Vec<String> {
     let source = tool(
         "dtc",
         &["-q", "-s", "-I", "dtb", "-O", "dts", tree.to_str().unwrap()],
     );
-    let lines = source
+    source
         .lines()
-        .filter(|line| !line.contains("gpio-line-names"));
-    lines.map(str::to_owned).collect()
+        .filter(|line| !line.contains("gpio-line-names"))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
-fn the_d0_overlay_yields_the_kernels_tree_for_d0() {
+fn d0_overlay_produces_the_kernels_d0_device_tree() {
     let cards = Cards::build("pi5-3node", &[""]);
     let boot = cards.boot(0);
     let overlay = boot.join("overlays/bcm2712d0.dtbo");
@@ -125,7 +127,7 @@ fn the_d0_overlay_yields_the_kernels_tree_for_d0() {
         boot.join("bcm2712-d-rpi-5-b.dtb"),
     );
     assert_ne!(source(&c1), source(&d0));
-    // Older recipes select the tree for D0 by hand, and get the overlay on top of it.
+    // Older recipes select the D0 tree explicitly, and the overlay is applied on top of it.
     for tree in [&c1, &d0] {
         let merged = boot.join("merged.dtb");
         let [tree, to, overlay] = [tree, &merged, &overlay].map(|path| path.to_str().unwrap());
@@ -135,7 +137,7 @@ fn the_d0_overlay_yields_the_kernels_tree_for_d0() {
 }
 
 #[test]
-fn the_tree_for_a_pi_2_v1_2_differs_in_the_numbers_of_its_processors() {
+fn pi_2_v1_2_device_tree_differs_only_in_cpu_numbers() {
     let cards = Cards::build("pi-2node", &[""]);
     let boot = cards.boot(0);
     let older = boot.join("bcm2836-rpi-2-b.dtb");
@@ -147,7 +149,7 @@ fn the_tree_for_a_pi_2_v1_2_differs_in_the_numbers_of_its_processors() {
 }
 
 #[test]
-fn flash_names_the_boards() {
+fn flash_lists_the_supported_boards() {
     let cards = Cards::build("pi-2node", &[""]);
     let card = fs_err::File::create(cards.dir.path().join("card")).unwrap();
     card.set_len(1 << 30).unwrap();

@@ -1,4 +1,4 @@
-//! The drivers of a locked kernel, according to its packages and depmod.
+//! Lists the drivers of a locked kernel, using its packages and depmod.
 
 use crate::support::fixtures::inputs::{object, packages};
 use crate::support::{must, shared_store};
@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Unpacks the packages $2... into $1, indexes the modules, and lists the strings of the kernel itself.
+/// Unpacks the packages $2... into $1, indexes the modules, and extracts the strings from the
+/// kernel image.
 ///
-/// Graphics, sound, cameras, radios, file systems and protocols take most of depmod's time, and are left out. If one of
-/// them supplied another device, the test would report that supplier as having no driver.
+/// Graphics, sound, camera, radio, file system and protocol modules are skipped because they take
+/// most of depmod's time. If one of them were a supplier of another device, the test would report
+/// that supplier as having no driver.
 const UNPACK: &str = r#"
     cd "$1"
     shift
@@ -37,19 +39,21 @@ pub(super) struct Kernel {
     dir: PathBuf,
     /// Module names by alias.
     aliases: BTreeMap<String, BTreeSet<String>>,
-    /// Each module's file, and its strings once they are read.
+    /// Each module's file path and its lazily loaded strings.
     files: BTreeMap<String, (String, OnceCell<BTreeSet<String>>)>,
     strings: BTreeSet<String>,
 }
 
-/// `kernel/drivers/usb/phy/phy-generic.ko.xz` is `phy_generic`.
+/// Converts a path to a module name: `kernel/drivers/usb/phy/phy-generic.ko.xz` becomes
+/// `phy_generic`.
 pub(super) fn module_name(path: &str) -> Option<String> {
     let (name, _) = path.rsplit('/').next()?.split_once(".ko")?;
     Some(name.replace('-', "_"))
 }
 
 impl Kernel {
-    /// The packages must be in the shared store. They are unpacked next to it, once.
+    /// Loads the kernel pinned by a lock file. Its packages must be in the shared store, and are
+    /// unpacked next to it on first use.
     pub(super) fn of_lock(lock: &Path) -> Self {
         let mut packages = packages(lock);
         packages.retain(|package| package.name.starts_with("linux-"));
@@ -107,7 +111,8 @@ impl Kernel {
         self.aliases.get(alias).cloned().unwrap_or_default()
     }
 
-    /// The modules for a `compatible`. Those of USB and PCI devices hold the IDs by which their drivers match.
+    /// Returns the modules for a `compatible` string. For USB and PCI devices, the string contains
+    /// the IDs that drivers match on.
     pub(super) fn modules_for(&self, compatible: &str) -> BTreeSet<String> {
         let mut modules = self.modules_with_alias(&format!("of:N*T*C{compatible}"));
         let ids = |bus| {
@@ -127,12 +132,13 @@ impl Kernel {
         modules
     }
 
-    /// Whether the kernel itself contains this string, as it does for each `compatible` of a built-in driver.
+    /// Whether the kernel image contains this string, which is true for every `compatible` of a
+    /// built-in driver.
     pub(super) fn contains(&self, text: &str) -> bool {
         self.strings.contains(text)
     }
 
-    /// The strings in a module, among them the functions that it calls.
+    /// Returns the strings in a module, which include the names of the functions it calls.
     pub(super) fn strings_of(&self, module: &str) -> &BTreeSet<String> {
         let (file, strings) = &self.files[module];
         strings.get_or_init(|| {
@@ -145,16 +151,18 @@ impl Kernel {
         })
     }
 
-    /// Modules for the platform devices that built-in drivers of the Pi register by name. A name in the kernel does not
-    /// show which driver uses it, so only names of the Pi's own devices count.
+    /// Returns the modules for platform devices that the Pi's built-in drivers register by name. A
+    /// string in the kernel image cannot be traced to a driver, so only Pi-specific device names
+    /// are considered.
     pub(super) fn modules_for_built_in_drivers(&self) -> BTreeSet<String> {
         let is_of_pi = |name: &&String| {
             ["bcm2835-", "raspberrypi-"]
                 .iter()
                 .any(|start| name.starts_with(start))
         };
-        let names = self.strings.iter().filter(is_of_pi);
-        names
+        self.strings
+            .iter()
+            .filter(is_of_pi)
             .flat_map(|name| self.modules_with_alias(&format!("platform:{name}")))
             .collect()
     }

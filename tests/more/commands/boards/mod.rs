@@ -1,4 +1,5 @@
-//! The needs of real Raspberry Pis, as far as a card can be checked without one.
+//! Checks that cards meet the requirements of real Raspberry Pis, as far as possible without the
+//! hardware.
 
 mod device_tree;
 mod drivers;
@@ -10,7 +11,7 @@ use crate::support::{extract_boot, imgbuild, must, scratch};
 use std::path::PathBuf;
 use std::process::Command;
 
-/// The images of a shipped recipe without its etcd.
+/// Images built from a bundled recipe, with etcd removed.
 struct Cards {
     dir: tempfile::TempDir,
     recipe: PathBuf,

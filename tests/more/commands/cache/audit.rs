@@ -52,9 +52,9 @@ fn audit_detects_a_tampered_result() {
     let address = cache.path().to_str().unwrap();
     let honest = scratch();
     must(&mut team.build(honest.path(), address));
-    let said = must(&mut audit(honest.path()));
+    let printed = must(&mut audit(honest.path()));
     assert_says(
-        &said,
+        &printed,
         &["1 of 1 result from the cache, all identical: etcd-layer:"],
     );
     let alone = must(&mut audit(team.small.path()));
@@ -67,10 +67,10 @@ fn audit_detects_a_tampered_result() {
     forge_result(cache.path(), &team);
     let fooled = scratch();
     must(team.build(fooled.path(), address).arg("--cache-strict"));
-    let said = must_fail(&mut audit(fooled.path()), 8);
+    let printed = must_fail(&mut audit(fooled.path()), 8);
     let layer = "etcd-layer:amd64";
     assert_says(
-        &said,
+        &printed,
         &[
             "1 result from the cache cannot be reproduced",
             layer,

@@ -192,18 +192,18 @@ fn poisoned_cache_does_not_affect_the_build() {
         poison(cache.path(), &team);
         let machine = scratch();
         let built = run(&mut team.build(machine.path(), address));
-        let said = String::from_utf8_lossy(&built.stderr);
-        assert!(built.status.success(), "{what}: {said}");
+        let output = String::from_utf8_lossy(&built.stderr);
+        assert!(built.status.success(), "{what}: {output}");
         assert!(
-            said.contains(says) && !said.contains('\x1b'),
-            "{what}: {said}"
+            output.contains(says) && !output.contains('\x1b'),
+            "{what}: {output}"
         );
         team.judge(machine.path());
         if !says.is_empty() {
             let strict = scratch();
             let mut build = team.build(strict.path(), address);
-            let said = must_fail(build.arg("--cache-strict"), 6);
-            assert!(said.contains(says), "{what}: {said}");
+            let output = must_fail(build.arg("--cache-strict"), 6);
+            assert!(output.contains(says), "{what}: {output}");
         }
     }
 }
@@ -217,9 +217,9 @@ fn unreachable_cache_only_causes_a_warning() {
         .unwrap();
     let machine = scratch();
     let built = run(&mut team.build(machine.path(), &format!("http://{closed}/")));
-    let said = String::from_utf8_lossy(&built.stderr);
-    assert!(built.status.success(), "{said}");
-    assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
+    let output = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{output}");
+    assert_eq!(output.matches("not using the cache").count(), 1, "{output}");
     team.judge(machine.path());
 
     // A server that accepts the connection but never responds.
@@ -227,9 +227,9 @@ fn unreachable_cache_only_causes_a_warning() {
     let address = format!("http://{}/", silent.local_addr().unwrap());
     let machine = scratch();
     let built = run(&mut team.build(machine.path(), &address));
-    let said = String::from_utf8_lossy(&built.stderr);
-    assert!(built.status.success(), "{said}");
-    assert_eq!(said.matches("not using the cache").count(), 1, "{said}");
+    let output = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{output}");
+    assert_eq!(output.matches("not using the cache").count(), 1, "{output}");
     team.judge(machine.path());
 
     // Pushing requires a signing key, and the cache URL must be valid.
@@ -239,8 +239,8 @@ fn unreachable_cache_only_causes_a_warning() {
         .build(machine.path(), "ftp://example.org")
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&wrong.stderr);
-    assert_says(&said, &["expected https://"]);
+    let output = String::from_utf8_lossy(&wrong.stderr);
+    assert_says(&output, &["expected https://"]);
 }
 
 #[test]
@@ -257,8 +257,8 @@ fn cache_maintenance_and_key_revocation() {
     assert_says(&must(&mut on_cache(&["du"])), &["results and", "objects"]);
     // Recent entries are kept.
     let before = files_below(cache.path()).len();
-    let said = must(&mut on_cache(&["gc", "--older-than", "1h"]));
-    assert_says(&said, &["removed 0 results"]);
+    let output = must(&mut on_cache(&["gc", "--older-than", "1h"]));
+    assert_says(&output, &["removed 0 results"]);
     assert_eq!(files_below(cache.path()).len(), before);
     for file in files_below(cache.path()) {
         tool("touch", &["-d", "2020-01-01", file.to_str().unwrap()]);

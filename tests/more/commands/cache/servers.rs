@@ -46,10 +46,10 @@ fn misbehaving_server_does_not_affect_the_build() {
         let began = Instant::now();
         let built = run(&mut team.build(machine.path(), &server.url("")));
         let took = began.elapsed();
-        let said = String::from_utf8_lossy(&built.stderr);
-        assert!(built.status.success(), "{directory} {manner:?}: {said}");
-        assert!(said.contains(says), "{directory} {manner:?}: {said}");
-        assert!(!said.contains("root:"), "{said}");
+        let output = String::from_utf8_lossy(&built.stderr);
+        assert!(built.status.success(), "{directory} {manner:?}: {output}");
+        assert!(output.contains(says), "{directory} {manner:?}: {output}");
+        assert!(!output.contains("root:"), "{output}");
         assert!(
             took < Duration::from_secs(60),
             "{directory} {manner:?}: {took:?}"
@@ -67,8 +67,8 @@ fn reports_a_missing_cache_directory() {
     let cache = nowhere.to_str().unwrap();
     let built = run(&mut team.build(machine.path(), cache));
     assert!(built.status.success());
-    let said = String::from_utf8_lossy(&built.stderr);
-    assert_says(&said, &["not using the cache", "no such directory"]);
+    let output = String::from_utf8_lossy(&built.stderr);
+    assert_says(&output, &["not using the cache", "no such directory"]);
     must_fail(team.build(machine.path(), cache).arg("--cache-strict"), 6);
     for command in ["du", "verify", "gc"] {
         let mut look = team.small.imgbuild(&["cache", command, "--cache", cache]);
@@ -76,6 +76,6 @@ fn reports_a_missing_cache_directory() {
     }
     assert!(!nowhere.exists());
     let mut push = team.small.build();
-    let said = must_fail(push.arg("--cache-push"), 2);
-    assert_says(&said, &["needs a cache", "--cache URL"]);
+    let output = must_fail(push.arg("--cache-push"), 2);
+    assert_says(&output, &["needs a cache", "--cache URL"]);
 }

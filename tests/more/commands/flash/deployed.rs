@@ -78,14 +78,14 @@ fn inspect_reports_the_deployed_generation() {
     // A layer that doesn't match the list is reported.
     let name = format!("::store/{}.squashfs", &sha256(&layers[1])[..20]);
     on_card(&card, "mcopy", &["-o", layers[0].to_str().unwrap(), &name]);
-    let said = must_fail(imgbuild().arg("inspect").arg(&card), 6);
-    assert_says(&said, &["is damaged"]);
+    let output = must_fail(imgbuild().arg("inspect").arg(&card), 6);
+    assert_says(&output, &["is damaged"]);
 
     // So are a corrupt list and a missing layer, since the node would not boot from such a card.
     on_card(&card, "mdel", &[&name]);
-    let said = must_fail(imgbuild().arg("inspect").arg(&card), 6);
+    let output = must_fail(imgbuild().arg("inspect").arg(&card), 6);
     assert_says(
-        &said,
+        &output,
         &[
             "generation 2",
             "lacks store/",
@@ -95,9 +95,9 @@ fn inspect_reports_the_deployed_generation() {
     );
     fs_err::write(file, format!("{list}end {}\n", "0".repeat(64))).unwrap();
     on_card(&card, "mcopy", &["-o", file, "::generations/2"]);
-    let said = must_fail(imgbuild().arg("inspect").arg(&card), 6);
+    let output = must_fail(imgbuild().arg("inspect").arg(&card), 6);
     assert_says(
-        &said,
+        &output,
         &["the file list of generation 2", "damaged", "will not boot"],
     );
 }

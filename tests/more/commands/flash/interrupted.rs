@@ -49,13 +49,14 @@ fn first_mib_is_written_last() {
         .lines()
         .filter(|line| line.contains(&of_card) && !line.contains(" = -1 "))
         .map(|line| {
-            let words = line
+            let mut words = line
                 .split([')', '<', '>'])
-                .filter(|text| text.starts_with(", "));
-            let mut words = words.flat_map(|text| text.trim().rsplit(", "));
-            let offset = match line.contains("fallocate(") {
-                true => words.nth(1),
-                false => words.next(),
+                .filter(|text| text.starts_with(", "))
+                .flat_map(|text| text.trim().rsplit(", "));
+            let offset = if line.contains("fallocate(") {
+                words.nth(1)
+            } else {
+                words.next()
             };
             offset.map(|offset| offset.parse().unwrap())
         })
@@ -96,14 +97,14 @@ fn failed_flash_leaves_the_card_unbootable() {
         ("pwrite64:error=ENODEV:when=20+", "No such device"),
         ("fdatasync:error=EIO:when=2+", "did not reach the medium"),
     ] {
-        let said = must_fail(&mut traced(error, &card), 10);
-        assert_says(&said, &[says, "offset", "does not boot in this state"]);
+        let output = must_fail(&mut traced(error, &card), 10);
+        assert_says(&output, &[says, "offset", "does not boot in this state"]);
         assert!(is_zero(&card, 0, MIB), "{error}");
     }
     let full = "pwrite64:error=ENOSPC:when=20+";
-    let said = must_fail(&mut traced(full, &card), 10);
+    let output = must_fail(&mut traced(full, &card), 10);
     assert_says(
-        &said,
+        &output,
         &["the disk that the file is on is full", "free some space"],
     );
 

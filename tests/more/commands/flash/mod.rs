@@ -81,10 +81,9 @@ fn assert_holds(device: &Path, image: &Path) {
 
 fn json(command: &mut Command, kind: &str) -> serde_json::Value {
     let printed = must(command.arg("--json"));
-    let mut lines = printed
+    let line: serde_json::Value = printed
         .lines()
-        .map(|line| serde_json::from_str(line).unwrap());
-    let line: serde_json::Value = lines
+        .map(|line| serde_json::from_str(line).unwrap())
         .find(|line: &serde_json::Value| line["type"] == kind)
         .unwrap_or_else(|| panic!("no {kind} in {printed}"));
     line["data"].clone()
@@ -153,12 +152,12 @@ fn inspect_describes_an_image() {
     let file = fs_err::OpenOptions::new().write(true).open(&blank).unwrap();
     let middle = base as u64 + 5 * MIB;
     file.file().write_all_at(b"damage", middle).unwrap();
-    let said = must_fail(imgbuild().arg("inspect").arg(&blank), 6);
-    assert_says(&said, &["is damaged", "write the image again"]);
+    let reported = must_fail(imgbuild().arg("inspect").arg(&blank), 6);
+    assert_says(&reported, &["is damaged", "write the image again"]);
     let noise = dir.path().join("noise");
     fs_err::write(&noise, vec![7; 4096]).unwrap();
-    let said = must_fail(imgbuild().arg("inspect").arg(&noise), 6);
-    assert_says(&said, &["does not contain an imgbuild image", "55 aa"]);
+    let reported = must_fail(imgbuild().arg("inspect").arg(&noise), 6);
+    assert_says(&reported, &["does not contain an imgbuild image", "55 aa"]);
 }
 
 #[test]
@@ -294,10 +293,10 @@ fn flashes_a_loop_device() {
     let card = card(dir.path(), 400);
     let device = Loop::of(&card, 512);
     let path = Path::new(&device.0);
-    let said = must_fail(&mut built().flash(path), 10);
-    assert_says(&said, &["it is a fixed disk", "--allow-fixed"]);
-    let said = must_fail(&mut built().flash(&card), 10);
-    assert_says(&said, &["is part of"]);
+    let reported = must_fail(&mut built().flash(path), 10);
+    assert_says(&reported, &["it is a fixed disk", "--allow-fixed"]);
+    let reported = must_fail(&mut built().flash(&card), 10);
+    assert_says(&reported, &["is part of"]);
     assert!(!is_zero(&card, 0, MIB));
     must(built().flash(path).arg("--allow-fixed"));
     let found = json(imgbuild().arg("inspect").arg(path), "inspect");
@@ -320,8 +319,8 @@ fn flashes_a_loop_device() {
     let refused = run(built().flash(path).arg("--allow-fixed"));
     tool("umount", &[place]);
     assert_eq!(refused.status.code(), Some(10));
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert_says(&said, &["in use", "is mounted at"]);
+    let reported = String::from_utf8_lossy(&refused.stderr);
+    assert_says(&reported, &["in use", "is mounted at"]);
     tool("e2fsck", &["-fn", &device.0]);
 }
 

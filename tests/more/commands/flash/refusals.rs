@@ -10,17 +10,17 @@ fn rejects_unsuitable_targets() {
         .unwrap()
         .set_len(20 * MIB)
         .unwrap();
-    let said = must_fail(&mut built().flash(&small), 10);
-    assert_says(&said, &["20 MiB", "the image needs"]);
+    let output = must_fail(&mut built().flash(&small), 10);
+    assert_says(&output, &["20 MiB", "the image needs"]);
     assert!(is_zero(&small, 0, 20 * MIB));
 
-    let said = must_fail(&mut built().flash(&dir.path().join("none")), 10);
-    assert_says(&said, &["there is no", "none", "truncate --size="]);
-    let said = must_fail(&mut built().flash(Path::new("/dev/none")), 10);
-    assert_says(&said, &["there is no /dev/none"]);
-    assert!(!said.contains("truncate"), "{said}");
-    let said = must_fail(&mut built().flash(dir.path()), 10);
-    assert_says(&said, &["neither a block device nor a file"]);
+    let output = must_fail(&mut built().flash(&dir.path().join("none")), 10);
+    assert_says(&output, &["there is no", "none", "truncate --size="]);
+    let output = must_fail(&mut built().flash(Path::new("/dev/none")), 10);
+    assert_says(&output, &["there is no /dev/none"]);
+    assert!(!output.contains("truncate"), "{output}");
+    let output = must_fail(&mut built().flash(dir.path()), 10);
+    assert_says(&output, &["neither a block device nor a file"]);
 
     // The card is locked by another flash.
     let card = card(dir.path(), 400);
@@ -35,23 +35,26 @@ fn rejects_unsuitable_targets() {
     {
         std::thread::sleep(Duration::from_millis(20));
     }
-    let said = must_fail(&mut built().flash(&card), 10);
-    assert_says(&said, &["another flash is writing to it"]);
+    let output = must_fail(&mut built().flash(&card), 10);
+    assert_says(&output, &["another flash is writing to it"]);
     kill_tree(&mut other);
 
     // There is no terminal to prompt on.
     let mut command = imgbuild();
     command.arg("flash").arg(&built().recipe).arg("etcd-0");
-    let said = must_fail(command.arg(&card).stdin(Stdio::null()), 10);
-    assert_says(&said, &["cannot ask for permission", "--yes"]);
+    let output = must_fail(command.arg(&card).stdin(Stdio::null()), 10);
+    assert_says(&output, &["cannot ask for permission", "--yes"]);
     let mut command = imgbuild();
     command.arg("flash").arg(&built().recipe).arg("etcd-0");
-    let said = must_fail(command.stdin(Stdio::null()), 10);
-    assert_says(&said, &["no device was given"]);
+    let output = must_fail(command.stdin(Stdio::null()), 10);
+    assert_says(&output, &["no device was given"]);
     let mut command = imgbuild();
     command.arg("flash").arg(&built().recipe).arg("--all");
-    let said = must_fail(command.arg("/dev/sdx").stdin(Stdio::null()), 10);
-    assert_says(&said, &["--all", "needs a terminal", " NODE DEVICE --yes"]);
+    let output = must_fail(command.arg("/dev/sdx").stdin(Stdio::null()), 10);
+    assert_says(
+        &output,
+        &["--all", "needs a terminal", " NODE DEVICE --yes"],
+    );
     must_fail(imgbuild().args(["flash", "vm-3node"]), 2);
     assert!(!is_zero(&card, 0, MIB));
 }
@@ -112,8 +115,8 @@ fn identifies_files_that_are_not_raw_images() {
         let mut flash = imgbuild();
         flash.args(["flash", "--yes", "--image", &file]).arg(&card);
         for command in [&mut flash, imgbuild().args(["inspect", &file])] {
-            let said = must_fail(command, 6);
-            assert_says(&said, &[&file, says[0], says[1]]);
+            let output = must_fail(command, 6);
+            assert_says(&output, &[&file, says[0], says[1]]);
         }
     }
     // Files without partitions and truncated images are rejected too.
@@ -124,17 +127,17 @@ fn identifies_files_that_are_not_raw_images() {
     for file in [at("cut.img"), "/etc/passwd".to_owned()] {
         let mut flash = imgbuild();
         flash.args(["flash", "--yes", "--image", &file]).arg(&card);
-        let said = must_fail(&mut flash, 6);
-        assert_says(&said, &[&file, "is not a disk image", "truncated"]);
+        let output = must_fail(&mut flash, 6);
+        assert_says(&output, &[&file, "is not a disk image", "truncated"]);
     }
     let mut flash = imgbuild();
-    let said = must_fail(flash.args(["flash", "--yes", "--image", image, image]), 10);
-    assert_says(&said, &["is the image itself"]);
+    let output = must_fail(flash.args(["flash", "--yes", "--image", image, image]), 10);
+    assert_says(&output, &["is the image itself"]);
     // For a directory, `inspect` suggests an image inside it (see `hints`).
     let mut flash = imgbuild();
     flash.args(["flash", "--yes", "--image"]).arg(dir.path());
-    let said = must_fail(flash.arg(&card), 6);
-    assert_says(&said, &["a directory", "NODE.img"]);
+    let output = must_fail(flash.arg(&card), 6);
+    assert_says(&output, &["a directory", "NODE.img"]);
     assert!(!is_zero(&card, 0, MIB));
 }
 
@@ -151,8 +154,8 @@ fn reports_a_missing_card_before_building() {
         command.arg(dir.path().join("store"));
         command
     };
-    let said = must_fail(&mut flash(), 10);
-    let (_, line) = said.split_once("create it first: ").unwrap();
+    let output = must_fail(&mut flash(), 10);
+    let (_, line) = output.split_once("create it first: ").unwrap();
     must(Command::new("sh").args(["-c", line.lines().next().unwrap()]));
     // Once the card exists, the build starts and fails because its inputs are unavailable.
     must_fail(&mut flash(), 5);
@@ -171,8 +174,8 @@ fn rejects_a_decompression_bomb_early() {
     let began = Instant::now();
     let mut command = imgbuild();
     command.args(["flash", "--yes", "--image"]).arg(&bomb);
-    let said = must_fail(command.arg(&card), 6);
-    assert_says(&said, &["bomb.zst", "larger than 20 MiB"]);
+    let output = must_fail(command.arg(&card), 6);
+    assert_says(&output, &["bomb.zst", "larger than 20 MiB"]);
     assert!(
         began.elapsed() < Duration::from_secs(20),
         "{:?}",
@@ -180,8 +183,8 @@ fn rejects_a_decompression_bomb_early() {
     );
     assert!(!is_zero(&card, 0, MIB));
     // `inspect` decompresses to a file, but only up to a limit.
-    let said = must_fail(imgbuild().arg("inspect").arg(&bomb), 6);
-    assert_says(&said, &["bomb.zst", "larger than 32 GiB"]);
+    let output = must_fail(imgbuild().arg("inspect").arg(&bomb), 6);
+    assert_says(&output, &["bomb.zst", "larger than 32 GiB"]);
 }
 
 /// Neither firmware nor Linux would find the image's partitions on such a device.
@@ -191,7 +194,7 @@ fn rejects_a_loop_device_with_large_sectors() {
     let card = card(dir.path(), 400);
     let device = Loop::of(&card, 4096);
     let path = Path::new(&device.0);
-    let said = must_fail(built().flash(path).arg("--allow-fixed"), 10);
-    assert_says(&said, &["it has 4096-byte sectors", "512"]);
+    let output = must_fail(built().flash(path).arg("--allow-fixed"), 10);
+    assert_says(&output, &["it has 4096-byte sectors", "512"]);
     assert!(!is_zero(&card, 0, MIB));
 }

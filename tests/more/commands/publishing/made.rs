@@ -56,8 +56,8 @@ fn release_is_complete_signed_and_reproducible() {
             .arg(published.key().with_extension("pub"))
             .current_dir(release),
     );
-    let said = must(&mut verify(release, Some(published.key())));
-    assert_says(&said, &["vm-1node", "signed by the key"]);
+    let output = must(&mut verify(release, Some(published.key())));
+    assert_says(&output, &["vm-1node", "signed by the key"]);
     // Releasing neither needs nor creates a secret.
     let beside = published.recipe.with_extension("secret");
     assert!(!beside.exists());
@@ -103,10 +103,12 @@ fn sbom_is_valid_and_complete() {
     let components = bill["components"].as_array().unwrap();
     for package in packages {
         let of = |field: &str| package[field].as_str().unwrap();
-        let found = components.iter().find(|one| {
-            one["name"] == of("name") && one["purl"].as_str().unwrap().starts_with("pkg:deb/")
-        });
-        let found = found.unwrap_or_else(|| panic!("no {}", of("name")));
+        let found = components
+            .iter()
+            .find(|one| {
+                one["name"] == of("name") && one["purl"].as_str().unwrap().starts_with("pkg:deb/")
+            })
+            .unwrap_or_else(|| panic!("no {}", of("name")));
         assert_eq!(found["version"], of("version"));
         assert_eq!(found["hashes"][0]["content"], of("sha256"));
         assert!(!found["licenses"].as_array().unwrap().is_empty());
@@ -150,8 +152,8 @@ fn verifies_a_release_over_http() {
 fn rebuild_checks_that_a_release_matches_its_recipe() {
     let published = published();
     let mut rebuild = verify(&published.release, Some(published.key()));
-    let said = must(rebuild.arg("--rebuild"));
-    assert_says(&said, &["rebuilt", "bit-for-bit identical"]);
+    let output = must(rebuild.arg("--rebuild"));
+    assert_says(&output, &["rebuilt", "bit-for-bit identical"]);
 
     // Change the recipe, but keep the release self-consistent.
     let (_dir, release) = published.copy();
@@ -175,8 +177,10 @@ fn secrets_are_released_only_on_request_and_are_marked() {
     let secret = dir.path().join("secret");
     must(command("release", &recipe, &secret).arg("--with-secrets"));
     let marked = |release: &Path| -> Vec<String> {
-        let names = names(release).into_iter();
-        names.filter(|name| name.contains("SECRET")).collect()
+        names(release)
+            .into_iter()
+            .filter(|name| name.contains("SECRET"))
+            .collect()
     };
     assert!(marked(&plain).is_empty());
     assert_eq!(

@@ -24,8 +24,10 @@ fn browse(profile: &Path, address: &str) -> String {
 
 /// Returns the unescaped text between each `tag` and the following `end`.
 fn elements(page: &str, tag: &str, end: &str) -> Vec<String> {
-    let found = page.split(tag).skip(1);
-    let texts = found.map(|rest| rest.split(end).next().unwrap());
+    let texts = page
+        .split(tag)
+        .skip(1)
+        .map(|rest| rest.split(end).next().unwrap());
     let plain = |text: &str| text.replace("&lt;", "<").replace("&gt;", ">");
     texts
         .map(|text| plain(text).replace("&amp;", "&"))

@@ -1,6 +1,6 @@
-//! Trivy and Syft find the same software in a release's bill of materials as in its unpacked layers.
+//! Checks that Trivy and Syft find the same software in a release's SBOM as in its unpacked layers.
 //!
-//! Both list packages without a database. They run without a network.
+//! Neither tool needs a database to list packages, so both run without network access.
 
 use super::{command, names};
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
@@ -36,12 +36,13 @@ fn field<'a>(object: &'a Value, name: &str) -> &'a str {
     object[name].as_str().unwrap_or_default()
 }
 
-/// The module in which imgbuild compiles etcd has no code and no version.
+/// Whether `version` is a real version. The wrapper module in which imgbuild compiles etcd has
+/// neither code nor a version.
 fn has_version(version: &str) -> bool {
     !["", "(devel)", "UNKNOWN"].contains(&version)
 }
 
-/// One line for the distribution and for each package, with its source.
+/// Runs Trivy, and returns one line for the distribution and one for each package and its source.
 fn trivy(kind: &str, target: &Path, home: &Path) -> BTreeSet<String> {
     let output = must(
         offline(TRIVY, "trivy", home)
@@ -89,7 +90,8 @@ fn trivy(kind: &str, target: &Path, home: &Path) -> BTreeSet<String> {
     found
 }
 
-/// The same from Syft. Grype reads a package's source from its URL, and matches Go itself by CPE.
+/// Like `trivy`, but runs Syft. Grype reads a package's source from its URL, and matches Go itself
+/// by CPE.
 fn syft(words: &[&str], home: &Path) -> BTreeSet<String> {
     let output =
         must(
@@ -110,7 +112,7 @@ fn syft(words: &[&str], home: &Path) -> BTreeSet<String> {
             upstream.map_or("", |(_, source)| source)
         };
         if ["deb", "go-module"].contains(&kind) && has_version(version) {
-            // Syft escapes colons, which package URLs do not require.
+            // Syft escapes colons, although package URLs do not require it.
             let detail = detail.replace("%3A", ":");
             found.insert(format!("{kind} {name} {version} {detail}"));
         }
@@ -165,13 +167,13 @@ fn compare(dir: &Path, recipe: &Path, options: &[&str]) {
 }
 
 #[test]
-fn scanners_read_the_bill_of_a_raspberry_pi_with_compiled_etcd() {
+fn scanners_read_sbom_of_raspberry_pi_with_compiled_etcd() {
     let dir = scratch();
     compare(dir.path(), &recipe_copy(dir.path(), "pi-2node"), &[]);
 }
 
 #[test]
-fn scanners_read_the_bill_of_a_vm_with_upstreams_etcd() {
+fn scanners_read_sbom_of_vm_with_upstream_etcd() {
     super::published();
     let dir = scratch();
     let recipe = release_recipe(dir.path());

@@ -1,4 +1,4 @@
-//! A release holds nothing that only nodes need.
+//! Checks that a release contains no node-only data.
 
 use super::{command, names, text, verify};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
@@ -10,11 +10,11 @@ use imgbuild_engine::project::request::Request;
 use imgbuild_engine::resources::ResourceOptions;
 
 #[test]
-fn release_and_show_leave_out_the_secrets_of_a_recipe() {
+fn release_and_show_omit_recipe_secrets() {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), "vm-1node");
     let hash = format!("$6$s3cret${}", "a".repeat(86));
-    // Secrets in the recipe, in a recipe that it extends, and in its lock.
+    // Put secrets in the recipe, in the recipe that it extends, and in its lock file.
     let base = format!(
         "[[user]]\nname = \"operator\"\npassword_hash = \"{hash}\"\n\
          [[file]]\npath = \"/etc/token\"\ncontent = \"s3cret\"\nmode = \"0600\"\n\
@@ -57,7 +57,7 @@ fn release_and_show_leave_out_the_secrets_of_a_recipe() {
     assert_says(&error, &["is from a release", "use the recipe that"]);
 }
 
-/// `public_inputs` fails unless the reduced recipe plans the same shared parts.
+/// `public_inputs` fails unless the reduced recipe produces the same plan for the shared parts.
 #[test]
 fn every_recipe_can_be_reduced_to_its_shared_parts() {
     let store = scratch();

@@ -16,10 +16,9 @@ fn flip(file: &Path, at: u64) {
 
 fn layer(release: &Path, begins: &str) -> String {
     let all = names(release);
-    let found = all
-        .into_iter()
-        .find(|name| name.starts_with(&format!("layers/{begins}")));
-    found.unwrap()
+    all.into_iter()
+        .find(|name| name.starts_with(&format!("layers/{begins}")))
+        .unwrap()
 }
 
 fn sign(release: &Path, key: &Path) {
@@ -349,9 +348,9 @@ fn warns_about_a_changed_signature_comment() {
     let comment = "untrusted comment: signed by the minister";
     fs_err::write(&signature, format!("{comment}\n{rest}")).unwrap();
     let output = run(&mut verify(&release, Some(published.key())));
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert_says(&said, &["warning", "was not written by imgbuild"]);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(&printed, &["warning", "was not written by imgbuild"]);
 }
 
 /// Escape sequences in an untrusted release must not reach the terminal.
@@ -364,8 +363,12 @@ fn verify_strips_terminal_escape_sequences() {
     for options in [&[][..], &["--json"]] {
         let output = run(verify(dir.path(), None).args(options));
         assert_eq!(output.status.code(), Some(6));
-        for said in [output.stdout, output.stderr] {
-            assert!(!said.contains(&0x1b), "{}", String::from_utf8_lossy(&said));
+        for printed in [output.stdout, output.stderr] {
+            assert!(
+                !printed.contains(&0x1b),
+                "{}",
+                String::from_utf8_lossy(&printed)
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Promises of other pages that the tables of the security model do not cover.
+//! Tests security claims in other documentation pages that the security model's tables do not
+//! cover.
 
 use crate::etcd_tls::{identity, recipe, start, today, unpack, words};
 use crate::support::fixtures::inputs::{recipe_copy, secret};
@@ -9,9 +10,9 @@ use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_pki::Authority;
 use std::process::Command;
 
-/// docs/certificates.md, "Your own CA".
+/// See "Your own CA" in docs/certificates.md.
 #[test]
-fn members_refuse_clients_of_the_ca_above_yours() {
+fn members_reject_clients_signed_by_the_parent_ca() {
     let dir = scratch();
     let path = |name: &str| dir.path().join(name);
     let new = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -days 900";
@@ -45,9 +46,9 @@ fn members_refuse_clients_of_the_ca_above_yours() {
     assert!(is_served("child.key") && !is_served("sibling.key"));
 }
 
-/// docs/cards.md, on `inspect --report`.
+/// See `inspect --report` in docs/cards.md.
 #[test]
-fn a_board_report_has_no_names_addresses_or_keys() {
+fn board_report_omits_names_addresses_and_keys() {
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-1node");
     let image = any_image(&build(recipe.to_str().unwrap(), &dir.path().join("out")));

@@ -6,7 +6,7 @@ use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, imgbuild, must, scratch, tool};
 use std::path::{Path, PathBuf};
 
-/// One member of each layout.
+/// One member for each PKI layout.
 pub(super) const MEMBERS: [&str; 2] = ["10.40.0.10", "10.40.0.11"];
 
 pub(super) const NODES: [(&str, &str); 5] = [
@@ -17,7 +17,8 @@ pub(super) const NODES: [(&str, &str); 5] = [
     ("control", "10.40.0.22"),
 ];
 
-/// Follows `[access]`. Every certificate on a node has a user with the role `app`.
+/// Recipe text that continues the `[access]` table. Every certificate on a node has a user with the
+/// `app` role.
 const RECIPE: &str = r#"
 ssh_keys = ["OWNER"]
 
@@ -100,7 +101,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the nodes. etcd has no users yet.
+    /// Starts the nodes without creating any etcd users.
     pub(super) fn start() -> Self {
         let dir = scratch();
         let recipe = recipe_copy(&dir.path().join("recipe"), "backup-4node");
@@ -120,14 +121,15 @@ impl Cluster {
         }
     }
 
-    /// Runs `etcd-users.service`, as systemd would have.
+    /// Runs `etcd-users.service` the way systemd would.
     pub(super) fn enable_users(&self) {
         let program = "/usr/local/lib/imgbuild/etcd-users";
         let script = format!("{program} {program}.txt /var/users-applied");
         must(&mut self.nodes.shell("etcd-0", "root", &script));
     }
 
-    /// Copies the nodes' /etc and `admin/` into a new directory, with a certificate from `imgbuild pki client`.
+    /// Copies each node's /etc and `admin/` into a new directory, and adds a certificate from
+    /// `imgbuild pki client`.
     pub(super) fn copy_keys(&self, name: &str) -> Keys {
         let dir = self.dir.path().join(name);
         let copy = |from: &Path, to: &Path| {
@@ -145,13 +147,13 @@ impl Cluster {
     }
 }
 
-/// Copies of a cluster's files at one time.
+/// A point-in-time copy of a cluster's files.
 pub(super) struct Keys {
     pub(super) dir: PathBuf,
 }
 
 impl Keys {
-    /// The paths of all private keys, relative to `dir`.
+    /// Returns the paths of all private keys, relative to `dir`.
     pub(super) fn paths(&self) -> Vec<String> {
         let is_key = |file: &PathBuf| {
             !file.is_symlink()
@@ -166,14 +168,15 @@ impl Keys {
         paths
     }
 
-    /// A key connects from its own node, or else from a member: etcd accepts the most from there.
+    /// Returns a client that uses the key at `path`. It connects from the key's node or, failing
+    /// that, from a member, where etcd is most permissive.
     pub(super) fn holder(&self, path: &str) -> Holder {
         let node = node_of(path).unwrap_or(NODES[0].0);
         Holder::of(node, self.dir.join(path))
     }
 }
 
-/// The node that a path of [`Keys`] was copied from.
+/// Returns the node that a path in [`Keys`] was copied from.
 pub(super) fn node_of(path: &str) -> Option<&'static str> {
     let (first, _) = path.split_once('/')?;
     NODES

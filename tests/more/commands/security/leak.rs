@@ -1,4 +1,4 @@
-//! The remedy of docs/security.md, "After a leak".
+//! Tests the recovery procedure in docs/security.md, "After a leak".
 
 use super::cluster::{Cluster, MEMBERS, NODES};
 use crate::support::fixtures::inputs::assert_says;
@@ -7,7 +7,7 @@ use crate::support::{must, must_fail};
 const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
 
 #[test]
-fn nothing_from_an_old_disk_opens_anything() {
+fn leaked_keys_are_rejected_after_ca_renewal() {
     let cluster = Cluster::start();
     let nodes = &cluster.nodes;
     let old = cluster.copy_keys("old");
@@ -15,20 +15,20 @@ fn nothing_from_an_old_disk_opens_anything() {
     let peer = old.holder("etcd-0/etc/kubernetes/pki/etcd/peer.key");
 
     must(&mut nodes.imgbuild("renew --ca --yes"));
-    assert!(peer.gets(nodes, &health) && peer.passes_as_peer(nodes, MEMBERS[1]));
-    // A node that rolls back has its old host key again, and must still be reached.
+    assert!(peer.gets(nodes, &health) && peer.is_accepted_as_peer(nodes, MEMBERS[1]));
+    // A node that rolls back gets its old host key back, and must remain reachable.
     must(&mut nodes.imgbuild("deploy --rollback --node backup"));
     must(&mut nodes.imgbuild("renew --ca --finish --yes"));
 
     let new = cluster.copy_keys("new");
     assert_eq!(old.paths(), new.paths());
     for path in old.paths() {
-        // With the same key, its holder could use the new certificate, which is no secret.
+        // If the key were unchanged, its holder could use the new certificate, which is public.
         let [before, after] = [&old, &new].map(|keys| fs_err::read(keys.dir.join(&path)).unwrap());
         assert!(before != after, "{path} was not replaced");
         let holder = old.holder(&path);
         assert!(!holder.gets(nodes, &health), "{path}");
-        assert!(!holder.passes_as_peer(nodes, MEMBERS[1]), "{path}");
+        assert!(!holder.is_accepted_as_peer(nodes, MEMBERS[1]), "{path}");
     }
     assert!(new.holder("admin/client.key").gets(nodes, &health));
 
@@ -42,7 +42,7 @@ fn nothing_from_an_old_disk_opens_anything() {
         assert_eq!(login.as_deref(), Some("root\n"));
     }
 
-    // imgbuild sends nothing to a machine with an old host key.
+    // imgbuild refuses to send anything to a machine with an old host key.
     for file in [HOST_KEY.to_owned(), format!("{HOST_KEY}.pub")] {
         let from = old.dir.join("backup").join(&file);
         fs_err::copy(from, nodes.root("backup").join(&file)).unwrap();

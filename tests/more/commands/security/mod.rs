@@ -1,4 +1,4 @@
-//! The promises of docs/security.md, tried on real etcd members and ssh servers.
+//! Tests the guarantees in docs/security.md against real etcd members and SSH servers.
 
 mod claims;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Reads the tables of docs/security.md, and tries every row.
+//! Parses the tables in docs/security.md and tests every row.
 
 use super::cluster::{Cluster, Keys, MEMBERS, NODES, node_of};
 use crate::etcd_tls::{lay_out, recipe, today};
@@ -9,7 +9,7 @@ use crate::support::{must, repository, run};
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 
-/// The rows of the table under a heading.
+/// Returns the rows of the table under `heading`.
 fn table(heading: &str) -> Vec<Vec<String>> {
     let page = fs_err::read_to_string(repository().join("docs/security.md")).unwrap();
     let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
@@ -24,7 +24,7 @@ fn table(heading: &str) -> Vec<Vec<String>> {
     rows
 }
 
-/// The keys of a row, as paths of [`Keys`].
+/// Returns the keys that a row describes, as paths in [`Keys`].
 fn keys_of(row: &str) -> Vec<String> {
     let on = |nodes: &[&str], path: &str| -> Vec<String> {
         nodes
@@ -84,7 +84,7 @@ fn client_port(nodes: &Machines, holder: &Holder) -> &'static str {
 }
 
 fn peer_port(nodes: &Machines, holder: &Holder) -> &'static str {
-    match MEMBERS.map(|address| holder.passes_as_peer(nodes, address)) {
+    match MEMBERS.map(|address| holder.is_accepted_as_peer(nodes, address)) {
         [true, true] => "yes",
         [false, false] => "no",
         _ => "on one member",
@@ -102,7 +102,7 @@ fn ssh(nodes: &Machines, holder: &Holder) -> &'static str {
     }
 }
 
-/// Checks that no account but root and the one that `cell` begins with can read a path.
+/// Checks that only root and the account named at the start of `cell` can read `path`.
 #[track_caller]
 fn assert_readers(nodes: &Machines, node: &str, path: &str, cell: &str) {
     let owner = match cell.strip_prefix('`') {
@@ -121,7 +121,7 @@ fn assert_readers(nodes: &Machines, node: &str, path: &str, cell: &str) {
 }
 
 #[test]
-fn every_key_opens_what_the_page_says() {
+fn every_key_grants_exactly_the_documented_access() {
     let cluster = Cluster::start();
     let nodes = &cluster.nodes;
     let keys = cluster.copy_keys("keys");
@@ -160,7 +160,7 @@ fn every_key_opens_what_the_page_says() {
     }
     let snapshot = "/usr/local/lib/imgbuild/etcd-snapshot /var/lib/etcd-snapshots 1";
     must(&mut nodes.shell("etcd-0", "root", snapshot));
-    // StateDirectory= and User= of etcd.service do this.
+    // On a real node, StateDirectory= and User= in etcd.service set this owner.
     must(&mut nodes.shell("etcd-0", "root", "chown etcd:etcd /var/lib/etcd"));
     for row in table("Files on a node") {
         assert_readers(nodes, "etcd-0", row[0].trim_matches('`'), &row[2]);
@@ -182,7 +182,7 @@ fn check_limits(nodes: &Machines, keys: &Keys) {
         node: "backup",
         ..keys.holder("etcd-0/etc/kubernetes/pki/etcd/peer.key")
     };
-    assert!(!elsewhere.passes_as_peer(nodes, MEMBERS[1]));
+    assert!(!elsewhere.is_accepted_as_peer(nodes, MEMBERS[1]));
 }
 
 fn deploy_announces_the_removal_of_an_api_server_key(cluster: &Cluster) {

@@ -1,4 +1,4 @@
-//! The peer port with each way of configuring etcd, on loopback.
+//! Tests the peer port on loopback with each etcd configuration style.
 
 use crate::etcd_tls::{identity, lay_out, ports, recipe, start_program, today, words};
 use crate::support::fixtures::inputs::{assert_says, secret};
@@ -14,7 +14,7 @@ const PEER: &str = "node/etc/kubernetes/pki/etcd/peer.key";
 const SERVER: &str = "node/etc/kubernetes/pki/etcd/server.key";
 const SHARED: &str = "node/etc/etcd/kubernetes-key.pem";
 
-/// Starts the recipe's member, and returns the keys that pass on its peer port.
+/// Starts the recipe's member, and returns the keys that its peer port accepts.
 fn accepted(program: &Path, recipe: &Recipe) -> Vec<&'static str> {
     let dir = scratch();
     lay_out(recipe, [7; 32], today(), dir.path());
@@ -33,7 +33,7 @@ fn accepted(program: &Path, recipe: &Recipe) -> Vec<&'static str> {
         .collect()
 }
 
-fn only_peers_pass(program: &Path, source: &str) {
+fn assert_only_peers_accepted(program: &Path, source: &str) {
     for style in ["file", "environment", "flags"] {
         for (layout, key) in [("kubeadm", PEER), ("shared", SHARED)] {
             let etcd = format!("{source}\nconfig = \"{style}\"");
@@ -45,17 +45,17 @@ fn only_peers_pass(program: &Path, source: &str) {
 
 #[test]
 fn compiled_etcd_accepts_only_peers() {
-    only_peers_pass(&etcd_binaries().join("etcd"), "");
+    assert_only_peers_accepted(&etcd_binaries().join("etcd"), "");
 }
 
 #[test]
-fn debians_etcd_accepts_only_peers() {
+fn debian_etcd_accepts_only_peers() {
     let dir = scratch();
     let out = build("debian-3node", &dir.path().join("out"));
     let root = dir.path().join("etcd");
     unsquash(&extract_layer(&out, "10-etcd", dir.path()), &root);
     let program = root.join("usr/bin/etcd");
-    only_peers_pass(&program, "source = \"debian\"");
+    assert_only_peers_accepted(&program, "source = \"debian\"");
 
     let older = recipe("source = \"build\"\nversion = \"3.5.14\"", "");
     assert_says(
@@ -66,7 +66,7 @@ fn debians_etcd_accepts_only_peers() {
 }
 
 #[test]
-fn options_of_the_recipe_let_no_client_in() {
+fn recipe_options_do_not_open_the_peer_port_to_clients() {
     let program = etcd_binaries().join("etcd");
     let by_name = "[etcd.options]\npeer-cert-allowed-cn = [\"a\"]";
     let namesake = recipe(
@@ -79,7 +79,7 @@ fn options_of_the_recipe_let_no_client_in() {
     );
     assert_eq!(accepted(&program, &namesake), [PEER]);
 
-    // These are the exceptions that docs/security.md names.
+    // These exceptions are documented in docs/security.md.
     let by_name = recipe(by_name, "");
     assert_eq!(accepted(&program, &by_name), [PEER, SERVER]);
     let loopback = recipe("", "extra_sans = [\"::1\"]");

@@ -1,4 +1,4 @@
-//! The README's tour of a user's own recipe, on hosts that have neither Debian's apt sources nor a
+//! Runs the README's tour of a custom recipe on hosts that have neither Debian's apt sources nor a
 //! recent Go. Every host starts with an empty home directory.
 
 mod upstream;
@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use upstream::{ETCD_GO, PROXY, REPACKING_PROXY, WRONG_PROXY};
 
-/// etcd has no release for this board, so it is compiled.
+/// etcd has no prebuilt release for this board, so it is compiled from source.
 const PI_2: &str = "--board raspberry-pi --arch armhf";
 
 #[test]
-fn the_tour_ends_in_images_on_any_host() {
+fn tour_builds_images_on_any_host() {
     let scratch = scratch();
     let dir = scratch.path();
     let versions = [GoVersion::new(1, 22, 12), GoVersion::new(1, 24, 4), ETCD_GO];
@@ -51,7 +51,7 @@ fn the_tour_ends_in_images_on_any_host() {
 
         for (name, apt, go) in [("1.22", &ubuntu, &go_1_22), ("1.24", &no_apt, &go_1_24)] {
             eprintln!("Go {name}");
-            // Equal locks need no second compilation.
+            // The locks are identical, so sharing the store avoids recompiling.
             let host = host(name, apt, &armhf).with_go(go).with_store_of(&bare);
             host.tour(PI_2);
             assert!(!asked("go.dev/"), "the toolchain comes through go");
@@ -79,7 +79,8 @@ fn builds_the_same_through_another_proxy(mut host: Host<'_>, author: &Host<'_>) 
     must(&mut host.imgbuild("build home"));
     assert_eq!(sums(&host.images()), sums(&author.images()));
 
-    // The store keeps and finds the modules, although their bundle is not the one that the lock names.
+    // The store retains and finds the modules even though their bundle differs from the one in the
+    // lock.
     must(&mut host.imgbuild("store gc --older-than 0"));
     let why = format!("why home go-modules:{}", upstream::ETCD);
     let why = must(&mut host.imgbuild(&why));
@@ -91,14 +92,14 @@ fn builds_the_same_through_another_proxy(mut host: Host<'_>, author: &Host<'_>) 
     assert_eq!(host.lock()["etcd"], author.lock()["etcd"]);
 }
 
-/// The signed indexes and the packages of an example, below `dir`.
+/// The signed indexes and packages for an example recipe, stored under `dir`.
 struct Debian {
     dir: PathBuf,
     keyring: PathBuf,
 }
 
 fn debian(dir: &Path, example: &str, arch: &str) -> Debian {
-    // Afterwards the shared store has the example's inputs.
+    // Populate the shared store with the example's inputs.
     let recipe = recipe_copy(&dir.join("example"), example);
     let mut build = imgbuild();
     build.arg("build").arg(&recipe).args(["--format", "layers"]);
@@ -115,12 +116,12 @@ struct Host<'a> {
     store: PathBuf,
     apt: &'a AptSources,
     keyring: &'a Path,
-    /// The whole environment.
+    /// The complete environment; nothing is inherited.
     env: BTreeMap<&'static str, String>,
 }
 
 impl<'a> Host<'a> {
-    /// A host without any program in its `PATH`.
+    /// Creates a host with no programs on its `PATH`.
     fn new(home: &Path, apt: &'a AptSources, debian: &'a Debian, internet: &Internet) -> Self {
         fs_err::create_dir(home).unwrap();
         let env = [
@@ -171,7 +172,7 @@ impl<'a> Host<'a> {
         command
     }
 
-    /// A command that has to trust the tests' archive instead of Debian's.
+    /// Returns a command that trusts the test archive instead of Debian's.
     fn locking(&self, line: &str) -> Command {
         let mut command = self.imgbuild(line);
         command.arg("--keyring").arg(self.keyring);
@@ -202,7 +203,7 @@ impl<'a> Host<'a> {
         text.unwrap().parse().unwrap()
     }
 
-    /// The output of `go version` for the etcd in the image.
+    /// Returns the output of `go version` for the etcd binary in the image.
     fn etcd_compiler(&self) -> String {
         let files = self.home.join("etcd");
         unsquash(

@@ -1,4 +1,4 @@
-//! The servers of Go and etcd, with an etcd of a few lines.
+//! Mock download servers for Go and etcd, serving a tiny stand-in for etcd.
 
 use crate::support::fixtures::etcd_archive::release_site;
 use crate::support::fixtures::inputs::{files_below, object};
@@ -15,20 +15,21 @@ use std::io::Read as _;
 use std::path::Path;
 use zip::CompressionMethod;
 
-/// The version that `imgbuild init` chooses.
+/// The etcd version that `imgbuild init` selects.
 pub(super) const ETCD: EtcdVersion = EtcdVersion::new(3, 6, 16);
 
-/// The Go that the toy etcd needs: newer than that of any host, and than [`BOOTSTRAP`].
+/// The Go version that the toy etcd requires. It is newer than both [`BOOTSTRAP`] and the Go on any
+/// host.
 pub(super) const ETCD_GO: GoVersion = GoVersion::new(1, 27, 1);
 
-/// Has the modules, the toolchain and a checksum database.
+/// A proxy that serves the modules, the toolchain and a checksum database.
 pub(super) const PROXY: &str = "modules.example.org";
-/// Has the same modules in differently compressed archives, and no toolchain.
+/// A proxy that serves the same modules with different compression, and no toolchain.
 pub(super) const REPACKING_PROXY: &str = "repacked.example.org";
-/// Has a module with different contents.
+/// A proxy that serves one module with altered contents.
 pub(super) const WRONG_PROXY: &str = "wrong.example.org";
 
-/// `goroot` has [`ETCD_GO`].
+/// Returns all mock sites. `goroot` must contain Go [`ETCD_GO`].
 pub(super) fn sites(dir: &Path, goroot: &Path) -> Vec<(&'static str, Site)> {
     assert!(ETCD_GO > BOOTSTRAP);
     let host = HostPlatform::current().unwrap();
@@ -56,7 +57,8 @@ pub(super) fn sites(dir: &Path, goroot: &Path) -> Vec<(&'static str, Site)> {
     sites
 }
 
-/// etcd's three programs, which print a text from a fourth module.
+/// Returns a proxy with stand-ins for etcd's three programs, each of which prints `text` from a
+/// fourth module.
 fn toy_etcd(text: &str, method: CompressionMethod) -> GoProxy {
     const LIBRARY: &str = "example.org/greeting";
     let module = |go_mod: String, code: String| {
@@ -83,7 +85,8 @@ fn toy_etcd(text: &str, method: CompressionMethod) -> GoProxy {
     proxy
 }
 
-/// Enough of [`BOOTSTRAP`] to download modules. The examples pin it, so the shared store has it.
+/// Returns just enough of [`BOOTSTRAP`] to download modules. The examples pin that version, so it
+/// is in the shared store.
 fn bootstrap_go(host: HostPlatform) -> Files {
     let lock = fs_err::read_to_string(repository().join("recipes/pi-2node.lock")).unwrap();
     let lock: toml::Table = lock.parse().unwrap();
@@ -95,7 +98,7 @@ fn bootstrap_go(host: HostPlatform) -> Files {
     for entry in tar::Archive::new(bundle).entries_with_seek().unwrap() {
         let mut entry = entry.unwrap();
         let name = entry.path().unwrap().display().to_string();
-        // go finds its root by pkg/tool.
+        // `go` locates its root by looking for pkg/tool.
         if ["VERSION", "go.env", "bin/go"].contains(&name.as_str()) || name.ends_with("/asm") {
             entry.read_to_end(release.entry(name).or_default()).unwrap();
         }
@@ -103,7 +106,8 @@ fn bootstrap_go(host: HostPlatform) -> Files {
     release
 }
 
-/// GitHub redirects to a release's assets (docs.github.com/rest/releases/assets, "Get a release asset").
+/// Mocks GitHub, which redirects downloads of release assets (docs.github.com/rest/releases/assets,
+/// "Get a release asset").
 fn github(releases: &Path) -> [(&'static str, Site); 2] {
     const ASSETS: &str = "release-assets.githubusercontent.com";
     let assets = files_below(releases).into_iter().map(|path| {

@@ -1,4 +1,4 @@
-//! Recipes as the recipe crate resolves them, and a desk for the judges.
+//! Shared fixtures: resolved recipes, and helpers for checking layers with external tools.
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used)]
 
 use fs_err as fs;
@@ -13,14 +13,14 @@ use std::process::Command;
 
 /// The lock's epoch in these tests.
 pub const NOW: u32 = 1_780_000_000;
-/// etcd's owner in these tests.
+/// UID and GID of the etcd user in these tests.
 pub const ETCD: Owner = Owner { uid: 990, gid: 989 };
 
 pub fn secret() -> ClusterSecret {
     ClusterSecret::from_bytes([9; 32])
 }
 
-/// The recipe that a text says.
+/// Parses and resolves a recipe.
 pub fn recipe(text: &str) -> Recipe {
     let mut out = String::new();
     match imgbuild_recipe::load(text, "test.toml") {
@@ -34,7 +34,7 @@ pub fn recipe(text: &str) -> Recipe {
     }
 }
 
-/// What a node has as a member, to be changed.
+/// Returns a node's member settings for modification.
 pub fn member(node: &mut Node) -> &mut MemberSettings {
     match &mut node.part {
         ClusterRole::Member(member) => member,
@@ -81,13 +81,13 @@ pub fn vm_3node() -> Recipe {
     recipe(VM_3NODE)
 }
 
-/// The same with more lines below `[etcd]` and below `[pki]`.
+/// Like [`vm_3node`], with extra lines under `[etcd]` and `[pki]`.
 pub fn vm_3node_with(etcd: &str, pki: &str) -> Recipe {
     let text = VM_3NODE.replacen("[etcd]\n", &format!("[etcd]\n{etcd}\n"), 1);
     recipe(&text.replacen("[pki]\n", &format!("[pki]\n{pki}\n"), 1))
 }
 
-/// The same with more lines behind its second node.
+/// Like [`vm_3node`], with extra lines for the second node.
 pub fn vm_3node_where(n2: &str) -> Recipe {
     let address = "address = \"10.0.2.12\"\n";
     recipe(&VM_3NODE.replacen(address, &format!("{address}{n2}\n"), 1))
@@ -126,22 +126,24 @@ address = "192.168.1.40"
     )
 }
 
-/// The recipes of docs/walkthroughs.md in which systemd runs etcd.
+/// The recipes from docs/walkthroughs.md that run etcd under systemd.
 pub const WALKTHROUGHS: [&str; 4] = ["pi-2node", "kubeadm-3node", "envfile-3node", "debian-3node"];
 
-/// A recipe that comes with the program.
+/// Loads a built-in recipe.
 pub fn shipped(name: &str) -> Recipe {
-    let mut all = imgbuild_recipe::builtin::ALL.iter();
-    let recipe = all.find(|one| one.name == name).unwrap();
+    let recipe = imgbuild_recipe::builtin::ALL
+        .iter()
+        .find(|one| one.name == name)
+        .unwrap();
     recipe.source().settle().unwrap().recipe
 }
 
-/// The composer and what it is made of, kept alive for `use_it`.
+/// Calls `use_it` with a composer, keeping the composer's inputs alive.
 pub fn with<T>(recipe: &Recipe, use_it: impl FnOnce(&Composer<'_>) -> T) -> T {
     with_passphrases(recipe, &Passphrases::new(), use_it)
 }
 
-/// The same with passphrases of wireless networks.
+/// Like [`with`], but with passphrases for wireless networks.
 pub fn with_passphrases<T>(
     recipe: &Recipe,
     passphrases: &Passphrases,
@@ -153,7 +155,7 @@ pub fn with_passphrases<T>(
     use_it(&composer.with_passphrases(passphrases.clone()))
 }
 
-/// Files next to the recipe.
+/// Files that the test recipes reference.
 pub fn sources() -> RecipeFiles {
     let files = [
         ("motd", "Hello from a file.\n"),
@@ -172,7 +174,7 @@ pub fn below() -> LowerLayers {
     below_with(&[])
 }
 
-/// The same with further users, each with its own group.
+/// Like [`below`], with additional users that each have their own group.
 pub fn below_with(users: &[(&str, u32)]) -> LowerLayers {
     let lines = |line: fn(&str, u32) -> String| -> String {
         users.iter().map(|&(name, uid)| line(name, uid)).collect()
@@ -246,7 +248,7 @@ pub fn below_with(users: &[(&str, u32)]) -> LowerLayers {
     LowerLayers::new(tree).unwrap()
 }
 
-/// Every node's layer, by name.
+/// Builds every node's layer, paired with the node's name.
 pub fn layers(recipe: &Recipe) -> Vec<(String, Tree)> {
     with(recipe, |composer| {
         recipe
@@ -262,14 +264,14 @@ pub fn layers(recipe: &Recipe) -> Vec<(String, Tree)> {
     })
 }
 
-/// The text of the file at `path`.
+/// Returns the text of the file at `path`.
 pub fn text(tree: &Tree, path: &str) -> String {
     let bytes = tree.file(path).unwrap_or_else(|| panic!("no /{path}"));
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-/// One line an entry: mode, owner, path, and what it is. What is secret, or follows from a
-/// secret, shows no digest.
+/// Lists a tree with one line per entry: mode, owner, path and type. Digests are omitted for files
+/// that are secret or derived from a secret.
 pub fn listing(tree: &Tree) -> String {
     let mut out = String::new();
     for (path, entry) in tree.iter() {
@@ -287,7 +289,7 @@ pub fn listing(tree: &Tree) -> String {
     out
 }
 
-/// Writes a tree's files and links below `dir`, with their modes.
+/// Writes a tree's files and links under `dir`, preserving their modes.
 pub fn unpack(tree: &Tree, dir: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     for (path, entry) in tree.iter() {
@@ -305,7 +307,8 @@ pub fn unpack(tree: &Tree, dir: &Path) {
     }
 }
 
-/// Whether a command succeeded in `dir`, and all it said. It must exist.
+/// Runs a command in `dir` and returns its success and combined output. Panics if the program is
+/// missing.
 pub fn run(dir: &Path, program: &str, arguments: &[&str]) -> (bool, String) {
     let output = Command::new(program)
         .args(arguments)
@@ -313,13 +316,13 @@ pub fn run(dir: &Path, program: &str, arguments: &[&str]) -> (bool, String) {
         .env("LC_ALL", "C")
         .output()
         .unwrap_or_else(|error| panic!("{program} is needed to judge: {error}"));
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(said).unwrap())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8(printed).unwrap())
 }
 
-/// What the command said; it must succeed.
+/// Runs a command, asserts that it succeeds, and returns its output.
 pub fn ok(dir: &Path, program: &str, arguments: &[&str]) -> String {
-    let (success, said) = run(dir, program, arguments);
-    assert!(success, "{program} {}: {said}", arguments.join(" "));
-    said
+    let (success, printed) = run(dir, program, arguments);
+    assert!(success, "{program} {}: {printed}", arguments.join(" "));
+    printed
 }

@@ -1,11 +1,11 @@
-//! Certificates of every layout, and ssh's keys, as OpenSSL and OpenSSH see them.
+//! Checks the certificates of every layout with OpenSSL, and the ssh keys with OpenSSH.
 
 use super::*;
 
 #[test]
-fn kubeadm_certificates() {
+fn openssl_verifies_kubeadm_certificates() {
     for (index, (name, tree)) in layers(&vm_3node()).iter().enumerate() {
-        let desk = desk(tree);
+        let desk = unpack_to_temp(tree);
         let dir = desk.path().join("etc/kubernetes/pki");
         let address = format!("10.0.2.1{}", index + 1);
         let more = if index == 0 {
@@ -29,8 +29,8 @@ fn kubeadm_certificates() {
         ] {
             let (crt, key) = (format!("{cert}.crt"), format!("{cert}.key"));
             let judge = |extra: &[&str]| verify(&dir, "etcd/ca.crt", &crt, extra);
-            let (taken, said) = judge(&["-purpose", "sslclient"]);
-            assert!(taken, "{cert}: {said}");
+            let (taken, output) = judge(&["-purpose", "sslclient"]);
+            assert!(taken, "{cert}: {output}");
             assert_eq!(judge(&["-purpose", "sslserver"]).0, server, "{cert}");
             assert_eq!(judge(&["-verify_ip", &address]).0, server, "{cert}");
             assert_eq!(
@@ -55,22 +55,23 @@ fn kubeadm_certificates() {
     }
 }
 
-/// What kubeadm writes into each certificate (its `certs` and `pkiutil` packages), as OpenSSL
-/// shows it, and how the builder's differ on purpose.
+/// Compares each field, as shown by OpenSSL, with kubeadm's (its `certs` and `pkiutil` packages),
+/// noting the intentional differences.
 #[test]
-fn every_field_is_as_kubeadm_s() {
+fn certificate_fields_match_kubeadm() {
     for key in ["p256", "rsa-2048", "ed25519"] {
         let recipe = vm_3node_with("", &format!("key = \"{key}\""));
         let (name, tree) = layers(&recipe).remove(1);
-        let desk = desk(&tree);
+        let desk = unpack_to_temp(&tree);
         let dir = desk.path().join("etc/kubernetes/pki");
-        // kubeadm always allows key encipherment; keys that only sign must not (RFC 8813 3).
+        // kubeadm always allows key encipherment, but signing-only keys must not (RFC 8813 3).
         let usage = if key == "rsa-2048" {
             "Digital Signature, Key Encipherment"
         } else {
             "Digital Signature"
         };
-        // kubeadm's server certificate also has ::1, by which the peer port recognises peers here.
+        // kubeadm's server certificate also includes ::1, but we use that SAN to identify peers on
+        // the peer port.
         let served =
             format!("DNS:{name}, DNS:localhost, IP Address:10.0.2.12, IP Address:127.0.0.1");
         let names = format!("{served}, IP Address:0:0:0:0:0:0:0:1");
@@ -96,7 +97,7 @@ fn every_field_is_as_kubeadm_s() {
             let mut expected = vec![
                 "Version: 3 (0x2)".to_owned(),
                 "Issuer: CN = etcd-ca Validity".to_owned(),
-                // A year, as kubeadm's, from a day before the lock's epoch.
+                // One year, as with kubeadm, starting a day before the lock's epoch.
                 "Not Before: May 27 20:26:40 2026 GMT Not After : May 28 20:26:40 2027 GMT"
                     .to_owned(),
                 format!("Subject: CN = {common_name} Subject Public Key Info"),
@@ -112,17 +113,17 @@ fn every_field_is_as_kubeadm_s() {
                 );
             }
             assert_eq!(shown.contains("Alternative Name"), names.is_some());
-            let (taken, said) = verify(
+            let (taken, output) = verify(
                 &dir,
                 "etcd/ca.crt",
                 &format!("{file}.crt"),
                 &["-purpose", "sslclient"],
             );
-            assert!(taken, "{key} {file}: {said}");
+            assert!(taken, "{key} {file}: {output}");
         }
         let shown = field(&dir, "etcd/ca.crt", &["-text"]);
-        // kubeadm's has no path length, cannot sign revocation lists and answers to the name
-        // etcd-ca: none of which a CA that signs leaves needs.
+        // kubeadm's CA has no path length limit, cannot sign revocation lists, and has the SAN
+        // etcd-ca. A CA that only signs leaves has no need to match that.
         for expected in [
             "Subject: CN = etcd-ca Subject",
             "Not After : May 25 20:26:40 2036 GMT",
@@ -138,7 +139,7 @@ fn every_field_is_as_kubeadm_s() {
 }
 
 #[test]
-fn a_service_has_a_certificate_that_is_no_clients() {
+fn service_certificate_is_not_valid_for_clients() {
     let server = "[[pki.server]]\nname = \"web\"\ndir = \"/etc/web\"\nnodes = [\"n1\", \"n2\"]\n\
                   sans = [\"www.example.org\", \"192.0.2.1\"]\nowner = \"etcd\"\ndays = 30\n\
                   reload = [\"ssh.service\"]";
@@ -147,7 +148,7 @@ fn a_service_has_a_certificate_that_is_no_clients() {
     let [first, second, third] = &layers[..] else {
         panic!()
     };
-    let desk = desk(&first.1);
+    let desk = unpack_to_temp(&first.1);
     let ca = desk.path().join("etc/kubernetes/pki/etcd/ca.crt");
     let dir = desk.path().join("etc/web");
     let judge = |extra: &[&str]| verify(&dir, ca.to_str().unwrap(), "web.crt", extra).0;
@@ -168,7 +169,7 @@ fn a_service_has_a_certificate_that_is_no_clients() {
     );
     assert!(third.1.at("etc/web/web.key").is_none());
 
-    // The node's console reminds of the first that ends.
+    // The console reminder uses the earliest expiry.
     let until = |tree: &Tree| text(tree, imgbuild_cluster::CERTIFICATES_UNTIL);
     assert!(until(&first.1) < until(&third.1));
     let service = text(&first.1, "etc/systemd/system/certificate-web.service");
@@ -181,7 +182,7 @@ fn a_service_has_a_certificate_that_is_no_clients() {
 }
 
 #[test]
-fn what_is_reloaded_must_exist() {
+fn reloaded_unit_must_exist() {
     let server = "[[pki.server]]\nname = \"web\"\ndir = \"/etc/web\"\nreload = [\"nginx.service\"]";
     let recipe = vm_3node_with("", server);
     let error = with(&recipe, |composer| {
@@ -194,7 +195,7 @@ fn what_is_reloaded_must_exist() {
 }
 
 #[test]
-fn a_key_belongs_to_any_user_of_the_node() {
+fn key_can_be_owned_by_any_existing_user() {
     let client = "[[pki.client]]\nname = \"prometheus\"\ndir = \"/etc/prometheus\"\n\
                   owner = \"prometheus\"\nmode = \"0640\"";
     let recipe = vm_3node_with("", client);
@@ -209,7 +210,7 @@ fn a_key_belongs_to_any_user_of_the_node() {
 }
 
 #[test]
-fn files_clients_and_a_node_of_its_own_kind() {
+fn supports_custom_file_names_and_client_certificates() {
     let pki = r#"
         dir = "/etc/kubernetes/ssl"
         files = { ca = "ca.pem", server = "etcd.pem", server_key = "etcd-key.pem" }
@@ -232,7 +233,7 @@ fn files_clients_and_a_node_of_its_own_kind() {
     assert!(layers[0].1.at(&format!("{at}.crt")).is_none());
     let key = layers[1].1.at(&format!("{at}.key")).unwrap();
     assert_eq!((key.meta.mode, key.meta.uid), (0o440, ETCD.uid));
-    let node = desk(&layers[1].1);
+    let node = unpack_to_temp(&layers[1].1);
     let shown = field(node.path(), &format!("{at}.crt"), &["-subject", "-enddate"]);
     assert_eq!(
         shown,
@@ -265,7 +266,7 @@ fn files_clients_and_a_node_of_its_own_kind() {
 }
 
 #[test]
-fn a_generation_gives_one_node_new_keys() {
+fn node_generation_rotates_only_that_nodes_keys() {
     let before = layers(&vm_3node());
     let mut recipe = vm_3node();
     recipe.nodes[0].pki.leaf.generation = 2;
@@ -276,9 +277,9 @@ fn a_generation_gives_one_node_new_keys() {
 }
 
 #[test]
-fn shared_certificate() {
+fn shared_certificate_is_valid_for_all_members() {
     let layers = layers(&pi_2node());
-    let desk = desk(&layers[0].1);
+    let desk = unpack_to_temp(&layers[0].1);
     let dir = desk.path().join("etc/etcd");
     for extra in [
         ["-purpose", "sslserver"],
@@ -288,8 +289,8 @@ fn shared_certificate() {
         ["-verify_hostname", "controller-1"],
         ["-verify_hostname", "localhost"],
     ] {
-        let (taken, said) = verify(&dir, "ca.pem", "kubernetes.pem", &extra);
-        assert!(taken, "{extra:?}: {said}");
+        let (taken, output) = verify(&dir, "ca.pem", "kubernetes.pem", &extra);
+        assert!(taken, "{extra:?}: {output}");
     }
     for file in ["ca.pem", "kubernetes.pem", "kubernetes-key.pem"] {
         let path = format!("etc/etcd/{file}");
@@ -298,13 +299,13 @@ fn shared_certificate() {
 }
 
 #[test]
-fn admin_client_is_taken_and_foreign_one_is_not() {
+fn admin_certificate_verifies_and_foreign_one_does_not() {
     let recipe = vm_3node();
     let bundle = with(&recipe, |composer| composer.admin().unwrap());
-    let desk = desk(&bundle);
+    let desk = unpack_to_temp(&bundle);
     let client = ["-purpose", "sslclient"];
-    let (taken, said) = verify(desk.path(), "ca.crt", "client.crt", &client);
-    assert!(taken, "{said}");
+    let (taken, output) = verify(desk.path(), "ca.crt", "client.crt", &client);
+    assert!(taken, "{output}");
     assert!(
         !verify(
             desk.path(),
@@ -324,15 +325,15 @@ fn admin_client_is_taken_and_foreign_one_is_not() {
 }
 
 #[test]
-fn ssh_keys() {
+fn ssh_host_keys_match_known_hosts() {
     let recipe = vm_3node();
     let tree = layers(&recipe).remove(1).1;
-    let node = desk(&tree);
+    let node = unpack_to_temp(&tree);
     let key = "etc/ssh/ssh_host_ed25519_key";
     let public = ok(node.path(), "ssh-keygen", &["-y", "-f", key]);
     assert_eq!(public.trim(), text(&tree, &format!("{key}.pub")).trim());
     let bundle = with(&recipe, |composer| composer.admin().unwrap());
-    let admin = desk(&bundle);
+    let admin = unpack_to_temp(&bundle);
     let found = ok(
         admin.path(),
         "ssh-keygen",

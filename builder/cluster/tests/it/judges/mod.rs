@@ -1,4 +1,4 @@
-//! OpenSSL, OpenSSH, systemd and the shell judge what a node's layer holds.
+//! Validates node layers with OpenSSL, OpenSSH, systemd and the shell.
 
 mod certificates;
 
@@ -12,13 +12,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tempfile::TempDir;
 
-fn desk(tree: &Tree) -> TempDir {
+fn unpack_to_temp(tree: &Tree) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     unpack(tree, dir.path());
     dir
 }
 
-/// Whether OpenSSL takes `cert` under `ca` for the purpose and further checks in `extra`.
+/// Whether OpenSSL accepts `cert` under `ca`, with the purpose and other checks in `extra`.
 fn verify(dir: &Path, ca: &str, cert: &str, extra: &[&str]) -> (bool, String) {
     let now = NOW.to_string();
     let mut words = vec!["verify", "-x509_strict", "-attime", &now, "-CAfile", ca];
@@ -30,13 +30,13 @@ fn verify(dir: &Path, ca: &str, cert: &str, extra: &[&str]) -> (bool, String) {
 fn field(dir: &Path, cert: &str, what: &[&str]) -> String {
     let mut words = vec!["x509", "-noout", "-in", cert];
     words.extend(what);
-    let said = ok(dir, "openssl", &words);
-    said.split_whitespace().collect::<Vec<_>>().join(" ")
+    let output = ok(dir, "openssl", &words);
+    output.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Lays a node's layer out with programs that do nothing instead of etcd's.
+/// Unpacks a node's layer, with no-op stubs for the etcd binaries.
 fn bootable(recipe: &Recipe) -> TempDir {
-    let desk = desk(&layers(recipe)[0].1);
+    let desk = unpack_to_temp(&layers(recipe)[0].1);
     let bin = desk
         .path()
         .join(recipe.nodes[0].member().unwrap().etcd.bin_dir.as_str());
@@ -50,14 +50,14 @@ fn bootable(recipe: &Recipe) -> TempDir {
 }
 
 #[test]
-fn systemd_takes_the_unit() {
+fn systemd_accepts_the_unit() {
     let shipped = WALKTHROUGHS.map(shipped);
     for recipe in [vm_3node(), pi_2node()].into_iter().chain(shipped) {
         let desk = bootable(&recipe);
         let unit = desk.path().join("etc/systemd/system/etcd.service");
         let unit = unit.to_str().unwrap();
-        // At most 4.0 of 10, as tenths.
-        let said = ok(
+        // The threshold is in tenths: at most 4.0 out of 10.
+        let output = ok(
             desk.path(),
             "systemd-analyze",
             &[
@@ -69,10 +69,10 @@ fn systemd_takes_the_unit() {
             ],
         );
         assert!(
-            said.contains("Overall exposure level for etcd.service"),
-            "{said}"
+            output.contains("Overall exposure level for etcd.service"),
+            "{output}"
         );
-        // verify looks for the programs on this machine: a copy of the unit names those here.
+        // verify looks for the programs on this machine, so point the unit at the unpacked copies.
         let etcd = recipe.nodes[0]
             .member()
             .unwrap()
@@ -90,17 +90,18 @@ fn systemd_takes_the_unit() {
             here = named;
         }
         fs::write(unit, here).unwrap();
-        let (taken, said) = run(
+        let (taken, output) = run(
             desk.path(),
             "systemd-analyze",
             &["verify", "--man=no", "--recursive-errors=no", unit],
         );
-        assert!(taken, "{said}");
-        assert!(!said.contains("etcd.service:"), "{said}");
+        assert!(taken, "{output}");
+        assert!(!output.contains("etcd.service:"), "{output}");
     }
 }
 
-/// What etcdctl would see when root calls it with `arguments` after `setting`s.
+/// Returns the variables and arguments that etcdctl receives when root runs it with `setting` and
+/// `arguments`.
 fn etcdctl(setting: &str, arguments: &str) -> String {
     let desk = bootable(&vm_3node());
     let real = desk.path().join("usr/local/bin/etcdctl");
@@ -131,27 +132,27 @@ fn etcdctl_needs_no_flags() {
 }
 
 #[test]
-fn etcdctl_lets_the_caller_decide() {
-    let said = etcdctl(
+fn caller_can_override_etcdctl_defaults() {
+    let output = etcdctl(
         "",
         "--endpoints=https://x --cacert a --cert=b --key c get k",
     );
     assert_eq!(
-        said,
+        output,
         "--endpoints=https://x --cacert a --cert=b --key c get k\n"
     );
-    let said = etcdctl("ETCDCTL_ENDPOINTS=https://y", "get k");
-    assert!(said.contains("ETCDCTL_ENDPOINTS=https://y\n"), "{said}");
-    // After `--` there are no flags: a key may be called --cert.
-    let said = etcdctl("", "get -- --cert");
-    assert!(said.contains("ETCDCTL_CERT="), "{said}");
+    let output = etcdctl("ETCDCTL_ENDPOINTS=https://y", "get k");
+    assert!(output.contains("ETCDCTL_ENDPOINTS=https://y\n"), "{output}");
+    // Arguments after `--` are not flags, so a key may be named --cert.
+    let output = etcdctl("", "get -- --cert");
+    assert!(output.contains("ETCDCTL_CERT="), "{output}");
 }
 
 #[test]
 fn admin_environment_points_at_its_own_directory() {
     let recipe = vm_3node();
     let bundle = with(&recipe, |composer| composer.admin().unwrap());
-    let desk = desk(&bundle);
+    let desk = unpack_to_temp(&bundle);
     let here = fs::canonicalize(desk.path()).unwrap();
     let line = ". ./env && echo $ETCDCTL_KEY && test -r $ETCDCTL_KEY";
     let expected = format!("{}/client.key\n", here.display());
@@ -160,7 +161,8 @@ fn admin_environment_points_at_its_own_directory() {
     assert_eq!(ok(Path::new("/"), "bash", &["-c", &line]), expected);
 }
 
-/// The private scalar of the authority, and its key's text, as they could appear in a file.
+/// Returns the forms in which the CA's private key could appear in a file: its scalar and its PEM
+/// text.
 fn needles(recipe: &Recipe) -> Vec<Vec<u8>> {
     let pem = with(recipe, |composer| {
         composer
@@ -174,7 +176,7 @@ fn needles(recipe: &Recipe) -> Vec<Vec<u8>> {
     let der = base64::engine::general_purpose::STANDARD
         .decode(&body)
         .unwrap();
-    // PKCS #8 around SEC 1: the 32 bytes follow OCTET STRING (04) of length 32.
+    // PKCS #8 wrapping SEC 1: the scalar is an OCTET STRING (04) of length 32.
     let at = der
         .windows(2)
         .position(|pair| pair == [0x04, 0x20])
@@ -187,7 +189,7 @@ fn needles(recipe: &Recipe) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn the_authority_s_key_is_nowhere() {
+fn ca_private_key_is_in_no_layer_or_bundle() {
     for recipe in [vm_3node(), pi_2node()] {
         let needles = needles(&recipe);
         let mut trees = layers(&recipe);
@@ -214,7 +216,7 @@ fn the_authority_s_key_is_nowhere() {
                 assert!(!contains(&hay), "{name}: /{path} holds the authority's key");
             }
         }
-        // The search itself must be able to find it.
+        // Check that the search can actually find the key.
         let key = with(&recipe, |composer| {
             composer.authority().expose_key().unwrap()
         });
@@ -223,7 +225,7 @@ fn the_authority_s_key_is_nowhere() {
 }
 
 #[test]
-fn private_files_are_private() {
+fn private_keys_have_mode_0600() {
     for recipe in [vm_3node(), pi_2node()] {
         for (name, tree) in layers(&recipe) {
             for (path, entry) in tree.iter() {
@@ -238,7 +240,7 @@ fn private_files_are_private() {
 }
 
 #[test]
-fn equal_inputs_give_equal_bytes() {
+fn layers_are_deterministic() {
     for recipe in [vm_3node(), pi_2node()] {
         let digests = || {
             let all = layers(&recipe);
@@ -256,7 +258,7 @@ fn equal_inputs_give_equal_bytes() {
 }
 
 #[test]
-fn a_changed_address_changes_what_it_must() {
+fn address_change_affects_only_the_expected_files() {
     let before = layers(&vm_3node());
     let mut recipe = vm_3node();
     recipe.nodes[0].address = "10.0.2.99".parse().unwrap();
@@ -289,7 +291,7 @@ fn a_changed_address_changes_what_it_must() {
 }
 
 #[test]
-fn the_clock_s_floor() {
+fn certificates_must_be_valid_at_the_clock_floor() {
     let mut tree = layers(&vm_3node()).remove(0).1;
     assert_eq!(check_clock(&tree), Ok(()));
     let floor = TreePath::new(CLOCK_FLOOR).unwrap();
@@ -313,7 +315,7 @@ fn the_clock_s_floor() {
 }
 
 #[test]
-fn unfit_directories_are_refused() {
+fn rejects_unsuitable_directories() {
     let fails = |change: &dyn Fn(&mut Recipe)| {
         let mut recipe = vm_3node();
         change(&mut recipe);
@@ -338,11 +340,11 @@ fn unfit_directories_are_refused() {
 }
 
 #[test]
-fn the_summary_s_facts() {
+fn summary_reports_quorum_warnings_and_expiry() {
     with(&pi_2node(), |composer| {
         let facts = composer.facts().unwrap();
         assert_eq!(facts.quorum.tolerance(), 0);
-        // Two members, and no name server.
+        // One warning for having two members, and one for the missing name server.
         assert_eq!(facts.warnings.len(), 2);
         assert_eq!(
             facts.certificates_until,

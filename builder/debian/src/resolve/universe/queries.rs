@@ -20,16 +20,17 @@ impl Universe<'_> {
         let applies = |relation: &&Relation| relation.applies_to(self.arch);
         let relations: Vec<&Relation> = wish.alternatives().iter().filter(applies).collect();
         let any_in = |names: &dyn Fn(&str) -> bool| {
-            let mut all = relations.iter();
-            all.any(|relation| names(relation.name.as_str()))
+            relations
+                .iter()
+                .any(|relation| names(relation.name.as_str()))
         };
         if relations.is_empty() || any_in(&|name| self.excluded.contains(name)) {
             return PreferredVersions::Anything;
         }
-        let found = relations
+        let mut packages = relations
             .iter()
-            .flat_map(|relation| self.matching(relation));
-        let mut packages = found.flat_map(|(_, packages)| packages);
+            .flat_map(|relation| self.matching(relation))
+            .flat_map(|(_, packages)| packages);
         match packages.find(|at| !self.ruled_out.contains_key(at)) {
             Some(package) => PreferredVersions::Package(package),
             None if any_in(&|name| self.excluded_provides.contains(name)) => {
@@ -41,10 +42,10 @@ impl Universe<'_> {
 
     /// Lists the available versions of the packages named in a dependency.
     pub(in crate::resolve) fn versions(&self, wish: &Dependency) -> Vec<String> {
-        let named = wish.alternatives().iter();
-        let named = named.filter_map(|relation| self.by_name.get(relation.name.as_str()));
-        let packages = named.flat_map(|&name| &self.of_name[name]);
-        packages
+        wish.alternatives()
+            .iter()
+            .filter_map(|relation| self.by_name.get(relation.name.as_str()))
+            .flat_map(|&name| &self.of_name[name])
             .map(|&at| {
                 format!(
                     "{} {}",
@@ -56,10 +57,12 @@ impl Universe<'_> {
 
     /// Returns the reason, if any, that the packages named in a dependency are ruled out.
     pub(in crate::resolve) fn ruled_out(&self, wish: &Dependency) -> Option<String> {
-        let named = wish.alternatives().iter();
-        let named = named.filter_map(|relation| self.by_name.get(relation.name.as_str()));
-        let mut packages = named.flat_map(|&name| &self.of_name[name]);
-        let reason = packages.find_map(|at| self.ruled_out.get(at))?;
+        let reason = wish
+            .alternatives()
+            .iter()
+            .filter_map(|relation| self.by_name.get(relation.name.as_str()))
+            .flat_map(|&name| &self.of_name[name])
+            .find_map(|at| self.ruled_out.get(at))?;
         self.strings.borrow().get(reason.to_index()).cloned()
     }
 
@@ -69,9 +72,11 @@ impl Universe<'_> {
             return Vec::new();
         }
         let own = self.packages[number].name;
-        let others = self.matching(relation).into_iter();
-        let others = others.filter(|(name, _)| *name != own);
-        others.flat_map(|(_, packages)| packages).collect()
+        self.matching(relation)
+            .into_iter()
+            .filter(|(name, _)| *name != own)
+            .flat_map(|(_, packages)| packages)
+            .collect()
     }
 
     /// Returns the selected package that satisfies a dependency, preferring earlier alternatives.
@@ -81,18 +86,20 @@ impl Universe<'_> {
         chosen: &HashSet<usize>,
     ) -> Option<usize> {
         let applies = |relation: &&Relation| relation.applies_to(self.arch);
-        let relations = wish.alternatives().iter().filter(applies);
-        let mut found = relations.flat_map(|relation| self.matching(relation));
-        found.find_map(|(_, packages)| packages.into_iter().find(|at| chosen.contains(at)))
+        wish.alternatives()
+            .iter()
+            .filter(applies)
+            .flat_map(|relation| self.matching(relation))
+            .find_map(|(_, packages)| packages.into_iter().find(|at| chosen.contains(at)))
     }
 
     /// Returns the selected packages that satisfy a package's dependencies.
     pub(in crate::resolve) fn needs(&self, number: usize, chosen: &HashSet<usize>) -> Vec<usize> {
         let record = self.packages[number].record;
         // These fields already parsed once, or the package would not have been selected.
-        let fields = [record.pre_depends, record.depends].into_iter();
-        let dependencies = fields.flat_map(|field| parse_list(field).unwrap_or_default());
-        dependencies
+        [record.pre_depends, record.depends]
+            .into_iter()
+            .flat_map(|field| parse_list(field).unwrap_or_default())
             .filter_map(|dependency| self.met(&dependency, chosen))
             .collect()
     }

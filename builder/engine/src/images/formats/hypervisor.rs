@@ -137,8 +137,11 @@ where
         .iter()
         .map(|one| OutputFile::of(request, out, format, one.node, one.key_of(format, version)))
         .collect();
-    let missing = targets.iter().zip(disks);
-    let missing: Vec<_> = missing.filter(|(target, _)| target.is_missing()).collect();
+    let missing: Vec<_> = targets
+        .iter()
+        .zip(disks)
+        .filter(|(target, _)| target.is_missing())
+        .collect();
     let task = request.events.start(
         format!("writing images ({format})"),
         Some(missing.len() as u64),

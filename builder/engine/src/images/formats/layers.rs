@@ -46,9 +46,10 @@ pub(super) fn write(
         targets.push(OutputFile::new(out, Format::Layers, node, name, key));
         sources.push(LayerSource::Own(&disk.layer));
     }
-    let missing = targets.iter().zip(&sources);
-    let missing = missing.filter(|(target, _)| target.is_missing());
-    let missing: Vec<(&OutputFile<'_>, LayerFile)> = missing
+    let missing: Vec<(&OutputFile<'_>, LayerFile)> = targets
+        .iter()
+        .zip(&sources)
+        .filter(|(target, _)| target.is_missing())
         .map(|(target, source)| match source {
             LayerSource::Shared(layer) => Ok((target, assembly.read(layer)?)),
             LayerSource::Own(layer) => Ok((target, LayerFile::clone(layer))),

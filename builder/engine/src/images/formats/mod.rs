@@ -124,8 +124,11 @@ fn should_keep(request: &Request, name: &str, state: &ImageState) -> bool {
     let whose = own.split_once('.').map_or(own, |(whose, _)| whose);
     let whose = state.owner.as_deref().unwrap_or(whose);
     let is_for_all = [os_list::NAME, libvirt::NETWORK, libvirt::SCRIPT].contains(&own);
-    let mut nodes = recipe.nodes.iter().map(|node| &node.name);
-    let node = nodes.find(|node| node.as_str() == whose);
+    let node = recipe
+        .nodes
+        .iter()
+        .map(|node| &node.name)
+        .find(|node| node.as_str() == whose);
     is_for_all || node.is_some_and(|node| own != name || !is_renamed(request, name, node))
 }
 

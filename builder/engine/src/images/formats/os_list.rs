@@ -56,8 +56,11 @@ fn devices(arch: Arch, boot: &Tree) -> Vec<&'static str> {
         Arch::Amd64 => &[],
     };
     let is_there = |chip: &str| boot.iter().any(|(path, _)| path.as_str().starts_with(chip));
-    let there = boards.iter().filter(|(chip, _)| is_there(chip));
-    there.map(|(_, name)| *name).collect()
+    boards
+        .iter()
+        .filter(|(chip, _)| is_there(chip))
+        .map(|(_, name)| *name)
+        .collect()
 }
 
 /// Writes the list of these images, unless it already exists.
@@ -111,8 +114,8 @@ pub(super) fn write(
             devices: &devices,
         })
         .collect();
-    let text = serde_json::to_vec_pretty(&OsListFile { os_list });
-    let mut text = text.map_err(|error| Failure::Other.error(error))?;
+    let mut text = serde_json::to_vec_pretty(&OsListFile { os_list })
+        .map_err(|error| Failure::Other.error(error))?;
     text.push(b'\n');
     out.write(NAME, |mut file| file.write_all(&text))?;
     out.remember_head(head);

@@ -52,8 +52,11 @@ pub(super) fn write(
         })
         .collect::<Result<_, AnyError>>()?;
     let (targets, parts): (Vec<_>, Vec<_>) = overlays.into_iter().unzip();
-    let missing = targets.iter().zip(&parts);
-    let missing: Vec<_> = missing.filter(|(target, _)| target.is_missing()).collect();
+    let missing: Vec<_> = targets
+        .iter()
+        .zip(&parts)
+        .filter(|(target, _)| target.is_missing())
+        .collect();
     let task = request
         .events
         .start("writing archives", Some(missing.len() as u64), Unit::Items);
@@ -89,8 +92,8 @@ fn unfit(error: io::Error) -> AnyError {
 
 /// Builds the part shared by all archives that use this etcd layer.
 fn etcd_part(etcd: &LayerFile) -> Result<Vec<u8>, AnyError> {
-    let tree = squashfs::read(etcd.body.bytes());
-    let mut tree = tree.map_err(|error| Failure::Storage.error(error))?;
+    let mut tree =
+        squashfs::read(etcd.body.bytes()).map_err(|error| Failure::Storage.error(error))?;
     // With an overlay, etcd runs as a systemd unit rather than in a container.
     tree.retain(|path, _| !path.is_within(container::STORE_HOME));
     overlay::leave_out_common(&mut tree);

@@ -39,8 +39,10 @@ pub(super) fn write(
             files.push(out.begin(&target.name)?);
         }
     }
-    let images = read_disks(&missing)?.into_iter().map(|disk| &disk.image);
-    let images: Vec<&DiskImage> = images.collect();
+    let images: Vec<&DiskImage> = read_disks(&missing)?
+        .into_iter()
+        .map(|disk| &disk.image)
+        .collect();
     let total = images.iter().map(|image| image.size().get()).sum();
     let what = format!("compressing images ({format})");
     let task = request.events.start(what, Some(total), Unit::Bytes);

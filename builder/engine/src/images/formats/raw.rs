@@ -30,8 +30,10 @@ pub(super) fn write(
         .iter()
         .map(|one| OutputFile::of(request, out, Format::Img, one.node, one.key))
         .collect();
-    let missing = targets.iter().zip(disks);
-    let missing = missing.filter(|(target, _)| target.is_missing());
+    let missing = targets
+        .iter()
+        .zip(disks)
+        .filter(|(target, _)| target.is_missing());
     let (files, sources): (Vec<&OutputFile<'_>>, Vec<_>) = missing.unzip();
     let missing: Vec<PendingImage<'_>> = files.into_iter().zip(read_disks(&sources)?).collect();
     let task = request

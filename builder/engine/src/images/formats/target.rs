@@ -105,9 +105,10 @@ pub(super) fn all_done(
     targets
         .into_iter()
         .map(|target| {
-            let digest = match target.is_missing() {
-                true => written.next(),
-                false => None,
+            let digest = if target.is_missing() {
+                written.next()
+            } else {
+                None
             };
             target.done(out, digest)
         })

@@ -37,8 +37,11 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
-    let shared = assembly.shared_disks().iter();
-    let bases: Vec<BackingDisk<'_>> = shared.map(|disk| base(disk)).collect::<Result<_, _>>()?;
+    let bases: Vec<BackingDisk<'_>> = assembly
+        .shared_disks()
+        .iter()
+        .map(|disk| base(disk))
+        .collect::<Result<_, _>>()?;
     let task = request.events.start(
         "writing shared images (qcow2)",
         Some(bases.len() as u64),
@@ -49,13 +52,12 @@ pub(super) fn write(
         let name = base.name.as_str().to_owned();
         let target = OutputFile::new(out, Format::Qcow2Thin, None, name, base.shared.key);
         let image = &base.disk.image;
-        let digest = match target.is_missing() {
-            true => {
-                let write = |mut file: &fs_err::File| qcow2::write(image, &mut file);
-                let write = || write_file(out, &target.name, write);
-                Some(target.timed(&request.events, write)?)
-            }
-            false => None,
+        let digest = if target.is_missing() {
+            let write = |mut file: &fs_err::File| qcow2::write(image, &mut file);
+            let write = || write_file(out, &target.name, write);
+            Some(target.timed(&request.events, write)?)
+        } else {
+            None
         };
         files.push(target.done(out, digest)?);
         task.advance(1);

@@ -1,4 +1,4 @@
-//! The recipe and lock as they go into a release.
+//! The public versions of the recipe and lock that are included in a release.
 
 use super::Request;
 use crate::lock::Lock;
@@ -8,7 +8,7 @@ use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::{Recipe, is_public_recipe, public_recipe, without_credentials};
 use std::collections::BTreeSet;
 
-/// The texts from which anyone can rebuild the shared parts of a cluster, and nothing else.
+/// The recipe and lock, reduced to the minimum needed to rebuild a cluster's shared parts.
 #[derive(Debug)]
 pub struct PublicInputs {
     pub recipe: String,
@@ -16,7 +16,8 @@ pub struct PublicInputs {
 }
 
 impl Request {
-    /// Reduces the recipe to what shared parts need, and checks that it still gives the same ones.
+    /// Strips the recipe down to the settings that affect the shared parts, and checks that it
+    /// still builds the same parts.
     pub fn public_inputs(&self) -> Result<PublicInputs, AnyError> {
         let project = &self.project;
         let (lock, lock_name) = project
@@ -25,7 +26,7 @@ impl Request {
         let public = PublicInputs {
             recipe: public_recipe(project.text(), &project.recipe)
                 .map_err(|error| Failure::Recipe.error(error))?,
-            // It repeats the URLs of the recipe's repositories.
+            // The lock also contains the URLs of the recipe's repositories.
             lock: without_credentials(&lock),
         };
         self.check_same_shared_parts(&public, &lock_name)
@@ -70,7 +71,8 @@ impl Request {
         })?)
     }
 
-    /// Answers decide the base layer, so they cannot be left out.
+    /// Warns about passwords in debconf answers. The answers affect the base layer, so they cannot
+    /// be omitted.
     fn warn_of_debconf_passwords(&self) {
         let questions: BTreeSet<_> = self
             .project
@@ -90,7 +92,8 @@ impl Request {
     }
 }
 
-/// Refuses a release's recipe, whose nodes would lack their real addresses, files and users.
+/// Rejects a recipe taken from a release, since its nodes lack their real addresses, files and
+/// users.
 pub(super) fn require_full_recipe(project: &Project) -> Result<(), AnyError> {
     if !is_public_recipe(project.file_text()) {
         return Ok(());

@@ -8,7 +8,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Which caches are used, and whom they are believed from.
+/// Options that select shared caches and their trusted keys.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct CacheArgs {
     /// URL of a shared cache (http, https, s3, gs, az or file); can be repeated.
@@ -49,16 +49,16 @@ pub(crate) struct CacheArgs {
     #[arg(long, global = true)]
     pub(crate) cache_strict: bool,
 
-    /// Fail instead of building what a cache could provide: etcd binaries, shared layers, boot
-    /// files.
+    /// Fail instead of building anything that a cache could provide: etcd binaries, shared layers,
+    /// boot files.
     #[arg(long, alias = "cache-require", global = true)]
     pub(crate) cache_only: bool,
 }
 
-/// What can be done with a shared cache.
+/// Subcommands of `cache`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum CacheCommand {
-    /// Show how much a cache holds.
+    /// Show the size of a cache.
     Du,
     /// Verify all files in a cache, and list the damaged ones.
     Verify,
@@ -86,7 +86,7 @@ pub(crate) enum CacheCommand {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Discard all results that a key signed, because it was stolen.
+    /// Discard all results signed with a stolen key.
     ///
     /// They are removed from the local store and rebuilt when needed.
     Revoke {

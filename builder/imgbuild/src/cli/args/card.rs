@@ -17,7 +17,7 @@ pub(crate) struct NodeLayerArgs {
     #[arg(add = complete::nodes())]
     pub(crate) node: String,
 
-    /// The directory for the file [default: images/NAME/layers].
+    /// The output directory [default: images/NAME/layers].
     #[arg(long, short, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
 
@@ -28,8 +28,8 @@ pub(crate) struct NodeLayerArgs {
 /// Options of `flash`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct FlashArgs {
-    /// The recipe, the node and the device or existing file; without a device the candidates
-    /// are listed.
+    /// The recipe, the node, and the device or existing file; omit the device to list the
+    /// candidates.
     #[arg(value_name = "NAME NODE DEVICE", num_args = 0..=3, add = complete::recipe_node_device())]
     pub(crate) what: Vec<String>,
 
@@ -60,7 +60,7 @@ pub(crate) struct FlashArgs {
 /// Options of `inspect`.
 #[derive(Args, Debug)]
 pub(crate) struct InspectArgs {
-    /// A raw image, also compressed as .zst or .xz, or a card's whole device.
+    /// A raw image, optionally compressed as .zst or .xz, or a card's whole device.
     #[arg(value_name = "FILE|DEVICE")]
     pub(crate) path: PathBuf,
 

@@ -17,7 +17,7 @@ use imgbuild_recipe::resolved::Format;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-/// Options of every command.
+/// Global options.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct GlobalArgs {
     /// The store's directory [default: $XDG_CACHE_HOME/imgbuild or ~/.cache/imgbuild].
@@ -28,7 +28,8 @@ pub(crate) struct GlobalArgs {
     #[arg(long, global = true, value_name = "URL")]
     pub(crate) mirror: Vec<String>,
 
-    /// Where to look first for etcd's release archives; same layout as upstream's download site.
+    /// A mirror to try first for etcd's release archives, with the same layout as upstream's
+    /// download site.
     #[arg(long, global = true, value_name = "URL", env = "IMGBUILD_ETCD_MIRROR")]
     pub(crate) etcd_mirror: Option<String>,
 
@@ -131,7 +132,7 @@ fn formats() -> impl TypedValueParser<Value = Format> {
     PossibleValuesParser::new(words).try_map(|word| word.parse::<Format>())
 }
 
-/// Options of a build.
+/// Build options.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BuildArgs {
     /// The output directory [default: images/NAME].
@@ -166,7 +167,7 @@ pub(crate) struct BuildArgs {
     pub(crate) format: Vec<Format>,
 
     /// Template for the nodes' file names, with {node}, {cluster}, {etcd}, {arch} and {board}
-    /// [default: that of the last build in the output directory, else {node}].
+    /// [default: as in the last build in the output directory, else {node}].
     #[arg(long, value_name = "TEMPLATE")]
     pub(crate) name_template: Option<NameTemplate>,
 
@@ -198,7 +199,7 @@ impl BuildArgs {
     }
 }
 
-/// Whether a build writes its timings.
+/// Options for the build timing report.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct TimingsArgs {
     /// Write an HTML page with the duration of each step and the critical path [default:
@@ -207,7 +208,7 @@ pub(crate) struct TimingsArgs {
     pub(crate) timings: Option<Option<PathBuf>>,
 }
 
-/// With what an encrypted secret is opened.
+/// Options for decrypting an encrypted secret.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct IdentityArgs {
     /// An age or ssh private key that decrypts the secret; can be repeated.
@@ -226,7 +227,7 @@ impl IdentityArgs {
     }
 }
 
-/// A CA of the user's own.
+/// Options for a user-supplied CA.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct AuthorityArgs {
     /// Sign with your own CA: its certificate (PEM) and its issuers
@@ -249,7 +250,7 @@ impl AuthorityArgs {
     }
 }
 
-/// Where the keys of an existing cluster come from.
+/// Options that locate the keys of an existing cluster.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct KeyArgs {
     /// The cluster's secret [default: NAME.secret next to the recipe].

@@ -64,8 +64,10 @@ pub(super) fn nodes() -> ArgValueCompleter {
 pub(super) fn machines() -> ArgValueCompleter {
     ArgValueCompleter::new(|current: &OsStr| {
         let text = current.to_string_lossy();
-        let node = text.split_once('=').map(|(node, _)| format!("{node}="));
-        let node = node.unwrap_or_default();
+        let node = text
+            .split_once('=')
+            .map(|(node, _)| format!("{node}="))
+            .unwrap_or_default();
         let named = ImitatedMachine::names().map(|(name, about)| {
             CompletionCandidate::new(format!("{node}{name}")).help(Some(about.into()))
         });
@@ -86,8 +88,9 @@ pub(super) fn recipe_node_device() -> ArgValueCompleter {
 fn flash_arg_count(words: Vec<OsString>) -> usize {
     let matches = matches(words);
     let flash = matches.as_ref().and_then(|matches| matches.subcommand());
-    let given = flash.and_then(|(_, flash)| flash.try_get_many::<String>("what").ok().flatten());
-    given.map_or(0, Iterator::count)
+    flash
+        .and_then(|(_, flash)| flash.try_get_many::<String>("what").ok().flatten())
+        .map_or(0, Iterator::count)
 }
 
 fn offered_recipes(current: &OsStr) -> Vec<CompletionCandidate> {
@@ -105,10 +108,9 @@ fn offered_recipes(current: &OsStr) -> Vec<CompletionCandidate> {
 }
 
 fn offered_nodes(current: &OsStr) -> Vec<CompletionCandidate> {
-    let recipe = named_recipe(words())
+    let nodes = named_recipe(words())
         .and_then(|name| imgbuild_recipe::find(&name, Path::new("")).ok())
-        .and_then(|source| source.settle().ok());
-    let nodes = recipe
+        .and_then(|source| source.settle().ok())
         .map(|settled| settled.recipe.nodes)
         .unwrap_or_default();
     let named = nodes.iter().map(|node| {
@@ -129,8 +131,11 @@ fn beginning_with(
 /// Returns the words that the shell passes after `--`, dropping each `=` that bash splits into a
 /// separate word.
 fn words() -> Vec<OsString> {
-    let words = std::env::args_os().skip_while(|word| word != "--").skip(1);
-    words.filter(|word| word != "=").collect()
+    std::env::args_os()
+        .skip_while(|word| word != "--")
+        .skip(1)
+        .filter(|word| word != "=")
+        .collect()
 }
 
 /// Parses an incomplete command line, ignoring errors.
@@ -148,11 +153,11 @@ fn named_recipe(words: Vec<OsString>) -> Option<String> {
 /// positional argument.
 fn named_in(matches: &ArgMatches) -> Option<String> {
     let given = |id: &str| matches.try_get_one::<String>(id).ok().flatten();
-    let own = ["name", "recipe", "what"]
+    ["name", "recipe", "what"]
         .into_iter()
         .find_map(given)
-        .cloned();
-    own.or_else(|| named_in(matches.subcommand()?.1))
+        .cloned()
+        .or_else(|| named_in(matches.subcommand()?.1))
 }
 
 #[cfg(test)]

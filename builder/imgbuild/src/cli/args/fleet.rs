@@ -4,7 +4,7 @@ use super::common::IdentityArgs;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
-/// What can be done with many clusters.
+/// Subcommands of `fleet`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum FleetCommand {
     /// Show which worker would build which clusters.
@@ -16,7 +16,7 @@ pub(crate) enum FleetCommand {
         #[arg(long, value_name = "N", default_value = "1")]
         shards: std::num::NonZeroUsize,
     },
-    /// Build what the clusters have in common once, for a shared cache.
+    /// Build the clusters' common parts once, for a shared cache.
     ///
     /// No secrets are needed.
     Warm {
@@ -34,10 +34,10 @@ pub(crate) enum FleetCommand {
     },
 }
 
-/// What a worker builds.
+/// Options of `fleet build`.
 #[derive(Args, Debug)]
 pub(crate) struct FleetBuildArgs {
-    /// The directory with the recipes. Only the secrets of the worker's own clusters need to be there.
+    /// The directory with the recipes. It only needs the secrets of this worker's clusters.
     #[arg(value_name = "DIR")]
     pub(crate) recipes: PathBuf,
 
@@ -50,8 +50,8 @@ pub(crate) struct FleetBuildArgs {
     #[arg(long, short, value_name = "DIR", default_value = "images")]
     pub(crate) out: PathBuf,
 
-    /// Build images without keys, as `imgbuild release` does. `imgbuild node-layer` completes them
-    /// where the secrets are. No secrets are needed here.
+    /// Build images without keys, as `imgbuild release` does. This needs no secrets. Complete the
+    /// images with `imgbuild node-layer` on a machine that has the secrets.
     #[arg(long, conflicts_with = "identity")]
     pub(crate) public: bool,
 

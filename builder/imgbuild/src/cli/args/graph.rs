@@ -13,7 +13,7 @@ pub(crate) struct GraphArgs {
     #[arg(add = complete::recipes())]
     pub(crate) name: String,
 
-    /// What to print.
+    /// The output format.
     #[arg(
         long = "format",
         value_name = "FORMAT",
@@ -27,7 +27,7 @@ pub(crate) struct GraphArgs {
     build: BuildArgs,
 }
 
-/// In what form the steps of a build are shown.
+/// Output format of the build graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum GraphForm {
     /// All steps, in Graphviz's DOT language.
@@ -44,24 +44,29 @@ enum FormOrImage {
 }
 
 fn forms() -> impl TypedValueParser<Value = FormOrImage> {
-    let forms = GraphForm::value_variants().iter();
-    let forms = forms.filter_map(GraphForm::to_possible_value);
+    let forms = GraphForm::value_variants()
+        .iter()
+        .filter_map(GraphForm::to_possible_value);
     let images = Format::ALL.map(|format| PossibleValue::new(format.as_str()).hide(true));
     PossibleValuesParser::new(forms.chain(images)).try_map(|word| {
-        let form = GraphForm::from_str(&word, false).map(FormOrImage::Form);
-        form.or_else(|_| word.parse().map(FormOrImage::Image))
+        GraphForm::from_str(&word, false)
+            .map(FormOrImage::Form)
+            .or_else(|_| word.parse().map(FormOrImage::Image))
     })
 }
 
 impl GraphArgs {
     /// Returns the output form. If several are given, the last one wins.
     pub(crate) fn form(&self) -> GraphForm {
-        let forms = self.form.iter().rev();
-        let mut forms = forms.filter_map(|one| match one {
-            FormOrImage::Form(form) => Some(*form),
-            FormOrImage::Image(_) => None,
-        });
-        forms.next().unwrap_or(GraphForm::Dot)
+        self.form
+            .iter()
+            .rev()
+            .filter_map(|one| match one {
+                FormOrImage::Form(form) => Some(*form),
+                FormOrImage::Image(_) => None,
+            })
+            .next()
+            .unwrap_or(GraphForm::Dot)
     }
 
     /// Returns the arguments of the build to graph.

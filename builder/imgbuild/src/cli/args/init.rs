@@ -54,7 +54,7 @@ impl NameServer {
 /// Options of `init`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct InitArgs {
-    /// The cluster's name; also the recipe's.
+    /// The name of the cluster and of its recipe.
     #[arg(long, value_name = "NAME")]
     pub(crate) name: Option<ClusterName>,
 
@@ -62,7 +62,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "BOARD", value_parser = BOARDS)]
     pub(crate) board: Option<Board>,
 
-    /// Its architecture [default: amd64 for vm, arm64 for raspberry-pi].
+    /// The machine's architecture [default: amd64 for vm, arm64 for raspberry-pi].
     #[arg(long, value_name = "ARCH", value_parser = ARCHS)]
     pub(crate) arch: Option<Arch>,
 
@@ -70,15 +70,16 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "SOURCE", value_parser = SOURCES)]
     pub(crate) source: Option<Source>,
 
-    /// No etcd: the nodes run only what you add to the recipe.
+    /// Leave out etcd: the nodes run only what you add to the recipe.
     #[arg(long, conflicts_with = "source")]
     pub(crate) no_etcd: bool,
 
-    /// How many nodes; they are named etcd-0 (node-0 without etcd) and so on, and get addresses in the subnet.
+    /// The number of nodes. They are named etcd-0 (node-0 without etcd) and so on, and get
+    /// addresses in the subnet.
     #[arg(long, value_name = "N", conflicts_with = "node", value_parser = number::<u16>(1, 99))]
     pub(crate) nodes: Option<u16>,
 
-    /// A node; repeat it for each node, instead of --nodes.
+    /// A node's name and address; repeat for each node, instead of using --nodes.
     #[arg(long, value_name = "NAME=ADDRESS")]
     pub(crate) node: Vec<DraftNode>,
 
@@ -102,7 +103,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "SSID", requires = "wifi_country")]
     pub(crate) wifi: Option<Ssid>,
 
-    /// The two-letter country code, which decides the radio channels and power.
+    /// The two-letter country code, which determines the radio channels and power.
     #[arg(long, value_name = "CC", requires = "wifi")]
     pub(crate) wifi_country: Option<Country>,
 
@@ -111,7 +112,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "FILE", requires = "wifi")]
     pub(crate) wifi_passphrase_file: Option<HostPath>,
 
-    /// The recipe's file [default: recipes/NAME.toml].
+    /// The recipe file to write [default: recipes/NAME.toml].
     #[arg(long, short, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
 

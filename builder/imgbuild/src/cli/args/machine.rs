@@ -84,11 +84,12 @@ impl TypedValueParser for MachineParser {
                 Some((node, name)) => (Some(node.to_owned()), name),
                 None => (None, text.as_str()),
             };
-            let machine = ImitatedMachine::all().find(|machine| machine.name() == name);
-            let machine = machine.ok_or_else(|| {
-                let names: Vec<&str> = ImitatedMachine::names().map(|(name, _)| name).collect();
-                format!("expected one of {}", names.join(", "))
-            })?;
+            let machine = ImitatedMachine::all()
+                .find(|machine| machine.name() == name)
+                .ok_or_else(|| {
+                    let names: Vec<&str> = ImitatedMachine::names().map(|(name, _)| name).collect();
+                    format!("expected one of {}", names.join(", "))
+                })?;
             Ok::<_, String>(MachineChoice { node, machine })
         });
         parser.parse_ref(command, arg, value)

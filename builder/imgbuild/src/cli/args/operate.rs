@@ -12,7 +12,7 @@ use imgbuild_recipe::values::EtcdVersion;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Which cluster, and how it is reached.
+/// Options that select a cluster and how to connect to it.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ClusterArgs {
     /// The recipe. If `imgbuild run` is running its images, the command uses that cluster.
@@ -57,13 +57,13 @@ pub(crate) struct SnapshotArgs {
     /// The file to create. It will contain all of the cluster's data.
     pub(crate) file: PathBuf,
 
-    /// Encrypt it for a public key (age1…, ssh-ed25519 …, ssh-rsa …) or a file with such keys; can be
-    /// repeated.
+    /// Encrypt the snapshot for a public key (age1…, ssh-ed25519 …, ssh-rsa …) or a file of public
+    /// keys; can be repeated.
     #[arg(long, alias = "to", value_name = "KEY|FILE")]
     pub(crate) recipient: Vec<String>,
 }
 
-/// What `updates` does.
+/// Actions of `updates`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum UpdatesChange {
     /// Show the update status of the nodes.
@@ -123,7 +123,7 @@ pub(crate) struct DefragArgs {
     pub(crate) yes: bool,
 }
 
-/// A running cluster whose nodes are changed.
+/// Options of the commands that change a running cluster's nodes.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct NodesArgs {
     /// The recipe. If `imgbuild run` is running its images, the command uses that cluster.
@@ -175,7 +175,7 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "other-kernel")]
     pub(crate) allow_kernel_change: bool,
 
-    /// Seconds after which a node that is not healthy with its new system rolls back.
+    /// Roll a node back if its new system is not healthy after this many seconds.
     #[arg(
         long,
         alias = "patience",
@@ -189,9 +189,10 @@ pub(crate) struct DeployArgs {
 impl DeployArgs {
     pub(crate) const fn options(&self) -> DeployOptions {
         DeployOptions {
-            goal: match self.rollback {
-                true => DeployGoal::Before,
-                false => DeployGoal::Built,
+            goal: if self.rollback {
+                DeployGoal::Before
+            } else {
+                DeployGoal::Built
             },
             dry_run: self.dry_run,
             may_interrupt: self.yes,
@@ -246,17 +247,19 @@ pub(crate) struct RenewArgs {
     #[arg(long = "keys")]
     pub(crate) exchange_keys: bool,
 
-    /// Also replace all keys and the CA, as after a leak. This first step makes all members trust both CAs and
-    /// writes client files of the new one to admin/. Continue with --switch or --finish.
+    /// Also replace all keys and the CA, for example after a leak. This first step makes all
+    /// members trust both CAs and writes client files for the new CA to admin/. Continue with
+    /// --switch or --finish.
     #[arg(long, group = "restarts")]
     pub(crate) ca: bool,
 
-    /// Switch the members to certificates of the new CA, once all clients trust both. Certificates of the old
-    /// CA are still accepted.
+    /// Switch the members to certificates from the new CA, once all clients trust both.
+    /// Certificates from the old CA are still accepted.
     #[arg(long, requires = "ca")]
     pub(crate) switch: bool,
 
-    /// All clients have certificates of the new CA: members switch to it, and refuse those of the old one.
+    /// Switch the members to the new CA and reject certificates from the old one, once all clients
+    /// have certificates from the new CA.
     #[arg(long, requires = "ca", conflicts_with = "switch")]
     pub(crate) finish: bool,
 
@@ -264,7 +267,8 @@ pub(crate) struct RenewArgs {
     #[arg(long, group = "restarts", conflicts_with_all = ["exchange_keys", "switch", "finish"])]
     pub(crate) boot_key: bool,
 
-    /// Go on even if the cluster cannot accept writes while a member restarts (one or two members).
+    /// Proceed even if the cluster cannot accept writes while a member restarts (one or two
+    /// members).
     #[arg(long, requires = "restarts")]
     pub(crate) yes: bool,
 }
@@ -284,7 +288,7 @@ impl RenewArgs {
     }
 }
 
-/// What `member` does.
+/// Actions of `member`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum MemberVerb {
     /// Add a node that is in the recipe and running.

@@ -28,7 +28,7 @@ pub(crate) struct PkiArgs {
     pub(crate) command: Option<PkiCommand>,
 }
 
-/// What can be done with certificates.
+/// Subcommands of `pki`.
 #[derive(Subcommand, Debug, Clone)]
 pub(crate) enum PkiCommand {
     /// Issue a client certificate. The same common name always gets the same key.

@@ -18,7 +18,7 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, short, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
 
-    /// How images are compressed.
+    /// The compression format for images.
     #[arg(
         long,
         alias = "packing",
@@ -60,14 +60,14 @@ pub(crate) struct ReleaseArgs {
     pub(crate) authority: AuthorityArgs,
 }
 
-/// How images are compressed.
+/// Compression format for images.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum PackingArg {
-    /// With zstd.
+    /// Compress with zstd.
     Zst,
-    /// With xz.
+    /// Compress with xz.
     Xz,
-    /// Not compressed.
+    /// Do not compress.
     Raw,
 }
 

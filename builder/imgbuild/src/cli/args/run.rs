@@ -40,12 +40,12 @@ pub(crate) struct RunArgs {
     #[arg(long, default_value_t = 1800, value_name = "SECONDS", value_parser = number::<u64>(1, 604_800))]
     pub(crate) timeout: u64,
 
-    /// Memory of each node, in MiB [default: 256, on 64-bit Pis 512].
+    /// Memory per node, in MiB [default: 256, or 512 on 64-bit Pis].
     #[arg(long, value_name = "MIB", value_parser = number::<u32>(64, 1 << 20))]
     pub(crate) memory: Option<u32>,
 
-    /// The machine that QEMU imitates, with its firmware, devices and network: that of a platform, or `fast`.
-    /// NODE=KIND sets it for one node; can be repeated.
+    /// The machine that QEMU emulates, with its firmware, devices and network: a platform's
+    /// machine, or `fast`. NODE=KIND sets it for one node; can be repeated.
     #[arg(
         long,
         value_name = "[NODE=]KIND",
@@ -71,7 +71,7 @@ pub(crate) struct RunArgs {
     #[arg(long, alias = "hold", value_name = "NODE", add = complete::nodes())]
     pub(crate) powered_off: Vec<String>,
 
-    /// The nodes' clock time at power-on, such as 1970-01-01T00:00:00.
+    /// The time on the nodes' clocks at power-on, such as 1970-01-01T00:00:00.
     #[arg(long, value_name = "TIME")]
     pub(crate) clock: Option<String>,
 
@@ -88,11 +88,11 @@ pub(crate) struct RunArgs {
 /// States `run` can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Until {
-    /// Every member answers as healthy over mutual TLS.
+    /// Every member reports healthy over mutual TLS.
     Healthy,
 }
 
-/// How `run` executes nodes.
+/// QEMU accelerator for `run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum AcceleratorArg {
     /// KVM if it works, otherwise `tcg`.
@@ -103,24 +103,25 @@ pub(crate) enum AcceleratorArg {
     Tcg,
 }
 
-/// The firmware with which `run` starts a PC.
+/// PC firmware for `run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum FirmwareArg {
     /// UEFI.
     Uefi,
     /// UEFI with Secure Boot: Microsoft's keys, or the recipe's own.
     SecureBoot,
-    /// A BIOS.
+    /// BIOS.
     Bios,
 }
 
-/// How nodes reach each other under `run`.
+/// Network topology for `run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum NetworkOptions {
-    /// On one Ethernet.
+    /// On a single Ethernet segment.
     Flat,
-    /// Through the gateway only, which delivers by address: as in Google's and Hetzner's private networks.
+    /// Only through the gateway, which routes by address, as in Google's and Hetzner's private
+    /// networks.
     Routed,
-    /// Not at all: as behind VirtualBox' NAT.
+    /// Isolated from each other, as behind VirtualBox's NAT.
     Alone,
 }

@@ -5,7 +5,7 @@ use super::complete;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
-/// What can be done with a cluster's secret.
+/// Subcommands of `secret`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum SecretCommand {
     /// Print a secret's fingerprint, which reveals nothing about the secret itself.
@@ -36,8 +36,8 @@ pub(crate) enum SecretCommand {
         /// The recipe, or the secret file.
         #[arg(value_name = "NAME|FILE", add = complete::recipes())]
         name: String,
-        /// Who can decrypt it: a public key (age1…, ssh-ed25519 …, ssh-rsa …) or a file with such keys; can
-        /// be repeated.
+        /// A public key to encrypt for (age1…, ssh-ed25519 …, ssh-rsa …) or a file of public keys;
+        /// can be repeated.
         #[arg(long, alias = "to", value_name = "KEY|FILE")]
         recipient: Vec<String>,
         /// Encrypt with a passphrase, from a prompt or IMGBUILD_SECRET_PASSPHRASE.
@@ -60,9 +60,9 @@ pub(crate) enum SecretCommand {
         #[command(flatten)]
         opening: IdentityArgs,
     },
-    /// Print the key that opens a node's encrypted state.
+    /// Print the key that unlocks a node's encrypted state.
     ///
-    /// Type it on the node's console, or put it on a FAT medium named KEY as NODE.key.
+    /// Type it on the node's console, or save it as NODE.key on a FAT volume labelled KEY.
     StateKey {
         /// The recipe.
         #[arg(add = complete::recipes())]
@@ -78,7 +78,8 @@ pub(crate) enum SecretCommand {
     },
     /// Export the Secure Boot signing key, for `imgbuild release --boot-key`.
     ///
-    /// The file lets a CI sign releases without the secret. Nodes start whatever is signed with it.
+    /// The file lets CI sign releases without the secret. Nodes boot anything that is signed with
+    /// it.
     BootKey {
         /// The recipe.
         #[arg(add = complete::recipes())]
@@ -89,7 +90,7 @@ pub(crate) enum SecretCommand {
         #[command(flatten)]
         secret: SecretArgs,
     },
-    /// Split a secret into parts, any given number of which restore it.
+    /// Split a secret into parts, so that a chosen number of them can restore it.
     Split {
         /// The recipe, or the secret file.
         #[arg(value_name = "NAME|FILE", add = complete::recipes())]
@@ -108,7 +109,7 @@ pub(crate) enum SecretCommand {
     },
     /// Restore a secret from its parts.
     Join {
-        /// The parts' files.
+        /// The files containing the parts.
         #[arg(value_name = "PART", required = true)]
         parts: Vec<PathBuf>,
         /// The file to write the secret to.
@@ -117,7 +118,7 @@ pub(crate) enum SecretCommand {
     },
 }
 
-/// Where the secret is from which a key is derived.
+/// Options that locate the secret from which a key is derived.
 #[derive(Args, Debug)]
 pub(crate) struct SecretArgs {
     /// The cluster's secret [default: NAME.secret next to the recipe].

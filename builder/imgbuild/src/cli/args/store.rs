@@ -5,12 +5,12 @@ use super::values::age;
 use clap::Subcommand;
 use std::time::Duration;
 
-/// What can be done with the store.
+/// Subcommands of `store`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum StoreCommand {
     /// Verify the hash of every object. Damaged ones are removed and rebuilt when needed.
     Verify,
-    /// Remove results that no recent build used. Those of each recipe's last build are kept.
+    /// Remove results that no recent build used. The results of each recipe's last build are kept.
     Gc {
         /// Remove results not used for this long: a number of days, or a duration such as 2w or 12h.
         #[arg(long, value_name = "DAYS", default_value = "30", value_parser = age)]

@@ -13,8 +13,9 @@ where
     StringValueParser::new().try_map(move |text| {
         let number: Option<u64> = text.parse().ok();
         let number = number.filter(|number| (least..=most).contains(number));
-        let number = number.and_then(|number| T::try_from(number).ok());
-        number.ok_or_else(|| format!("expected a whole number from {least} to {most}"))
+        number
+            .and_then(|number| T::try_from(number).ok())
+            .ok_or_else(|| format!("expected a whole number from {least} to {most}"))
     })
 }
 
@@ -53,12 +54,14 @@ impl<T: Copy + Send + Sync + 'static> TypedValueParser for WordParser<T> {
     fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<T, Error> {
         let Self { all, word, other } = self.clone();
         let parser = StringValueParser::new().try_map(move |text| {
-            let found = all.iter().copied().find(|one| word(*one) == text);
-            found.ok_or_else(|| {
-                let words: Vec<&str> = all.iter().map(|one| word(*one)).collect();
-                let expected = format!("expected {}", words.join(" or "));
-                other(&text).unwrap_or(expected)
-            })
+            all.iter()
+                .copied()
+                .find(|one| word(*one) == text)
+                .ok_or_else(|| {
+                    let words: Vec<&str> = all.iter().map(|one| word(*one)).collect();
+                    let expected = format!("expected {}", words.join(" or "));
+                    other(&text).unwrap_or(expected)
+                })
         });
         parser.parse_ref(command, arg, value)
     }

@@ -46,8 +46,11 @@ pub(super) fn audit(
     let mut wrong = audited.checked;
     wrong.retain(|one| !one.differences.is_empty());
     if let Some(first) = wrong.first() {
-        let differences = wrong.iter().flat_map(|one| &one.differences);
-        let differences: Vec<&str> = differences.map(String::as_str).collect();
+        let differences: Vec<&str> = wrong
+            .iter()
+            .flat_map(|one| &one.differences)
+            .map(String::as_str)
+            .collect();
         let error = Failure::Difference.error(format!(
             "{} from the cache cannot be reproduced here:\n  {}",
             counted(wrong.len(), "result"),

@@ -283,8 +283,10 @@ mod tests {
                 let parsed = grammar().try_get_matches_from(words);
                 assert!(parsed.is_ok(), "{line}: {:?}", parsed.err());
             }
-            let mut known = of.split(' ').filter(|name| !name.is_empty());
-            let found = known.try_fold(&all, |at, name| at.find_subcommand(name));
+            let found = of
+                .split(' ')
+                .filter(|name| !name.is_empty())
+                .try_fold(&all, |at, name| at.find_subcommand(name));
             assert!(found.is_some(), "{of} is no command");
         }
         for command in all.get_subcommands().filter(|one| one.get_name() != "help") {

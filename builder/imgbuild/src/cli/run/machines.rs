@@ -28,11 +28,10 @@ pub(super) fn spec(
         AcceleratorArg::Kvm => Some(Accelerator::Kvm),
         AcceleratorArg::Tcg => Some(Accelerator::Tcg),
     };
-    let images = built
+    let nodes: Vec<(&Node, PathBuf)> = built
         .images
         .iter()
-        .filter(|image| image.format == Format::Img);
-    let nodes: Vec<(&Node, PathBuf)> = images
+        .filter(|image| image.format == Format::Img)
         .filter_map(|image| {
             let node = recipe.nodes.iter().find(|node| image.is_of(&node.name))?;
             Some((node, image.path.clone()))
@@ -60,8 +59,10 @@ pub(super) fn spec(
 /// nodes.
 fn choice(args: &RunArgs, node: &NodeName) -> ImitatedMachine {
     let last = |wanted: Option<&str>| {
-        let mut choices = args.machine.iter().rev();
-        choices.find(|choice| choice.node.as_deref() == wanted)
+        args.machine
+            .iter()
+            .rev()
+            .find(|choice| choice.node.as_deref() == wanted)
     };
     let choice = last(Some(node.as_str())).or_else(|| last(None));
     choice.map_or(ImitatedMachine::Fast, |choice| choice.machine)
@@ -115,9 +116,10 @@ fn rules<'a>(args: &RunArgs, nodes: impl Iterator<Item = &'a NodeName>) -> Netwo
         ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
     });
     let first = all.next().unwrap_or_default();
-    let rules = match all.all(|rules| rules == first) {
-        true => first,
-        false => NetworkRules::default(),
+    let rules = if all.all(|rules| rules == first) {
+        first
+    } else {
+        NetworkRules::default()
     };
     let reach = args.network.map(|network| match network {
         NetworkOptions::Flat => Reach::Flat,

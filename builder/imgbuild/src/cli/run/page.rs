@@ -123,19 +123,21 @@ impl LabPage {
     /// Updates the page with the nodes' current state.
     pub(super) fn show(&mut self, lab: &Lab, status: &[NodeStatus], elapsed: Duration) {
         let seconds = elapsed.as_secs_f64();
-        let nodes = status.iter().map(|node| {
-            let state = states::state(node);
-            let stages = self.stages.entry(node.name.to_string()).or_default();
-            if stages.last().is_none_or(|(last, _)| *last != state) {
-                stages.push((state.clone(), seconds));
-            }
-            NodePanel {
-                stages: stages.clone(),
-                console: actions::console(lab, node.name.as_str()).unwrap_or_default(),
-                node: states::message(node, seconds),
-            }
-        });
-        let nodes: Vec<NodePanel> = nodes.collect();
+        let nodes: Vec<NodePanel> = status
+            .iter()
+            .map(|node| {
+                let state = states::state(node);
+                let stages = self.stages.entry(node.name.to_string()).or_default();
+                if stages.last().is_none_or(|(last, _)| *last != state) {
+                    stages.push((state.clone(), seconds));
+                }
+                NodePanel {
+                    stages: stages.clone(),
+                    console: actions::console(lab, node.name.as_str()).unwrap_or_default(),
+                    node: states::message(node, seconds),
+                }
+            })
+            .collect();
         let nodes = serde_json::to_value(nodes).unwrap_or_default();
         self.board.change(|state| state.nodes = nodes);
     }

@@ -12,7 +12,7 @@ pub(super) fn all_healthy(status: &[NodeStatus]) -> bool {
         .all(|node| matches!(node.phase, Phase::Healthy { .. } | Phase::Running))
 }
 
-/// Why the cluster will not become healthy, if a node has reported that.
+/// Returns the reason the cluster cannot become healthy, if any node has reported one.
 pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
     status.iter().find_map(|node| match &node.phase {
         Phase::Failing(reason) => Some(format!("etcd does not start on {}: {reason}", node.name)),
@@ -106,7 +106,7 @@ fn describe(phase: &Phase) -> String {
         Phase::Locked => "waiting for its state key".to_owned(),
         Phase::CannotStart(reason) => format!("unable to start: {reason}"),
         Phase::System => "starting services".to_owned(),
-        Phase::Failing(said) => format!("etcd does not start: {said}"),
+        Phase::Failing(output) => format!("etcd does not start: {output}"),
         Phase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
         Phase::Unhealthy(reason) => format!("etcd unhealthy: {reason}"),
         Phase::Healthy {

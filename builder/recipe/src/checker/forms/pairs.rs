@@ -121,8 +121,9 @@ fn flatten<'t, 'a>(
         };
         // With a header such as [kernel.sysctl.vm] the name is not contiguous, so fall back to its
         // last component.
-        let start = start.filter(|&start| start < key.span().start);
-        let start = start.unwrap_or(key.span().start);
+        let start = start
+            .filter(|&start| start < key.span().start)
+            .unwrap_or(key.span().start);
         match value.get_ref() {
             DeValue::Table(inner) => flatten(&name, Some(start), inner, flat),
             _ => flat.push((name, start..key.span().end, value)),

@@ -62,8 +62,12 @@ fn first(
     of: fn(MemberNode<'_>) -> &Vec<AdvertisedUrl>,
     url: &AdvertisedUrl,
 ) -> bool {
-    let earlier = at.recipe().nodes.iter().take(at.index);
-    let mut earlier = earlier.filter_map(Node::member);
+    let mut earlier = at
+        .recipe()
+        .nodes
+        .iter()
+        .take(at.index)
+        .filter_map(Node::member);
     !earlier.any(|node| of(node).contains(url))
 }
 

@@ -61,7 +61,9 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             );
         }
         if let Some(hosts) = hosts
-            && !hosts.iter().any(|host| certificate_covers(at.recipe(), &other, host))
+            && !hosts
+                .iter()
+                .any(|host| certificate_covers(at.recipe(), &other, host))
         {
             refuse(
                 PEER_HOSTS,
@@ -105,11 +107,11 @@ fn certificate_covers(recipe: &Recipe, node: &Node, host: &str) -> bool {
     let wanted: Option<San> = bare.to_ascii_lowercase().parse().ok();
     let holders: Vec<&Node> = match node.pki.layout {
         PkiLayout::Kubeadm { .. } => vec![node],
-        PkiLayout::Shared { .. } => {
-            let all = recipe.nodes.iter();
-            all.filter(|one| matches!(one.pki.layout, PkiLayout::Shared { .. }))
-                .collect()
-        }
+        PkiLayout::Shared { .. } => recipe
+            .nodes
+            .iter()
+            .filter(|one| matches!(one.pki.layout, PkiLayout::Shared { .. }))
+            .collect(),
     };
     let local = [
         IpAddr::V4(Ipv4Addr::LOCALHOST),

@@ -44,8 +44,10 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         }
     }
     let first = |names: [&str; 2]| {
-        let mut found = names.into_iter().filter_map(|name| value(at.node, name));
-        found.find(|value| !value.is_empty())
+        names
+            .into_iter()
+            .filter_map(|name| value(at.node, name))
+            .find(|value| !value.is_empty())
     };
     let excluded = first(NO_PROXY).unwrap_or_default();
     if first(PROXY).is_some() {
@@ -62,8 +64,9 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
 
 fn value<'a>(node: MemberNode<'a>, wanted: &str) -> Option<&'a str> {
     let variables = &node.tuning.environment;
-    let mut all = variables.iter();
-    all.find_map(|(name, value)| (name.as_str() == wanted).then(|| value.as_str()))
+    variables
+        .iter()
+        .find_map(|(name, value)| (name.as_str() == wanted).then(|| value.as_str()))
 }
 
 /// Whether the Go runtime accepts the value (see its `readGOGC` and `procinit`).
@@ -77,10 +80,10 @@ fn is_number(name: &str, text: &str) -> bool {
 
 /// Whether the Go runtime accepts `text` as a memory limit (see its `parseByteCount`).
 fn is_limit(text: &str) -> bool {
-    let number = ["KiB", "MiB", "GiB", "TiB", "B", ""]
+    let digits = ["KiB", "MiB", "GiB", "TiB", "B", ""]
         .into_iter()
-        .find_map(|unit| text.strip_suffix(unit));
-    let digits = number.unwrap_or_default();
+        .find_map(|unit| text.strip_suffix(unit))
+        .unwrap_or_default();
     text == "off" || digits.parse::<i64>().is_ok() && digits.bytes().all(|b| b.is_ascii_digit())
 }
 

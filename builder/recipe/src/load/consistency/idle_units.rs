@@ -29,8 +29,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 None => true,
             }
         };
-        let mut files = system.files.iter();
-        let is_called = files.any(|file| match &file.content {
+        let is_called = system.files.iter().any(|file| match &file.content {
             ContentSource::Text(text) => text.contains(stem),
             ContentSource::Source(_) => true,
         });

@@ -47,9 +47,10 @@ fn naming(name: &str) -> Naming {
             .is_some_and(|second| second.is_ascii_hexdigit())
             || rest.starts_with('P')
     };
-    match KINDS.iter().any(by_place) {
-        true => Naming::Predictable,
-        false => Naming::Other,
+    if KINDS.iter().any(by_place) {
+        Naming::Predictable
+    } else {
+        Naming::Other
     }
 }
 
@@ -76,12 +77,11 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
         });
     }
     let mut check = |name: &InterfaceName, mac: Option<MacAddress>, extra: bool| {
-        let (span, path) = match extra {
-            false => at.network(&network::INTERFACE),
-            true => {
-                let (span, path) = at.network(&network::EXTRA);
-                (span, format!("{path}.interface"))
-            }
+        let (span, path) = if extra {
+            let (span, path) = at.network(&network::EXTRA);
+            (span, format!("{path}.interface"))
+        } else {
+            at.network(&network::INTERFACE)
         };
         let refuse = |why: &str, label: &str, help: &str| {
             let message = format!("`{path}`: {why}");
@@ -121,10 +121,15 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
         }
     };
     let is_bundle = |name: &InterfaceName| own.bundles.iter().any(|bundle| bundle.name == *name);
-    let extras = own.extra.iter();
-    let extras = extras.map(|extra| (&extra.interface, extra.mac, true));
-    let parts = own.bundles.iter().flat_map(|bundle| &bundle.interfaces);
-    let parts = parts.map(|name| (name, None, true));
+    let extras = own
+        .extra
+        .iter()
+        .map(|extra| (&extra.interface, extra.mac, true));
+    let parts = own
+        .bundles
+        .iter()
+        .flat_map(|bundle| &bundle.interfaces)
+        .map(|name| (name, None, true));
     let all = std::iter::once((&own.interface, own.mac, false)).chain(extras);
     for (name, mac, extra) in all.chain(parts).filter(|(name, ..)| !is_bundle(name)) {
         check(name, mac, extra);

@@ -63,8 +63,10 @@ pub(super) fn check(at: &OneNode<'_>) {
     let interface = &at.node.network.interface;
     for of in ["all", "default", interface.as_str()] {
         let name = format!("net.ipv6.conf.{of}.disable_ipv6");
-        let mut settings = told.sysctl.iter();
-        let is_off = settings.any(|(own, value)| own.as_str() == name && value.as_str() == "1");
+        let is_off = told
+            .sysctl
+            .iter()
+            .any(|(own, value)| own.as_str() == name && value.as_str() == "1");
         if is_ipv6 && is_off {
             refuse(&kernel::SYSCTL, &name, "the node has no IPv6 address");
         }

@@ -104,11 +104,15 @@ fn writable(at: &OneMember<'_>, file: &str, makes_directories: bool) -> bool {
         return false;
     };
     let etcd = &at.node.etcd;
-    let mut dirs = std::iter::once(&etcd.data_dir).chain(&etcd.wal_dir);
-    dirs.any(|dir| match makes_directories {
-        true => path.is_within(dir.as_str()) && path != *dir,
-        false => path.parent().as_ref() == Some(dir),
-    })
+    std::iter::once(&etcd.data_dir)
+        .chain(&etcd.wal_dir)
+        .any(|dir| {
+            if makes_directories {
+                path.is_within(dir.as_str()) && path != *dir
+            } else {
+                path.parent().as_ref() == Some(dir)
+            }
+        })
 }
 
 /// Whether a drop-in from the recipe may make more directories writable for etcd.

@@ -16,8 +16,10 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     if let Some(name) = unknown {
         refuse_time_server(at, name);
     }
-    let upload = recipe.snapshots.as_ref();
-    let upload = upload.and_then(|snapshots| snapshots.upload.as_ref());
+    let upload = recipe
+        .snapshots
+        .as_ref()
+        .and_then(|snapshots| snapshots.upload.as_ref());
     let updates = recipe.updates.as_ref();
     let servers = [
         ("updates", updates.map(|updates| &updates.url)),

@@ -67,8 +67,10 @@ impl<'a> OneNode<'a> {
             addresses.iter().map(ipnet::IpNet::addr)
         });
         let own = self.node.network.addresses.iter().map(ipnet::IpNet::addr);
-        let all = std::iter::once(self.node.address).chain(own);
-        all.chain(extras).collect()
+        std::iter::once(self.node.address)
+            .chain(own)
+            .chain(extras)
+            .collect()
     }
 
     pub(super) fn report(&self, mistake: Mistake) {
@@ -107,26 +109,28 @@ impl<'a> OneNode<'a> {
         key: &'static dyn KeyDeclaration,
     ) -> (Range<usize>, String) {
         let sections = self.sections(own, shared);
-        let written = sections
+        sections
             .iter()
-            .find_map(|table| Some((table.written_at(key)?, table.path(key))));
-        written.unwrap_or_else(|| {
-            let node = self.document.nodes.get(self.index);
-            let span = node.map_or(0..0, Table::span);
-            let path = sections.last().map(|table| table.path(key));
-            (span, path.unwrap_or_default())
-        })
+            .find_map(|table| Some((table.written_at(key)?, table.path(key))))
+            .unwrap_or_else(|| {
+                let node = self.document.nodes.get(self.index);
+                let span = node.map_or(0..0, Table::span);
+                let path = sections.last().map(|table| table.path(key));
+                (span, path.unwrap_or_default())
+            })
     }
 
     /// Returns the span and dotted name of the etcd option that applies to this node.
     pub(super) fn option(&self, name: &str) -> (Range<usize>, String) {
         let key = &keys::etcd::OPTIONS;
         let sections = self.sections(&node::ETCD, &keys::ETCD);
-        let written = sections.iter().find_map(|table| {
-            let entries = table.options(key).ok()?;
-            let (_, value) = entries.iter().find(|(own, _)| own.get_ref() == name)?;
-            Some((value.span(), format!("{}.{name}", table.path(key))))
-        });
-        written.unwrap_or_else(|| self.etcd(key))
+        sections
+            .iter()
+            .find_map(|table| {
+                let entries = table.options(key).ok()?;
+                let (_, value) = entries.iter().find(|(own, _)| own.get_ref() == name)?;
+                Some((value.span(), format!("{}.{name}", table.path(key))))
+            })
+            .unwrap_or_else(|| self.etcd(key))
     }
 }

@@ -15,13 +15,13 @@ struct GeneratedFile {
     path: TreePath,
     what: &'static str,
     /// The key that sets the path, or `None` for the default path.
-    said: Option<KeyLocation>,
+    output: Option<KeyLocation>,
 }
 
 pub(super) fn check(at: &OneNode<'_>) {
     let files = files(at);
     for (nth, file) in files.iter().enumerate() {
-        if let (Some((owned, _)), Some((span, key))) = (builders(&file.path), &file.said) {
+        if let (Some((owned, _)), Some((span, key))) = (builders(&file.path), &file.output) {
             let message = format!("`{key}`: /{owned} is created by imgbuild");
             at.report(
                 mistake(span.clone(), message)
@@ -34,19 +34,19 @@ pub(super) fn check(at: &OneNode<'_>) {
             continue;
         };
         let (path, what) = (file.path.absolute(), file.what);
-        let why = match file.path == other.path {
-            true if what == other.what => {
-                format!("{path} would be used for {what} and another one")
-            }
-            true => format!("{path} would be used for both {what} and {}", other.what),
-            false => format!(
+        let why = if file.path != other.path {
+            format!(
                 "{path} ({what}) and {} ({}) exclude each other",
                 other.path.absolute(),
                 other.what
-            ),
+            )
+        } else if what == other.what {
+            format!("{path} would be used for {what} and another one")
+        } else {
+            format!("{path} would be used for both {what} and {}", other.what)
         };
-        let said = file.said.as_ref().or(other.said.as_ref()).cloned();
-        let (span, key) = said.unwrap_or_else(|| at.etcd(&etcd::CONFIG_PATH));
+        let output = file.output.as_ref().or(other.output.as_ref()).cloned();
+        let (span, key) = output.unwrap_or_else(|| at.etcd(&etcd::CONFIG_PATH));
         at.report(
             mistake(span, format!("`{key}`: {why}"))
                 .label("path used twice")
@@ -68,18 +68,18 @@ fn key_location(
     keys: &[&'static dyn KeyDeclaration],
 ) -> Option<KeyLocation> {
     let written = |table: &Table<'_>| {
-        let mut places = keys.iter();
-        places.find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
+        keys.iter()
+            .find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
     };
     at.sections(own, shared).iter().find_map(written)
 }
 
 fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     let mut files = Vec::new();
-    let mut add = |dir: &TreePath, name: &str, what, said: Option<KeyLocation>| {
+    let mut add = |dir: &TreePath, name: &str, what, output: Option<KeyLocation>| {
         // Invalid paths were rejected when they were read.
         let path = dir.join(name).ok();
-        files.extend(path.map(|path| GeneratedFile { path, what, said }));
+        files.extend(path.map(|path| GeneratedFile { path, what, output }));
     };
     let of_etcd = |key| key_location(at, &node::ETCD, &keys::ETCD, &[key]);
     if let Some((_, bin_dir)) = at.node.programs() {
@@ -89,8 +89,11 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
         }
     }
     let (dir, names) = (at.node.pki.layout.dir(), &at.node.pki.files);
-    let pairs = at.node.certificates().into_iter();
-    let certificates = pairs.flat_map(|pair| [&pair.cert, &pair.key]);
+    let certificates = at
+        .node
+        .certificates()
+        .into_iter()
+        .flat_map(|pair| [&pair.cert, &pair.key]);
     for name in std::iter::once(&names.ca).chain(certificates) {
         let place = key_location(at, &node::PKI, &keys::PKI, &[&pki::FILES, &pki::DIR]);
         add(dir, &name.to_string(), "a certificate's file", place);
@@ -100,7 +103,7 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     files.extend(config_path.map(|path| GeneratedFile {
         path,
         what: "etcd's configuration",
-        said: of_etcd(&etcd::CONFIG_PATH),
+        output: of_etcd(&etcd::CONFIG_PATH),
     }));
     files
 }
@@ -116,11 +119,15 @@ fn check_snapshots(at: &OneNode<'_>) {
     let Some(dir) = dirs.find(|dir| overlap(dir, &wished.dir)) else {
         return;
     };
-    let section = at.document.root.section(&keys::SNAPSHOTS).ok();
-    let written = section.and_then(|table| {
-        let at = table.written_at(&snapshots::DIR)?;
-        Some((at, table.path(&snapshots::DIR)))
-    });
+    let written = at
+        .document
+        .root
+        .section(&keys::SNAPSHOTS)
+        .ok()
+        .and_then(|table| {
+            let at = table.written_at(&snapshots::DIR)?;
+            Some((at, table.path(&snapshots::DIR)))
+        });
     let ((span, path), usual) = match written {
         Some(place) => (place, "/var/lib/etcd-snapshots"),
         None => (at.etcd(&etcd::DATA_DIR), "/var/lib/etcd"),

@@ -18,8 +18,11 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warnin
     };
     let clients = &recipe.pki.clients;
     let others = || {
-        let others = recipe.nodes.iter().filter(|node| node.member().is_none());
-        others.map(|node| (node, node.pki.layout.client_name()))
+        recipe
+            .nodes
+            .iter()
+            .filter(|node| node.member().is_none())
+            .map(|node| (node, node.pki.layout.client_name()))
     };
     for user in &rights.users {
         let name = user.name.as_str();
@@ -52,12 +55,16 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warnin
 
 /// Whether a user can read and write the update coordination keys.
 fn may_update(rights: &EtcdAccess, user: &str) -> bool {
-    let mut users = rights.users.iter();
-    let user = users.find(|known| known.name.as_str() == user);
-    let mut roles = user.into_iter().flat_map(|user| &user.roles);
-    roles.any(|role| {
-        let own = rights.roles.iter().filter(|known| known.name == *role);
-        let mut keys = own.flat_map(|role| &role.keys);
+    let user = rights
+        .users
+        .iter()
+        .find(|known| known.name.as_str() == user);
+    user.into_iter().flat_map(|user| &user.roles).any(|role| {
+        let mut keys = rights
+            .roles
+            .iter()
+            .filter(|known| known.name == *role)
+            .flat_map(|role| &role.keys);
         let covers = |prefix: &str| UPDATES.starts_with(prefix);
         role.as_str() == ROOT
             || keys.any(|(keys, permission)| {

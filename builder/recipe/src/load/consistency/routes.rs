@@ -16,23 +16,21 @@ pub(super) fn check(at: &OneNode<'_>) {
             continue;
         }
         let (span, path) = place(at, nth, wanted);
-        let (why, label) = match is_itself {
-            true => ("is its own address", "not another machine"),
-            false => ("is in none of its networks", "cannot be reached"),
+        let (why, label) = if is_itself {
+            ("is its own address", "not another machine")
+        } else {
+            ("is in none of its networks", "cannot be reached")
         };
         let uses_dhcp = own.addressing == Addressing::Dhcp
             || own
                 .extra
                 .iter()
                 .any(|extra| matches!(extra.addressing, ExtraAddressing::Dhcp { .. }));
-        let help = match uses_dhcp {
-            true => {
-                "name a router in the cluster's subnet; DHCP servers announce routes of their own"
-            }
-            false => {
-                "name a router in the cluster's subnet, or give the node an address in the router's \
+        let help = if uses_dhcp {
+            "name a router in the cluster's subnet; DHCP servers announce routes of their own"
+        } else {
+            "name a router in the cluster's subnet, or give the node an address in the router's \
                  network with `addresses` in [node.network]"
-            }
         };
         at.report(
             mistake(span, format!("`{path}`: for {name}, {router} {why}"))
@@ -45,17 +43,19 @@ pub(super) fn check(at: &OneNode<'_>) {
 /// Returns the location of the route's gateway, in the node's sections or else the cluster's.
 fn place(at: &OneNode<'_>, nth: usize, wanted: &Route) -> (Range<usize>, String) {
     let sections = at.sections(&node::NETWORK, &keys::NETWORK);
-    let written = sections.iter().find_map(|table| {
-        table.written_at(&network::ROUTE)?;
-        let routes = table.sections(&network::ROUTE).ok()?;
-        let own = routes.get(nth)?;
-        let is_it = own.get(&route::GATEWAY).ok()?.value.0 == wanted.gateway;
-        let path = format!(
-            "{}.{}",
-            table.path(&network::ROUTE),
-            route::GATEWAY.spec.name
-        );
-        is_it.then(|| Some((own.written_at(&route::GATEWAY)?, path)))?
-    });
-    written.unwrap_or_else(|| at.network(&network::ROUTE))
+    sections
+        .iter()
+        .find_map(|table| {
+            table.written_at(&network::ROUTE)?;
+            let routes = table.sections(&network::ROUTE).ok()?;
+            let own = routes.get(nth)?;
+            let is_it = own.get(&route::GATEWAY).ok()?.value.0 == wanted.gateway;
+            let path = format!(
+                "{}.{}",
+                table.path(&network::ROUTE),
+                route::GATEWAY.spec.name
+            );
+            is_it.then(|| Some((own.written_at(&route::GATEWAY)?, path)))?
+        })
+        .unwrap_or_else(|| at.network(&network::ROUTE))
 }

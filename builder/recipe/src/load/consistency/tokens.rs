@@ -102,13 +102,15 @@ fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
     // A shared secret needs one file. With a key pair, either key can verify tokens but only the
     // private key can sign them.
     if !given.contains_key("priv-key") {
-        return Err(wrong(match method.starts_with("HS") {
-            true => "jwt needs `priv-key`, the file of the secret".to_owned(),
-            false => "jwt needs `priv-key`: without it, users cannot log in".to_owned(),
+        return Err(wrong(if method.starts_with("HS") {
+            "jwt needs `priv-key`, the file of the secret".to_owned()
+        } else {
+            "jwt needs `priv-key`: without it, users cannot log in".to_owned()
         }));
     }
-    let files = ["pub-key", "priv-key"]
+    Ok(["pub-key", "priv-key"]
         .iter()
-        .filter_map(|key| given.get(key));
-    Ok(files.map(|&path| path.to_owned()).collect())
+        .filter_map(|key| given.get(key))
+        .map(|&path| path.to_owned())
+        .collect())
 }

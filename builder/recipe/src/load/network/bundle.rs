@@ -39,8 +39,9 @@ impl Sections {
     /// Returns the bonds and bridges, falling back to `cluster` for a kind that is not set here.
     pub(super) fn over(self, cluster: &[InterfaceBundle]) -> Vec<InterfaceBundle> {
         let of = |is_bond| {
-            let shared = cluster.iter();
-            let shared = shared.filter(move |bundle| bundle.kind.is_bond() == is_bond);
+            let shared = cluster
+                .iter()
+                .filter(move |bundle| bundle.kind.is_bond() == is_bond);
             move || shared.cloned().collect()
         };
         let mut all = self.bonds.unwrap_or_else(of(true));
@@ -63,12 +64,13 @@ fn read_one(
 ) -> Result<InterfaceBundle, Reported> {
     let name = table.get(&bundle::NAME);
     let name = name.and_then(|name| check_name(table, name, seen));
-    let (interfaces, mode) = match is_bond {
-        true => (table.get(&bundle::INTERFACES), table.get(&bundle::MODE)),
-        false => (
+    let (interfaces, mode) = if is_bond {
+        (table.get(&bundle::INTERFACES), table.get(&bundle::MODE))
+    } else {
+        (
             table.get(&bundle::PORTS),
             Ok(Located::by_default(BondMode::ActiveBackup, table.span())),
-        ),
+        )
     };
     let interfaces = interfaces?;
     if is_bond && interfaces.value.is_empty() {
@@ -97,9 +99,10 @@ fn read_one(
     }
     Ok(InterfaceBundle {
         name: name?,
-        kind: match is_bond {
-            true => BundleKind::Bond { mode: mode?.value },
-            false => BundleKind::Bridge,
+        kind: if is_bond {
+            BundleKind::Bond { mode: mode?.value }
+        } else {
+            BundleKind::Bridge
         },
         interfaces: own,
     })
@@ -172,9 +175,10 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 );
             }
             if addressed.contains(&port) {
-                let written: &'static dyn KeyDeclaration = match network.interface == *port {
-                    true => &keys::INTERFACE,
-                    false => &keys::EXTRA,
+                let written: &'static dyn KeyDeclaration = if network.interface == *port {
+                    &keys::INTERFACE
+                } else {
+                    &keys::EXTRA
                 };
                 let is_written = table.written_at(written).is_some();
                 return refuse(

@@ -40,8 +40,10 @@ pub(in crate::load) fn too_small_for_ipv6(span: Range<usize>, path: &str, mtu: M
 /// addresses adapts to its VLANs.
 pub(super) fn check_vlans(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let own = (&network.interface, network.vlan, network.mtu);
-    let extras = network.extra.iter();
-    let extras = extras.map(|extra| (&extra.interface, extra.vlan, extra.mtu));
+    let extras = network
+        .extra
+        .iter()
+        .map(|extra| (&extra.interface, extra.vlan, extra.mtu));
     let links: Vec<_> = std::iter::once(own).chain(extras).collect();
     for (at, &(interface, vlan, mtu)) in links.iter().enumerate() {
         let below = links.iter().find(|it| (it.0, it.1) == (interface, None));

@@ -15,7 +15,8 @@ pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wif
     let interface = table.get(&keys::INTERFACE);
     let country = table.get(&keys::COUNTRY);
     let ssid = table.get(&keys::SSID);
-    let passphrase = passphrase(table).and_then(|given| given.ok_or_else(|| missing_passphrase(table)));
+    let passphrase =
+        passphrase(table).and_then(|given| given.ok_or_else(|| missing_passphrase(table)));
     let security = table.get(&keys::SECURITY);
     let hidden = table.get(&keys::HIDDEN);
     board?;

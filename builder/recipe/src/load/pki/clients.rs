@@ -144,8 +144,10 @@ pub(in crate::load) fn settle(
         let PkiClient { name, place, .. } = client;
         Some(("client", &*name, place.as_mut()?))
     });
-    let servers = pki.servers.iter_mut();
-    let servers = servers.map(|server| ("server", &server.name, &mut server.place));
+    let servers = pki
+        .servers
+        .iter_mut()
+        .map(|server| ("server", &server.name, &mut server.place));
     for (kind, of, place) in clients.chain(servers) {
         if place.nodes.is_empty() {
             place.nodes = nodes.iter().map(|&name| name.clone()).collect();

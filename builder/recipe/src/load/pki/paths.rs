@@ -104,8 +104,10 @@ fn read_files(table: &Table<'_>) -> Result<FileNames<Located<PkiFileName>>, Repo
         .map(|key| Ok((key.spec.name, table.given(key)?)))
         .collect();
     let read_all: Vec<_> = read_all.into_iter().collect::<Result<_, Reported>>()?;
-    let given = read_all.into_iter();
-    Ok(given.filter_map(|(key, name)| Some((key, name?))).collect())
+    Ok(read_all
+        .into_iter()
+        .filter_map(|(key, name)| Some((key, name?)))
+        .collect())
 }
 
 fn settle_files(

@@ -83,9 +83,10 @@ pub(super) fn source(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Fl
     let Some((name, rest)) = arguments.split_first() else {
         return Ok(CommandStatus::SUCCESS);
     };
-    let path = match name.contains('/') {
-        true => Some(shell.process.absolute(name)),
-        false => in_path(shell, name),
+    let path = if name.contains('/') {
+        Some(shell.process.absolute(name))
+    } else {
+        in_path(shell, name)
     };
     let Some(path) = path else {
         return shell.fail(&format!(".: {name}: not found"));
@@ -129,10 +130,9 @@ fn in_path(shell: &mut Shell<'_>, name: &str) -> Option<String> {
         .get("PATH")
         .unwrap_or_default()
         .to_owned();
-    let mut candidates = path
-        .split(':')
-        .map(|directory| format!("{directory}/{name}"));
-    candidates.find(|candidate| shell.world.files.exists(candidate))
+    path.split(':')
+        .map(|directory| format!("{directory}/{name}"))
+        .find(|candidate| shell.world.files.exists(candidate))
 }
 
 /// Implements `trap`. There are no signals here, so only the exit trap can run.

@@ -154,9 +154,10 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
         return Ok(CommandStatus::USAGE);
     }
     let physical = arguments.iter().any(|word| word == "-P");
-    let path = match physical {
-        true => shell.world.files.canonical(&path).unwrap_or(path),
-        false => path,
+    let path = if physical {
+        shell.world.files.canonical(&path).unwrap_or(path)
+    } else {
+        path
     };
     let old = std::mem::replace(&mut shell.process.directory, path.clone());
     shell.assign("OLDPWD", old)?;
@@ -200,9 +201,11 @@ pub(super) fn umask(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
         Some("-S") => {
             let allowed = 0o777 & !shell.process.umask;
             let class = |bits: u16| {
-                let letters = [(4, 'r'), (2, 'w'), (1, 'x')].into_iter();
-                let letters = letters.filter(|(bit, _)| bits & bit != 0);
-                letters.map(|(_, letter)| letter).collect::<String>()
+                [(4, 'r'), (2, 'w'), (1, 'x')]
+                    .into_iter()
+                    .filter(|(bit, _)| bits & bit != 0)
+                    .map(|(_, letter)| letter)
+                    .collect::<String>()
             };
             let (user, group, other) = (class(allowed >> 6), class(allowed >> 3), class(allowed));
             shell.write(1, &format!("u={user},g={group},o={other}\n"))?;

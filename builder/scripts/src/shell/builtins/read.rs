@@ -144,16 +144,18 @@ pub(super) fn getopts(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> F
     let [options, name, rest @ ..] = arguments else {
         return shell.fail("getopts: Usage: getopts optstring var [arg...]");
     };
-    let words = match rest.is_empty() {
-        true => shell.positional.clone(),
-        false => rest.to_vec(),
+    let words = if rest.is_empty() {
+        shell.positional.clone()
+    } else {
+        rest.to_vec()
     };
-    let index = shell
+    let mut index: usize = shell
         .process
         .variables
         .get("OPTIND")
-        .and_then(|text| text.parse().ok());
-    let mut index: usize = index.unwrap_or(1).max(1);
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(1)
+        .max(1);
     let mut offset = shell.option_offset;
     let quiet = options.starts_with(':');
     let word = words.get(index - 1).cloned().unwrap_or_default();

@@ -109,8 +109,10 @@ pub(super) fn tokens(program: &str) -> Result<Vec<AwkToken>, String> {
             _ => {
                 let rest = &chars[at..chars.len().min(at + 3)];
                 let rest: String = rest.iter().collect();
-                let operator = OPERATORS.into_iter().find(|own| rest.starts_with(own));
-                let operator = operator.ok_or_else(|| format!("syntax error at {char}"))?;
+                let operator = OPERATORS
+                    .into_iter()
+                    .find(|own| rest.starts_with(own))
+                    .ok_or_else(|| format!("syntax error at {char}"))?;
                 at += operator.len();
                 tokens.push(AwkToken::Operator(match operator {
                     "**" => "^",

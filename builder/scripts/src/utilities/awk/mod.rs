@@ -17,9 +17,12 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     let mut assignments = Vec::new();
     let mut operands: Vec<String> = Vec::new();
     while let Some(word) = words.next() {
-        let mut value = |prefix: &str| match word.len() > prefix.len() {
-            true => Some(word[prefix.len()..].to_owned()),
-            false => words.next().cloned(),
+        let mut value = |prefix: &str| {
+            if word.len() > prefix.len() {
+                Some(word[prefix.len()..].to_owned())
+            } else {
+                words.next().cloned()
+            }
         };
         if word == "--" {
             operands.extend(words.by_ref().cloned());

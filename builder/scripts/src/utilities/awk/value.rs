@@ -35,10 +35,13 @@ impl AwkValue {
             Self::Unset => false,
             Self::Number(number) => *number != 0.0,
             Self::Text(text) => !text.is_empty(),
-            Self::Input(text) => match is_numeric(text) {
-                true => self.number() != 0.0,
-                false => !text.is_empty(),
-            },
+            Self::Input(text) => {
+                if is_numeric(text) {
+                    self.number() != 0.0
+                } else {
+                    !text.is_empty()
+                }
+            }
         }
     }
 
@@ -52,12 +55,12 @@ impl AwkValue {
 
     /// Compares numerically if both values are numbers, and as strings otherwise.
     pub(super) fn compare(&self, other: &Self) -> Ordering {
-        match self.is_number() && other.is_number() {
-            true => self
-                .number()
+        if self.is_number() && other.is_number() {
+            self.number()
                 .partial_cmp(&other.number())
-                .unwrap_or(Ordering::Equal),
-            false => self.text().cmp(&other.text()),
+                .unwrap_or(Ordering::Equal)
+        } else {
+            self.text().cmp(&other.text())
         }
     }
 
@@ -135,9 +138,12 @@ pub(super) fn general(number: f64, precision: usize) -> String {
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     let limit = i32::try_from(precision).unwrap_or(i32::MAX);
-    let trim = |text: &str| match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        false => text.to_owned(),
+    let trim = |text: &str| {
+        if text.contains('.') {
+            text.trim_end_matches('0').trim_end_matches('.').to_owned()
+        } else {
+            text.to_owned()
+        }
     };
     if exponent < -4 || exponent >= limit {
         let sign = if exponent < 0 { '-' } else { '+' };

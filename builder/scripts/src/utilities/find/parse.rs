@@ -117,9 +117,10 @@ impl FindParser {
             }
             "-regex" => {
                 let text = self.next(call)?;
-                let (text, syntax) = match self.extended {
-                    true => (format!("^({text})$"), Syntax::Extended),
-                    false => (format!("^\\({text}\\)$"), Syntax::Basic),
+                let (text, syntax) = if self.extended {
+                    (format!("^({text})$"), Syntax::Extended)
+                } else {
+                    (format!("^\\({text}\\)$"), Syntax::Basic)
                 };
                 let regex = regexes::compile(&text, syntax, false);
                 FindExpression::Expression(regex.map_err(|why| call.unknown_argument(&why))?)

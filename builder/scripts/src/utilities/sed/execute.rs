@@ -398,12 +398,13 @@ impl<'p> SedInterpreter<'p> {
                     copied = whole.end();
                 }
             }
-            search = match whole.end() > whole.start() {
-                true => whole.end(),
-                false => self.pattern[whole.end()..]
+            search = if whole.end() > whole.start() {
+                whole.end()
+            } else {
+                self.pattern[whole.end()..]
                     .chars()
                     .next()
-                    .map_or(self.pattern.len() + 1, |it| whole.end() + it.len_utf8()),
+                    .map_or(self.pattern.len() + 1, |it| whole.end() + it.len_utf8())
             };
             call.step(1)?;
         }

@@ -61,9 +61,10 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             }
         }
     }
-    let groups: Vec<Vec<String>> = match options.has("s") {
-        true => inputs.into_iter().map(|input| vec![input]).collect(),
-        false => vec![inputs],
+    let groups: Vec<Vec<String>> = if options.has("s") {
+        inputs.into_iter().map(|input| vec![input]).collect()
+    } else {
+        vec![inputs]
     };
     for group in groups {
         let mut machine = SedInterpreter::new(&parsed, settings, &group);
@@ -127,9 +128,10 @@ fn in_place(
         let output = encode(&machine.take_output()).into_owned();
         call.charge(output.len())?;
         if let Some(suffix) = options.value('i') {
-            let kept = match suffix.contains('*') {
-                true => suffix.replace('*', operand),
-                false => format!("{operand}{suffix}"),
+            let kept = if suffix.contains('*') {
+                suffix.replace('*', operand)
+            } else {
+                format!("{operand}{suffix}")
             };
             let kept = call.process.absolute(&kept);
             call.world.files.unlink(&kept).ok();

@@ -78,9 +78,10 @@ pub(super) fn parse(script: &str, extended: bool) -> Result<SedScript, String> {
             action,
         });
     }
-    match blocks.is_empty() {
-        true => Ok(SedScript { commands, labels }),
-        false => Err("unmatched `{'".to_owned()),
+    if blocks.is_empty() {
+        Ok(SedScript { commands, labels })
+    } else {
+        Err("unmatched `{'".to_owned())
     }
 }
 
@@ -167,9 +168,10 @@ impl SedParser {
             }
             Some(char) if char.is_ascii_digit() => {
                 let number = self.number().ok_or("expected a number")?;
-                Ok(Some(match self.eat('~') {
-                    true => LineAddress::Step(number, self.number().unwrap_or(0)),
-                    false => LineAddress::Line(number),
+                Ok(Some(if self.eat('~') {
+                    LineAddress::Step(number, self.number().unwrap_or(0))
+                } else {
+                    LineAddress::Line(number)
                 }))
             }
             _ => Ok(None),
@@ -356,9 +358,10 @@ impl SedParser {
         }
         if self.peek().is_none() {
             // A bare `$a\` adds a missing newline to the last line.
-            return match continued {
-                true => Ok(String::new()),
-                false => Err("expected \\ after `a', `c' or `i'".to_owned()),
+            return if continued {
+                Ok(String::new())
+            } else {
+                Err("expected \\ after `a', `c' or `i'".to_owned())
             };
         }
         let mut text = String::new();

@@ -66,10 +66,12 @@ fn numbered(records: &Records, path: &str) -> BTreeMap<u64, String> {
     };
     let text = String::from_utf8_lossy(text).into_owned();
     // If several names share an ID, the first one wins, so insert in reverse order.
-    let accounts = text.lines().rev().filter_map(|line| {
-        let mut fields = line.split(':');
-        let name = fields.next()?.to_owned();
-        Some((fields.nth(1)?.parse().ok()?, name))
-    });
-    accounts.collect()
+    text.lines()
+        .rev()
+        .filter_map(|line| {
+            let mut fields = line.split(':');
+            let name = fields.next()?.to_owned();
+            Some((fields.nth(1)?.parse().ok()?, name))
+        })
+        .collect()
 }

@@ -69,8 +69,10 @@ impl<'a> Side<'a> {
     /// Returns a file's lines, normalized for comparison.
     fn lines(&self, path: &str, text: &[u8]) -> Vec<String> {
         let text = String::from_utf8_lossy(text);
-        let lines = text.lines().map(|line| self.accounts.line(path, line));
-        let mut lines: Vec<String> = lines.collect();
+        let mut lines: Vec<String> = text
+            .lines()
+            .map(|line| self.accounts.line(path, line))
+            .collect();
         if UNORDERED.contains(&path) || path.ends_with(".dsh-also") {
             lines.sort_unstable();
         }
@@ -88,20 +90,22 @@ fn only(side: &Side<'_>, record: &Record) -> String {
 }
 
 fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -> Option<String> {
-    let mut said = String::new();
+    let mut output = String::new();
     let described = |(side, record): (&Side<'_>, &Record)| {
         let mode = match record.what {
             // A symlink's mode is meaningless.
             What::Symlink(_) => String::new(),
             _ => format!("{:04o} ", record.mode),
         };
-        let capabilities = record.capabilities.map(|set| format!(" with {set:?}"));
-        let capabilities = capabilities.unwrap_or_default();
+        let capabilities = record
+            .capabilities
+            .map(|set| format!(" with {set:?}"))
+            .unwrap_or_default();
         format!("{mode}{}{capabilities}", side.owner(record))
     };
     let (left, right) = (described(one), described(other));
     if left != right {
-        write!(said, "{left} became {right}").unwrap();
+        write!(output, "{left} became {right}").unwrap();
     }
     match (&one.1.what, &other.1.what) {
         (left, right) if left == right => {}
@@ -115,25 +119,25 @@ fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -
         ) => {
             let (left, right) = (one.0.lines(path, left), other.0.lines(path, right));
             if left != right {
-                said.push_str(&line_difference(&left, &right));
+                output.push_str(&line_difference(&left, &right));
             }
         }
-        (left, right) => write!(said, "{left} became {right}").unwrap(),
+        (left, right) => write!(output, "{left} became {right}").unwrap(),
     }
-    (!said.is_empty()).then_some(said)
+    (!output.is_empty()).then_some(output)
 }
 
 /// Formats the lines that appear on only one side.
 fn line_difference(left: &[String], right: &[String]) -> String {
-    let mut said = String::new();
+    let mut output = String::new();
     for (sign, lines, others) in [('-', left, right), ('+', right, left)] {
         let missing = lines.iter().filter(|line| !others.contains(line));
         for line in missing.take(MAX_DIFF_LINES) {
-            write!(said, "\n  {sign} {line}").unwrap();
+            write!(output, "\n  {sign} {line}").unwrap();
         }
     }
-    if said.is_empty() {
-        said.push_str("the same lines in another order");
+    if output.is_empty() {
+        output.push_str("the same lines in another order");
     }
-    said
+    output
 }

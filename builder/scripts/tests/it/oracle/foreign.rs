@@ -27,8 +27,7 @@ const fn words(arch: Arch) -> [(&'static str, &'static str); 2] {
 pub(super) fn differences(judged: &Judged, debs: &[UnpackedDeb], arch: Arch) -> Vec<String> {
     let installed = super::installed(debs, arch);
     let own = touched(record::of_tree(&installed.tree), debs);
-    let expected = touched(judged.records.clone(), &judged.debs);
-    let expected = expected
+    let expected = touched(judged.records.clone(), &judged.debs)
         .into_iter()
         .map(|(path, mut record)| {
             record.what = match record.what {
@@ -52,10 +51,11 @@ pub(super) fn differences(judged: &Judged, debs: &[UnpackedDeb], arch: Arch) -> 
 }
 
 fn renamed(text: &str, arch: Arch) -> String {
-    let words = words(arch).into_iter();
-    words.fold(text.to_owned(), |text, (here, there)| {
-        text.replace(here, there)
-    })
+    words(arch)
+        .into_iter()
+        .fold(text.to_owned(), |text, (here, there)| {
+            text.replace(here, there)
+        })
 }
 
 /// Masks expected differences: binary contents, and dpkg's diversions file, which contains the

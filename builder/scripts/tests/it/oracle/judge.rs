@@ -52,7 +52,11 @@ const ESSENTIAL: [&str; 24] = [
 /// Installs `packages` and their dependencies with mmdebstrap.
 pub(super) fn install(set: &str, packages: &[&str]) -> Judged {
     let include = format!("--include={}", packages.join(","));
-    let essential = ["--variant=essential", "--essential-hook", CLEAR_HOST_CONFIG_HOOK];
+    let essential = [
+        "--variant=essential",
+        "--essential-hook",
+        CLEAR_HOST_CONFIG_HOOK,
+    ];
     let tar = cached_tarball(set, &[&essential[..], &[&include]].concat());
     let (debs, records) = read(&tar);
     Judged { debs, records }
@@ -92,10 +96,10 @@ fn read(tar: &Path) -> (Vec<UnpackedDeb>, Records) {
 }
 
 fn unpacked(archives: &[Vec<u8>]) -> Vec<UnpackedDeb> {
-    let unpacked = archives
+    archives
         .par_iter()
-        .map(|deb| unpack(deb, &|_| true).unwrap());
-    unpacked.collect()
+        .map(|deb| unpack(deb, &|_| true).unwrap())
+        .collect()
 }
 
 /// Builds a tarball with mmdebstrap and caches it across test runs. A lock makes concurrent tests
@@ -118,10 +122,10 @@ fn cached_tarball(set: &str, how: &[&str]) -> PathBuf {
             .env("SOURCE_DATE_EPOCH", super::NOW.to_string())
             .output()
             .expect("mmdebstrap must be installed: apt-get install mmdebstrap");
-        let said = String::from_utf8_lossy(&made.stderr);
+        let output = String::from_utf8_lossy(&made.stderr);
         assert!(
             made.status.success(),
-            "mmdebstrap cannot install {set}:\n{said}"
+            "mmdebstrap cannot install {set}:\n{output}"
         );
         fs::rename(&partial, &tar).unwrap();
     }

@@ -26,8 +26,10 @@ const UNINTERPRETED: [&str; 1] = ["privoxy"];
 
 /// Parses a package list.
 fn names(list: &str) -> Vec<&str> {
-    let lines = list.lines().filter(|line| !line.starts_with('#'));
-    lines.flat_map(str::split_whitespace).collect()
+    list.lines()
+        .filter(|line| !line.starts_with('#'))
+        .flat_map(str::split_whitespace)
+        .collect()
 }
 
 /// Installs packages with imgbuild.

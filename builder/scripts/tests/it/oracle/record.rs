@@ -80,8 +80,10 @@ pub(super) fn of_tar(tar: impl Read, mut take: impl FnMut(&str, &mut dyn Read) -
             .trim_start_matches("./")
             .trim_end_matches('/')
             .to_owned();
-        let link = entry.link_name().unwrap();
-        let link = link.map(|target| target.to_str().unwrap().to_owned());
+        let link = entry
+            .link_name()
+            .unwrap()
+            .map(|target| target.to_str().unwrap().to_owned());
         let what = match entry.header().entry_type() {
             _ if path.is_empty() || take(&path, &mut entry) => continue,
             EntryType::Directory => What::Directory,

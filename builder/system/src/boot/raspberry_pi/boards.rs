@@ -6,7 +6,7 @@ use imgbuild_base::Tree;
 use imgbuild_recipe::values::ConfigLine;
 use std::fmt;
 
-/// Models by the device tree that the firmware loads on them.
+/// Model names, keyed by the device tree that the firmware loads for each model.
 const MODELS: [(&str, &str); 9] = [
     (PI_2, "2"),
     (PI_2_V1_2, "2 v1.2"),
@@ -19,18 +19,21 @@ const MODELS: [(&str, &str); 9] = [
     ("bcm2711-rpi-cm4-io.dtb", "CM4"),
 ];
 
-/// Displays as `Raspberry Pi 2, 3 or Zero 2 W (not 4 or 5)`.
+/// A list of supported models, displayed as `Raspberry Pi 2, 3 or Zero 2 W (not 4 or 5)`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PiBoards(Vec<&'static str>);
 
 impl PiBoards {
-    /// The models for a card with this `config.txt` and these files, unless there are none.
+    /// Returns the models supported by a card with this `config.txt` and these files, or `None` if
+    /// there are none.
     pub fn of_card(config: &[u8], has_file: impl Fn(&str) -> bool) -> Option<Self> {
         let config = String::from_utf8_lossy(config);
         let lines: Vec<ConfigLine> = config.lines().flat_map(str::parse).collect();
         let setting = |key| {
-            let lines = for_all_boards(&lines).filter(|line| line.key() == key);
-            lines.last().map(ConfigLine::value)
+            for_all_boards(&lines)
+                .filter(|line| line.key() == key)
+                .last()
+                .map(ConfigLine::value)
         };
         let is_64_bit = setting("arm_64bit") == Some("1");
         let forced = setting("device_tree");
@@ -38,7 +41,8 @@ impl PiBoards {
             .into_iter()
             .filter(|(tree, _)| has_file(tree))
             .filter(|(tree, _)| forced.is_none_or(|forced| is_same_file(forced, tree)))
-            // Debian's 32-bit kernel has the trees of the Pi 4, but no drivers for its Ethernet and USB.
+            // Debian's 32-bit kernel ships the Pi 4 device trees, but lacks the drivers for its
+            // Ethernet and USB.
             .filter(|(tree, _)| is_64_bit || !tree.starts_with("bcm2711-"))
             .map(|(_, model)| model)
             .collect();
@@ -54,7 +58,8 @@ impl PiBoards {
         (!named.is_empty()).then_some(Self(named))
     }
 
-    /// The models for these boot files; `None` for those of a virtual machine.
+    /// Returns the models supported by these boot files, or `None` if they are for a virtual
+    /// machine.
     pub fn of_boot_files(files: &Tree) -> Option<Self> {
         Self::of_card(files.file("config.txt")?, |name| files.file(name).is_some())
     }
@@ -86,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_forced_device_tree_leaves_one_model() {
+    fn forced_device_tree_selects_a_single_model() {
         let named = |config: &str| {
             let config = format!("arm_64bit=1\n{config}");
             let boards = PiBoards::of_card(config.as_bytes(), |tree| tree != PI_2);

@@ -8,12 +8,12 @@ use crate::boot::partition::BootPartition;
 use imgbuild_base::{Arch, Kind, Tree};
 use imgbuild_recipe::values::ConfigLine;
 
-/// Where the firmware looks for overlays, and where Debian's package has them.
+/// The overlay directory, both on the card and in Debian's package.
 const OVERLAYS: &str = "overlays";
 
 pub(super) const PI_2: &str = "bcm2836-rpi-2-b.dtb";
 
-/// Version 1.2 has the processor of a Pi 3. Linux 6.12 has no tree for it.
+/// Device tree for the Pi 2 v1.2, which has the CPU of a Pi 3. Linux 6.12 does not ship it.
 pub(super) const PI_2_V1_2: &str = "bcm2837-rpi-2-b.dtb";
 
 pub(super) fn put(
@@ -37,7 +37,8 @@ pub(super) fn put(
         let tree = for_pi_2_v1_2(tree).ok_or(BootError::DamagedDeviceTree(PI_2))?;
         files.put(PI_2_V1_2, tree);
     }
-    // Also with a kernel that does not support the Pi 5: a deploy may bring one that does, but brings no overlays.
+    // Add the overlay even if this kernel does not support the Pi 5: a deploy may install one that
+    // does, but deploys never install overlays.
     if options.arch == Arch::Arm64 {
         let overlay = options.overlays.bytes("pi/bcm2712d0.dtbo")?;
         files.put(&overlay_path("bcm2712d0"), overlay.clone());
@@ -64,15 +65,17 @@ fn overlay_path(name: &str) -> String {
 }
 
 fn overlay_names(firmware: &Tree) -> Vec<&str> {
-    let paths = firmware.iter().map(|(path, _)| path);
-    paths
+    firmware
+        .iter()
+        .map(|(path, _)| path)
         .filter(|path| path.is_within(OVERLAYS))
         .filter_map(|path| path.name().strip_suffix(".dtbo"))
         .collect()
 }
 
-/// Renumbers the processors of the Pi 2's tree: a BCM2836 counts them from 0xf00, a BCM2837 from 0. Linux uses only
-/// one if it does not find its own number (`arm_dt_init_cpu_maps` in arch/arm/kernel/devtree.c).
+/// Renumbers the CPUs in the Pi 2 device tree: the BCM2836 numbers them from 0xf00, the BCM2837
+/// from 0. Linux uses only one CPU if the boot CPU's ID is missing from the tree
+/// (`arm_dt_init_cpu_maps` in arch/arm/kernel/devtree.c).
 fn for_pi_2_v1_2(tree: &[u8]) -> Option<Vec<u8>> {
     let mut patched = tree.to_vec();
     for number in 0..4_u32 {

@@ -1,4 +1,5 @@
-//! Finds a property in a flattened device tree (Devicetree Specification, chapter 5), to change it in place.
+//! Locates a property in a flattened device tree (Devicetree Specification, chapter 5) so that it
+//! can be patched in place.
 
 use std::ffi::CStr;
 use std::ops::Range;
@@ -9,8 +10,8 @@ const END_NODE: usize = 2;
 const PROPERTY: usize = 3;
 const NOP: usize = 4;
 
-/// The position of the value of `name` in the node at `path` below the root. `None` if the tree is damaged or has no
-/// such property.
+/// Returns the byte range of the value of property `name` in the node at `path`, relative to the
+/// root. Returns `None` if the tree is malformed or has no such property.
 pub(super) fn find_property(tree: &[u8], path: &[&str], name: &str) -> Option<Range<usize>> {
     let word = |at: usize| {
         let bytes = tree.get(at..)?.first_chunk()?;

@@ -1,15 +1,16 @@
-//! The firmware files on a card: those that every card has, and those that lines of `config.txt` select.
+//! The firmware files on a card: a fixed set, plus any that `config.txt` selects.
 //!
-//! See "Boot options" and "Legacy memory options" in Raspberry Pi's documentation of config.txt. A board that
-//! misses one of these files shows nothing but a blinking LED.
+//! See "Boot options" and "Legacy memory options" in the Raspberry Pi config.txt documentation. If
+//! one of these files is missing, the only symptom is a blinking LED.
 
 use crate::boot::error::BootError;
 use crate::boot::partition::BootPartition;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_recipe::values::ConfigLine;
 
-/// The cut-down variants (`cd`) are among them because `gpu_mem=16` selects those, and owners add that line by hand.
-const ALWAYS: [&str; 9] = [
+/// Firmware files on every card. The cut-down variants (`cd`) are included because `gpu_mem=16`
+/// selects them, and users add that line by hand.
+const DEFAULT_FILES: [&str; 9] = [
     "bootcode.bin",
     "start.elf",
     "fixup.dat",
@@ -21,7 +22,7 @@ const ALWAYS: [&str; 9] = [
     "fixup4cd.dat",
 ];
 
-/// The additional firmware files that a line selects, on a Pi 2 or 3 and on a Pi 4.
+/// Returns the additional firmware files that a line selects, for both the Pi 2 or 3 and the Pi 4.
 fn selected_by(line: &ConfigLine) -> Vec<&str> {
     match (line.key(), line.value()) {
         (_, "0") => Vec::new(),
@@ -37,13 +38,16 @@ fn selected_by(line: &ConfigLine) -> Vec<&str> {
     }
 }
 
-/// Copies the needed files from `package`, the content of raspi-firmware.
+/// Copies the required files from `package`, the unpacked raspi-firmware package.
 pub(super) fn put(
     files: &mut BootPartition,
     package: &Tree,
     lines: &[ConfigLine],
 ) -> Result<(), BootError> {
-    if !ALWAYS.iter().any(|name| package.file(name).is_some()) {
+    if !DEFAULT_FILES
+        .iter()
+        .any(|name| package.file(name).is_some())
+    {
         return Err(BootError::Missing {
             what: "the Raspberry Pi's firmware",
             package: "raspi-firmware",
@@ -53,7 +57,7 @@ pub(super) fn put(
     for (path, entry) in package.iter() {
         let name = path.as_str();
         if let Kind::File(body) = &entry.kind
-            && (ALWAYS.contains(&name)
+            && (DEFAULT_FILES.contains(&name)
                 || name.starts_with("LICENCE")
                 || selected.iter().any(|file| is_same_file(file, name)))
         {
@@ -63,7 +67,7 @@ pub(super) fn put(
     Ok(())
 }
 
-/// Refuses a line that selects a file which is not on the card.
+/// Rejects any line that selects a file missing from the card.
 pub(super) fn check_named_files(card: &Tree, lines: &[ConfigLine]) -> Result<(), BootError> {
     // Under a filter such as `[pi5]`, a device tree may be meant for a board that this kernel does not support.
     let trees = for_all_boards(lines).filter(|line| line.key() == "device_tree");
@@ -89,7 +93,7 @@ pub(super) fn is_same_file(name: &str, path: &str) -> bool {
     name.trim_start_matches('/').eq_ignore_ascii_case(path)
 }
 
-/// The lines that no filter restricts. A filter applies until `[all]`.
+/// Returns the lines that are not restricted by a filter. A filter applies until `[all]`.
 pub(super) fn for_all_boards(lines: &[ConfigLine]) -> impl Iterator<Item = &ConfigLine> {
     let mut is_filtered = false;
     lines.iter().filter(move |line| {

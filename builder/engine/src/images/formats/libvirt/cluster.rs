@@ -34,8 +34,11 @@ pub(super) struct LibvirtCluster<'a> {
 /// Returns a node's MAC address: the configured one, or one derived from the node's name as in
 /// `imgbuild run`.
 pub(in crate::images::formats) fn mac(node: &Node) -> String {
-    let own = node.network.mac.map(|mac| mac.octets());
-    let octets = own.unwrap_or_else(|| node.name.mac());
+    let octets = node
+        .network
+        .mac
+        .map(|mac| mac.octets())
+        .unwrap_or_else(|| node.name.mac());
     octets.map(|octet| format!("{octet:02x}")).join(":")
 }
 

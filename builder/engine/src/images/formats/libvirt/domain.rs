@@ -11,8 +11,9 @@ fn firmware(cluster: &LibvirtCluster<'_>) -> String {
     if cluster.firmware.is_empty() {
         return String::new();
     }
-    let features = cluster.firmware.iter();
-    let features: String = features
+    let features: String = cluster
+        .firmware
+        .iter()
         .map(|(name, enabled)| format!("      <feature enabled=\"{enabled}\" name=\"{name}\"/>\n"))
         .collect();
     format!("    <firmware>\n{features}    </firmware>\n")

@@ -80,10 +80,12 @@ fn cluster<'a>(
         .filter(|image| Some(image.format) == format)
         .collect();
     let guest = |node: &&'a Node| {
-        let image = of_format.iter().find(|image| image.is_of(&node.name));
-        let image = image.ok_or_else(|| {
-            Failure::Other.error(format!("{} has no image for libvirt", node.name))
-        })?;
+        let image = of_format
+            .iter()
+            .find(|image| image.is_of(&node.name))
+            .ok_or_else(|| {
+                Failure::Other.error(format!("{} has no image for libvirt", node.name))
+            })?;
         Ok(LibvirtGuest {
             node,
             image: &image.name,

@@ -29,21 +29,19 @@ pub(in crate::images::formats) fn host(recipe: &Recipe) -> Option<IpAddr> {
 
 /// Returns the nodes' configured gateway, if it is in their subnet.
 pub(in crate::images::formats) fn gateway(recipe: &Recipe) -> Option<IpAddr> {
-    let nodes = recipe.nodes.iter();
-    let gateways = nodes.filter_map(|node| match node.network.addressing {
-        Addressing::Static { gateway } => gateway,
-        Addressing::Dhcp => None,
-    });
-    let mut inside = gateways.filter(|gateway| recipe.subnet.contains(gateway));
-    inside.next()
+    recipe
+        .nodes
+        .iter()
+        .filter_map(|node| match node.network.addressing {
+            Addressing::Static { gateway } => gateway,
+            Addressing::Dhcp => None,
+        })
+        .find(|gateway| recipe.subnet.contains(gateway))
 }
 
 /// Returns the first address in the subnet that is not used by a node.
 fn free_address(recipe: &Recipe) -> Option<IpAddr> {
-    let taken = |address: &IpAddr| {
-        let mut nodes = recipe.nodes.iter();
-        nodes.any(|node| node.address == *address)
-    };
+    let taken = |address: &IpAddr| recipe.nodes.iter().any(|node| node.address == *address);
     recipe
         .subnet
         .hosts()
@@ -70,8 +68,9 @@ fn ip(cluster: &LibvirtCluster<'_>, host: IpAddr) -> String {
             )
         })
         .collect();
-    match leases.is_empty() {
-        true => format!("{head}/>\n"),
-        false => format!("{head}>\n    <dhcp>\n{leases}    </dhcp>\n  </ip>\n"),
+    if leases.is_empty() {
+        format!("{head}/>\n")
+    } else {
+        format!("{head}>\n    <dhcp>\n{leases}    </dhcp>\n  </ip>\n")
     }
 }

@@ -179,12 +179,13 @@ impl AwkInterpreter<'_> {
                     break;
                 }
             }
-            search = match found.as_str().is_empty() {
-                false => found.end(),
-                true => text[found.end()..]
+            search = if found.as_str().is_empty() {
+                text[found.end()..]
                     .chars()
                     .next()
-                    .map_or(text.len() + 1, |it| found.end() + it.len_utf8()),
+                    .map_or(text.len() + 1, |it| found.end() + it.len_utf8())
+            } else {
+                found.end()
             };
         }
         if made > 0 {
@@ -212,8 +213,10 @@ impl AwkInterpreter<'_> {
         };
         let pieces = split(&text, &separator);
         let made = pieces.len();
-        let pairs = pieces.into_iter().enumerate();
-        let pairs = pairs.map(|(at, piece)| ((at + 1).to_string(), AwkValue::Input(piece)));
+        let pairs = pieces
+            .into_iter()
+            .enumerate()
+            .map(|(at, piece)| ((at + 1).to_string(), AwkValue::Input(piece)));
         self.arrays.insert(array, pairs.collect());
         Ok(AwkValue::Number(count(made)))
     }

@@ -8,8 +8,11 @@ use crate::utilities::awk::value::AwkValue;
 
 impl AwkInterpreter<'_> {
     pub(super) fn array_name(&self, name: &str) -> String {
-        let own = self.frames.last().and_then(|frame| frame.arrays.get(name));
-        own.cloned().unwrap_or_else(|| name.to_owned())
+        self.frames
+            .last()
+            .and_then(|frame| frame.arrays.get(name))
+            .cloned()
+            .unwrap_or_else(|| name.to_owned())
     }
 
     pub(super) fn variable(&self, name: &str) -> AwkValue {
@@ -18,11 +21,10 @@ impl AwkInterpreter<'_> {
                 u32::try_from(self.fields.len()).unwrap_or(u32::MAX),
             ));
         }
-        let own = self
-            .frames
+        self.frames
             .last()
-            .and_then(|frame| frame.variables.get(name));
-        own.or_else(|| self.variables.get(name))
+            .and_then(|frame| frame.variables.get(name))
+            .or_else(|| self.variables.get(name))
             .cloned()
             .unwrap_or_default()
     }

@@ -43,16 +43,17 @@ impl AwkInterpreter<'_> {
     fn split_records(&mut self, text: &str) {
         let separator = self.text_of("RS");
         let records: Vec<String> = if separator.is_empty() {
-            let paragraphs = text.trim_matches('\n').split("\n\n");
-            let paragraphs = paragraphs.map(|paragraph| paragraph.trim_matches('\n').to_owned());
-            paragraphs
+            text.trim_matches('\n')
+                .split("\n\n")
+                .map(|paragraph| paragraph.trim_matches('\n').to_owned())
                 .filter(|paragraph| !paragraph.is_empty())
                 .collect()
         } else {
             let text = text.strip_suffix(separator.as_str()).unwrap_or(text);
-            match text.is_empty() {
-                true => Vec::new(),
-                false => text.split(separator.as_str()).map(str::to_owned).collect(),
+            if text.is_empty() {
+                Vec::new()
+            } else {
+                text.split(separator.as_str()).map(str::to_owned).collect()
             }
         };
         self.pending = records.into();

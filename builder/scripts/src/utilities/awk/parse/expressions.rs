@@ -140,12 +140,11 @@ impl AwkParser {
             }
             _ => {
                 let base = self.postfix()?;
-                match self.eat("^") {
-                    true => {
-                        let power = self.unary()?;
-                        Expression::Binary("^", Box::new(base), Box::new(power))
-                    }
-                    false => base,
+                if self.eat("^") {
+                    let power = self.unary()?;
+                    Expression::Binary("^", Box::new(base), Box::new(power))
+                } else {
+                    base
                 }
             }
         };
@@ -183,11 +182,15 @@ impl AwkParser {
             AwkToken::Number(number) => Ok(Expression::Number(number)),
             AwkToken::Text(text) => Ok(Expression::Text(text)),
             AwkToken::Regex(text) => Ok(Expression::Regex(text)),
-            AwkToken::Name(name) => match self.eat("[") {
-                true => Ok(Expression::Element(name, self.list("]")?)),
-                false if name == "length" => Ok(Expression::Call(name, Vec::new())),
-                false => Ok(Expression::Variable(name)),
-            },
+            AwkToken::Name(name) => {
+                if self.eat("[") {
+                    Ok(Expression::Element(name, self.list("]")?))
+                } else if name == "length" {
+                    Ok(Expression::Call(name, Vec::new()))
+                } else {
+                    Ok(Expression::Variable(name))
+                }
+            }
             AwkToken::Call(name) => {
                 self.expect("(")?;
                 Ok(Expression::Call(name, self.list(")")?))
@@ -211,9 +214,10 @@ impl AwkParser {
                         None => return self.error(),
                     });
                 }
-                match self.eat_keyword("in") {
-                    true => Ok(Expression::In(values, self.name()?)),
-                    false => self.error(),
+                if self.eat_keyword("in") {
+                    Ok(Expression::In(values, self.name()?))
+                } else {
+                    self.error()
                 }
             }
             AwkToken::Keyword("getline") => {

@@ -1,0 +1,222 @@
+//! The admin bundle, which gives immediate access to a new cluster. It contains the CA certificate,
+//! a client certificate, variables for etcdctl, the nodes' ssh host keys, an Ansible inventory, and
+//! configuration for Prometheus and kubeadm. Without etcd, it contains the files that clients of
+//! the nodes' own services need. Templates are in `overlays/node/admin`.
+
+mod copies;
+mod kubeadm;
+
+pub use copies::{ClientCopies, copies};
+
+use crate::config;
+use crate::layer::{LayerTree, Owner};
+use crate::layout::{CertificateHolder, IssueContext};
+use crate::template::{Template, overlay};
+use crate::{ComposeNodeError, Quorum, access};
+use imgbuild_pki::{Issued, KeyLabel};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, ROOT};
+use minijinja::{Value, context};
+
+const ENV: Template = overlay!("node/admin/env");
+const PROMETHEUS: Template = overlay!("node/admin/prometheus/prometheus.yml");
+const ALERTS: Template = overlay!("node/admin/prometheus/alerts.yml");
+const INVENTORY: Template = overlay!("node/admin/inventory.yml");
+const README: Template = overlay!("node/admin/README.md");
+/// The README for a recipe without etcd.
+const NODES: Template = overlay!("node/admin/nodes.md");
+
+/// Common name of the bundle's certificate: the superuser once etcd's authentication is enabled.
+pub const USER: &str = ROOT;
+
+/// Issues the bundle's admin certificate.
+pub(crate) fn administrator(
+    recipe: &Recipe,
+    issuing: &IssueContext<'_>,
+) -> Result<Issued, ComposeNodeError> {
+    let label = KeyLabel::new(["admin", USER]);
+    issuing.issue(CertificateHolder::client(label, USER), recipe.pki.leaf)
+}
+
+/// Adds the bundle's files, at the root of its tree.
+pub(crate) fn add(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    issuing: &IssueContext<'_>,
+) -> Result<(), ComposeNodeError> {
+    let client = administrator(recipe, issuing)?;
+    layer.certificates("ca.crt", issuing.trusted)?;
+    layer.text("client.crt", client.pem())?;
+    layer.key("client.key", Owner::ROOT, &client.key)?;
+    let mut clients = Vec::new();
+    for client in copies::clients(recipe) {
+        let issued = issuing.client(client)?;
+        let name = &client.name;
+        layer.text(&format!("{name}.crt"), issued.pem())?;
+        layer.key(&format!("{name}.key"), Owner::ROOT, &issued.key)?;
+        let user = client.common_name.as_str();
+        let power = match recipe.access_of(user) {
+            ClientAccess::All => String::new(),
+            ClientAccess::Roles([]) => ", which can only read metrics and health".to_owned(),
+            ClientAccess::Roles(roles) => {
+                let roles: Vec<String> = roles.iter().map(|role| format!("`{role}`")).collect();
+                format!(", with the etcd role {}", roles.join(" or "))
+            }
+        };
+        clients.push(context! { name => name.as_str(), user, power });
+    }
+
+    match recipe.members().next() {
+        Some(first) => add_etcd(layer, recipe, issuing, first, clients)?,
+        None => {
+            let mut reached = recipe.nodes.iter().filter(|node| node.access.ssh.is_some());
+            let readme = NODES.render(context! {
+                cluster => recipe.cluster.name.as_str(),
+                user => USER,
+                clients,
+                address => reached.next().map(|node| node.address.to_string()),
+                copies => copies_rows(recipe),
+            })?;
+            layer.text("README.md", readme)?;
+        }
+    }
+    if recipe.any_ssh() {
+        add_ssh(layer, recipe, issuing)
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the table rows for files that are copied to other machines.
+fn copies_rows(recipe: &Recipe) -> Vec<Value> {
+    copies(recipe)
+        .into_iter()
+        .map(|copies| {
+            let files = copies.files.iter().map(|file| format!("`{file}`"));
+            context! {
+                machines => copies.machines,
+                files => files.collect::<Vec<_>>().join(", "),
+                reload => copies.reload,
+            }
+        })
+        .collect()
+}
+
+/// Adds the files for etcd clients. `first` is the first member.
+fn add_etcd(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    issuing: &IssueContext<'_>,
+    first: MemberNode<'_>,
+    clients: Vec<Value>,
+) -> Result<(), ComposeNodeError> {
+    let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
+    let cluster = recipe.cluster.name.as_str();
+    layer.text(
+        "env",
+        ENV.render(context! { cluster, endpoints => endpoints.join(",") })?,
+    )?;
+    let members: Vec<String> = recipe
+        .members()
+        .map(|node| format!("{} ({})", node.name, node.address))
+        .collect();
+    let readme = README.render(context! {
+        cluster,
+        user => USER,
+        clients,
+        ssh => recipe.any_ssh(),
+        endpoint => endpoints.first(),
+        address => first.address.to_string(),
+        http => recipe.members().find_map(config::http_url),
+        kubeadm => kubeadm::takes(recipe),
+        oldest => kubeadm::OLDEST.to_string(),
+        copies => copies_rows(recipe),
+        members => members.join(", "),
+        quorum => Quorum::of(recipe.members().count()).to_string(),
+    })?;
+    layer.text("README.md", readme)?;
+    add_prometheus(layer, recipe, issuing)?;
+    kubeadm::add(layer, recipe, issuing, &endpoints)
+}
+
+/// Adds the ssh known hosts and the Ansible inventory.
+fn add_ssh(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    issuing: &IssueContext<'_>,
+) -> Result<(), ComposeNodeError> {
+    let mut lines = String::new();
+    let mut groups: Vec<(&str, Vec<Value>)> = match recipe.members().next() {
+        Some(_) => vec![("etcd", Vec::new()), ("clients", Vec::new())],
+        None => vec![("nodes", Vec::new())],
+    };
+    for node in recipe.nodes.iter().filter(|node| node.access.ssh.is_some()) {
+        let names: Vec<String> = node
+            .names()
+            .map(ToString::to_string)
+            .chain([node.address.to_string()])
+            .collect();
+        let keys = issuing.issuance.keys.ssh;
+        lines.push_str(&access::known_hosts(issuing.secret, node, keys, &names)?);
+        let group = match node.part {
+            ClusterRole::Client { .. } => groups.last_mut(),
+            ClusterRole::Member(_) | ClusterRole::None {} => groups.first_mut(),
+        };
+        if let Some((_, nodes)) = group {
+            nodes
+                .push(context! { name => node.name.as_str(), address => node.address.to_string() });
+        }
+    }
+    layer.text("ssh_known_hosts", lines)?;
+    groups.retain(|(_, nodes)| !nodes.is_empty());
+    let groups: Vec<Value> = groups
+        .into_iter()
+        .map(|(name, nodes)| context! { name, nodes })
+        .collect();
+    let command = match recipe.members().next() {
+        Some(_) => "etcdctl member list",
+        None => "systemctl is-system-running",
+    };
+    let cluster = recipe.cluster.name.as_str();
+    layer.text(
+        "inventory.yml",
+        INVENTORY.render(context! { cluster, groups, command })?,
+    )
+}
+
+/// Adds a Prometheus configuration that monitors the members, and its alert rules.
+fn add_prometheus(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    issuing: &IssueContext<'_>,
+) -> Result<(), ComposeNodeError> {
+    let targets: Vec<String> = recipe
+        .members()
+        .filter_map(config::http_url)
+        .map(|url| url.trim_start_matches("https://").to_owned())
+        .collect();
+    let hidden: Vec<String> = recipe
+        .members()
+        .filter(|node| config::http_url(*node).is_none())
+        .map(|node| node.name.to_string())
+        .collect();
+    let mut until = issuing.validity(recipe.pki.leaf)?.not_after();
+    for node in &recipe.nodes {
+        until = until.min(issuing.validity(node.pki.leaf)?.not_after());
+    }
+    let cluster = recipe.cluster.name.as_str();
+    let values = context! {
+        cluster,
+        job => format!("etcd-{cluster}"),
+        client => copies::prometheus_client(recipe),
+        targets,
+        hidden => hidden.join(", "),
+        majority => Quorum::of(recipe.members().count()).majority(),
+        until => until.seconds(),
+    };
+    layer.text(
+        "prometheus/prometheus.yml",
+        PROMETHEUS.render(values.clone())?,
+    )?;
+    layer.text("prometheus/alerts.yml", ALERTS.render(values)?)
+}

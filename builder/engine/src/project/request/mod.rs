@@ -1,0 +1,318 @@
+//! A fully resolved build request: the recipe, its lock, the outputs and the resources to use.
+
+mod published;
+
+pub use published::PublicInputs;
+
+use crate::lock::{Lock, ScriptProblem, own_packages};
+use crate::output;
+use crate::output::names::{NameTemplate, OutputNames};
+use crate::plan::{Plan, PlanError, PlanInput};
+use crate::project::authority::{self, AuthorityFiles};
+use crate::project::base_url::BaseUrl;
+use crate::project::boot_keys;
+use crate::project::epoch::{self, Times};
+use crate::project::formats;
+use crate::project::secret::{SecretFile, SecretOptions};
+use crate::project::secret_record::SecretRecord;
+use crate::project::{Project, ProjectError};
+use crate::resources::{ResourceOptions, Resources};
+use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_cluster::{Composer, RecipeFiles};
+use imgbuild_pki::{BootKeys, ClusterSecret};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Format, Node, UnitAction};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Options for a build.
+#[derive(Clone, Debug, Default)]
+pub struct BuildOptions {
+    /// Output directory. Defaults to `images/NAME`.
+    pub out: Option<PathBuf>,
+    /// Names of the nodes to build. Empty means all nodes.
+    pub nodes: Vec<String>,
+    pub secret: SecretOptions,
+    /// Whether to accept a secret other than the one used for earlier builds.
+    pub new_secret: bool,
+    /// Output formats. Defaults to those in the recipe.
+    pub formats: Vec<Format>,
+    /// Name template for node files. Defaults to the one last used in the output directory, so that
+    /// every command can find the files.
+    pub names: Option<NameTemplate>,
+    /// URL at which the images will be published.
+    pub base_url: Option<BaseUrl>,
+    /// Overrides the recipe's CA.
+    pub authority: AuthorityFiles,
+}
+
+/// The inputs to a request, kept so that it can be recreated after the recipe or lock has been
+/// rewritten.
+#[derive(Clone, Copy, Debug)]
+pub struct RequestSource<'a> {
+    /// Name or path of the recipe.
+    pub recipe: &'a str,
+    pub resources: &'a ResourceOptions,
+    pub build: &'a BuildOptions,
+    pub events: &'a Events,
+}
+
+impl RequestSource<'_> {
+    /// Loads the recipe and reports its warnings.
+    pub fn project(&self) -> Result<Project, ProjectError> {
+        let project = Project::find(self.recipe)?;
+        for warning in project.recipe.warned() {
+            self.events.warn(warning);
+        }
+        Ok(project)
+    }
+
+    /// Creates a request from the current recipe and lock.
+    pub fn request(&self) -> Result<Request, AnyError> {
+        self.request_for(self.project()?)
+    }
+
+    /// Creates a request for a project whose recipe or lock may not be on disk yet.
+    pub fn request_for(&self, project: Project) -> Result<Request, AnyError> {
+        Request::new(project, self.resources, self.build, self.events.clone())
+    }
+}
+
+/// A resolved build request.
+#[derive(Debug)]
+pub struct Request {
+    pub project: Project,
+    pub lock: Lock,
+    /// Timestamps for the outputs: the lock's, unless SOURCE_DATE_EPOCH overrides them (see
+    /// reproducible-builds.org).
+    pub times: Times,
+    /// Indices of the selected nodes in the recipe.
+    wanted: Vec<usize>,
+    /// Output formats to write for each node.
+    pub formats: BTreeSet<Format>,
+    pub names: OutputNames,
+    /// URL at which the images will be published.
+    pub base_url: Option<BaseUrl>,
+    pub out: PathBuf,
+    /// Local files referenced by the recipe.
+    sources: RecipeFiles,
+    secret: SecretFile,
+    /// Whether to accept a secret other than the one used for earlier builds.
+    pub new_secret: bool,
+    authority: AuthorityFiles,
+    pub resources: Resources,
+    pub events: Events,
+}
+
+impl Request {
+    /// Resolves all options, without building or writing anything.
+    pub fn new(
+        project: Project,
+        resources: &ResourceOptions,
+        options: &BuildOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        published::require_full_recipe(&project)?;
+        let lock = project.matching_lock()?;
+        let wanted = wanted(&project.recipe, &options.nodes)?;
+        let image = &project.recipe.image;
+        let formats = match &options.formats[..] {
+            [] => &image.formats[..],
+            given => given,
+        };
+        let formats = formats::all(formats, image, options.base_url.as_ref())?;
+        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
+        own_packages::provide(&project, &lock, &resources)?;
+        let times = epoch::settle(&project.recipe, &lock, &events)?;
+        authority::check(&project, &options.authority, times.certificates)?;
+        let out = options.out.clone().unwrap_or_else(|| project.out_path());
+        let template = options.names.clone().or_else(|| output::template(&out));
+        let sources = project.sources()?;
+        for path in sources.open_keys(&project.recipe) {
+            events.warn(format!(
+                "every user of the node can read the private key {}: add `mode = \"0600\"` to its [[file]], \
+                 and `user` if the program that reads it does not run as root",
+                path.absolute()
+            ));
+        }
+        Ok(Self {
+            times,
+            sources,
+            out,
+            names: OutputNames::new(template.unwrap_or_default(), &project.recipe, &lock)?,
+            secret: SecretFile::new(&options.secret, project.secret_path()),
+            new_secret: options.new_secret,
+            authority: options.authority.clone(),
+            wanted,
+            formats,
+            base_url: options.base_url.clone(),
+            resources,
+            events,
+            lock,
+            project,
+        })
+    }
+
+    /// Creates a request for images without a node layer, which needs neither the secret nor the
+    /// recipe's local files.
+    pub fn without_secrets(
+        project: Project,
+        resources: &ResourceOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        let lock = project.matching_lock()?;
+        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
+        own_packages::provide(&project, &lock, &resources)?;
+        Ok(Self {
+            times: epoch::settle(&project.recipe, &lock, &events)?,
+            sources: RecipeFiles::default(),
+            out: project.out_path(),
+            names: OutputNames::new(NameTemplate::default(), &project.recipe, &lock)?,
+            secret: SecretFile::new(&SecretOptions::default(), project.secret_path()),
+            new_secret: false,
+            authority: AuthorityFiles::default(),
+            wanted: (0..project.recipe.nodes.len()).collect(),
+            formats: [Format::Img].into(),
+            base_url: None,
+            resources,
+            events,
+            lock,
+            project,
+        })
+    }
+
+    /// Sets the options for locating and decrypting the secret, in case it is needed.
+    pub fn with_secret(mut self, options: &SecretOptions) -> Self {
+        self.secret = SecretFile::new(options, self.project.secret_path());
+        self
+    }
+
+    /// Returns a silent copy of the request with an empty store and a new output directory, both
+    /// under `scratch`. Inputs are taken from this request's store.
+    pub fn for_second_build(&self, scratch: &Path) -> Result<Self, AnyError> {
+        Ok(Self {
+            project: self.project.clone(),
+            lock: self.lock.clone(),
+            times: self.times,
+            wanted: self.wanted.clone(),
+            formats: self.formats.clone(),
+            names: self.names.clone(),
+            base_url: self.base_url.clone(),
+            sources: self.sources.clone(),
+            out: scratch.join("out"),
+            secret: self.secret.clone(),
+            // The secret was already checked against the cluster when it was first read.
+            new_secret: true,
+            authority: self.authority.clone(),
+            resources: self
+                .resources
+                .with_empty_store(&scratch.join("store"), &self.events)?,
+            events: Events::none(),
+        })
+    }
+
+    pub const fn secret(&self) -> &SecretFile {
+        &self.secret
+    }
+
+    /// Returns a record of the secret used for earlier builds, unless `new_secret` is set.
+    pub fn secret_record(&self) -> Option<SecretRecord> {
+        let known = || {
+            // An old release may belong to a different cluster, so consult it only if the secret is
+            // missing.
+            let release = || SecretRecord::of_release(&self.project.release_path());
+            let release = || (!self.secret.path().exists()).then(release).flatten();
+            let lock = || SecretRecord::of_lock(&self.project, &self.lock);
+            SecretRecord::of_output(&self.out)
+                .or_else(lock)
+                .or_else(release)
+        };
+        (!self.new_secret).then(known).flatten()
+    }
+
+    /// Returns the maintainer script problems recorded in the lock, except for scripts that the
+    /// recipe skips.
+    pub fn script_problems(&self) -> impl Iterator<Item = &ScriptProblem> {
+        let bases = self.project.recipe.bases();
+        let is_open = move |problem: &&ScriptProblem| {
+            let mut skipped = bases.iter().flat_map(|base| &base.skipped_scripts);
+            !skipped.any(|name| name.as_str() == problem.package)
+        };
+        self.lock.debian.problems.iter().filter(is_open)
+    }
+
+    /// Returns the units that the recipe's packages enable on at least one node.
+    pub fn services(&self) -> impl Iterator<Item = &str> {
+        let nodes = &self.project.recipe.nodes;
+        let is_off = |node: &Node, name: &str| {
+            node.system.units.iter().any(|unit| {
+                let off = matches!(unit.action, UnitAction::Disable | UnitAction::Mask);
+                off && unit.name.as_str() == name
+            })
+        };
+        self.lock
+            .debian
+            .services
+            .iter()
+            .map(String::as_str)
+            .filter(move |name| nodes.iter().any(|node| !is_off(node, name)))
+    }
+
+    pub fn nodes(&self) -> Vec<&Node> {
+        let nodes = &self.project.recipe.nodes;
+        self.wanted.iter().map(|&at| &nodes[at]).collect()
+    }
+
+    /// Returns the composer that builds the node layers and signs their certificates.
+    pub fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
+        authority::composer(
+            &self.project,
+            &self.authority,
+            secret,
+            self.times.issuance(&self.lock),
+            &self.sources,
+        )
+        .map(|composer| composer.with_lock_time(self.times.now))
+    }
+
+    /// Returns the keys that sign the boot files, or `None` if Debian's signatures are used.
+    pub fn boot_keys(&self, secret: &ClusterSecret) -> Result<Option<Arc<BootKeys>>, AnyError> {
+        boot_keys::of_secret(&self.project, &self.lock, secret)
+    }
+
+    /// Plans the build.
+    pub fn plan(&self) -> Result<Plan, PlanError> {
+        Plan::new(&PlanInput {
+            recipe: &self.project.recipe,
+            lock: &self.lock,
+            epoch: self.times.now,
+            shared: self.times.shared,
+            nodes: &self.nodes(),
+            formats: &self.formats,
+            sources: &self.sources,
+            owner: &self.project.root_owner(),
+        })
+    }
+}
+
+fn wanted(recipe: &Recipe, names: &[String]) -> Result<Vec<usize>, AnyError> {
+    if names.is_empty() {
+        return Ok((0..recipe.nodes.len()).collect());
+    }
+    let nodes = &recipe.nodes;
+    names
+        .iter()
+        .map(|name| {
+            nodes
+                .iter()
+                .position(|node| node.name.as_str() == name)
+                .ok_or_else(|| {
+                    let known: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+                    Failure::Recipe
+                        .error(format!("the recipe has no node {name:?}"))
+                        .hint(format!("the nodes are {}", known.join(", ")))
+                })
+        })
+        .collect()
+}

@@ -1,0 +1,186 @@
+//! Value forms: strings, numbers, keywords, arrays, and sections with user-defined keys.
+
+mod map;
+mod pairs;
+
+pub(crate) use pairs::Pair;
+
+use super::key::{At, Form};
+use super::{Located, Reported, mistake};
+use crate::error::{nearest, one_of};
+use crate::language::{ChoiceWord, HasShape, RecipeWord, Shape, TextForm};
+use std::fmt::Display;
+use std::marker::PhantomData;
+use std::ops::Range;
+use std::str::FromStr;
+use toml::Spanned;
+use toml::de::DeValue;
+
+impl HasShape for TextForm {
+    fn shape(&'static self) -> Shape {
+        Shape::Text(self)
+    }
+}
+
+impl<T> Form<T> for TextForm
+where
+    T: FromStr,
+    T::Err: Display,
+{
+    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
+        match value.get_ref().as_str() {
+            Some(text) => self.parse(at, at.path, text, value.span()),
+            None => Err(at.wrong_type("a string", value)),
+        }
+    }
+}
+
+impl TextForm {
+    /// Parses `text` in this form, reporting errors at `span`.
+    fn parse<T>(
+        &'static self,
+        at: &At<'_>,
+        path: &str,
+        text: &str,
+        span: Range<usize>,
+    ) -> Result<T, Reported>
+    where
+        T: FromStr,
+        T::Err: Display,
+    {
+        text.parse().map_err(|why: T::Err| {
+            let help = match (self.mend)(text) {
+                Some(guess) if guess != text => format!("did you mean \"{guess}\"?"),
+                _ => format!("for example \"{}\"", self.example),
+            };
+            at.checker.report(
+                mistake(span, format!("`{path}`: {why}"))
+                    .label(format!("expected: {}", self.what))
+                    .help(help),
+            )
+        })
+    }
+}
+
+/// An integer within inclusive bounds.
+pub(crate) struct Between(pub(crate) u64, pub(crate) u64);
+
+impl HasShape for Between {
+    fn shape(&'static self) -> Shape {
+        Shape::Integer {
+            min: self.0,
+            max: self.1,
+        }
+    }
+}
+
+impl<T: TryFrom<u64>> Form<T> for Between {
+    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
+        let Self(min, max) = self;
+        let DeValue::Integer(number) = value.get_ref() else {
+            return Err(at.wrong_type("a whole number", value));
+        };
+        u64::from_str_radix(number.as_str(), number.radix())
+            .ok()
+            .filter(|number| (*min..=*max).contains(number))
+            .and_then(|number| T::try_from(number).ok())
+            .ok_or_else(|| {
+                let message = format!("`{}` cannot be {number}", at.path);
+                at.checker.report(
+                    mistake(value.span(), message)
+                        .label(format!("expected {min} to {max}"))
+                        .help(at.key.doc),
+                )
+            })
+    }
+}
+
+pub(crate) struct Flag;
+
+impl HasShape for Flag {
+    fn shape(&'static self) -> Shape {
+        Shape::Flag
+    }
+}
+
+impl Form<bool> for Flag {
+    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<bool, Reported> {
+        let flag = value.get_ref().as_bool();
+        flag.ok_or_else(|| at.wrong_type("true or false", value))
+    }
+}
+
+/// One of the keywords of `W`.
+pub(crate) struct OneOf<W>(PhantomData<fn() -> W>);
+
+impl<W> OneOf<W> {
+    pub(crate) const NEW: Self = Self(PhantomData);
+}
+
+fn choices<W: RecipeWord>() -> Vec<ChoiceWord> {
+    W::ALL
+        .iter()
+        .map(|&word| ChoiceWord {
+            name: word.word(),
+            doc: word.about(),
+        })
+        .collect()
+}
+
+impl<W: RecipeWord> HasShape for OneOf<W> {
+    fn shape(&'static self) -> Shape {
+        Shape::Choice(choices::<W>())
+    }
+}
+
+impl<W: RecipeWord> Form<W> for OneOf<W> {
+    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<W, Reported> {
+        let Some(text) = value.get_ref().as_str() else {
+            return Err(at.wrong_type("a string", value));
+        };
+        if let Some(&found) = W::ALL.iter().find(|word| word.word() == text) {
+            return Ok(found);
+        }
+        let names = || W::ALL.iter().map(|word| word.word());
+        let help = match (W::instead_of(text), nearest(text, names())) {
+            (Some(help), _) => help,
+            (None, Some(name)) => format!("did you mean \"{name}\"?"),
+            (None, None) => W::ALL
+                .iter()
+                .map(|word| format!("{}: {}", word.word(), word.about()))
+                .collect::<Vec<_>>()
+                .join("\n"),
+        };
+        Err(at.checker.report(
+            mistake(value.span(), format!("`{}` cannot be {text:?}", at.path))
+                .label(format!("expected {}", one_of(names())))
+                .help(help),
+        ))
+    }
+}
+
+/// An array whose elements all have the same form.
+pub(crate) struct ListOf<T: 'static>(pub(crate) &'static dyn Form<T>);
+
+impl<T> HasShape for ListOf<T> {
+    fn shape(&'static self) -> Shape {
+        Shape::List(Box::new(self.0.shape()))
+    }
+}
+
+impl<T> Form<Vec<Located<T>>> for ListOf<T> {
+    fn read(
+        &'static self,
+        at: &At<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<Vec<Located<T>>, Reported> {
+        let Some(array) = value.get_ref().as_array() else {
+            return Err(at.wrong_type("an array", value));
+        };
+        let read_all: Vec<Result<Located<T>, Reported>> = array
+            .iter()
+            .map(|item| Ok(Located::written(self.0.read(at, item)?, item.span())))
+            .collect();
+        read_all.into_iter().collect()
+    }
+}

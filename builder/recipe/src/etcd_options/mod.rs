@@ -1,0 +1,51 @@
+//! etcd's native options (`etcd --help`): the series that support them, their types, and their keys
+//! in the configuration file.
+//!
+//! The [`ALL`] table follows the flag definitions of upstream 3.5.35, 3.6.16 and 3.7.3; Debian
+//! trixie's 3.5.16 has the same flags as 3.5.35. A test compares it with the help text of the built
+//! etcd.
+
+mod option;
+mod table;
+mod value;
+
+pub use option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
+pub use table::ALL;
+pub(crate) use value::nanoseconds;
+pub use value::{OptionValue, ValueMistake};
+
+/// Looks up an option by name, in any series.
+pub fn find(name: &str) -> Option<&'static EtcdOption> {
+    ALL.iter().find(|option| option.name == name)
+}
+
+/// Returns the options of `series` that a recipe may set in `[etcd.options]`.
+pub fn free(series: Option<Series>) -> impl Iterator<Item = &'static EtcdOption> {
+    ALL.iter().filter(move |option| {
+        option.keeper == OptionOwner::Recipe && series.is_none_or(|series| option.is_in(series))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_is_sorted_and_unique() {
+        let names: Vec<&str> = ALL.iter().map(|option| option.name).collect();
+        let mut sorted = names.clone();
+        sorted.sort_unstable();
+        sorted.dedup();
+        assert_eq!(names, sorted);
+    }
+
+    #[test]
+    fn maps_versions_to_series() {
+        let of = |text: &str| Series::of(text.parse().unwrap());
+        assert_eq!(of("3.5.16"), Some(Series::V3_5));
+        assert_eq!(of("3.7.0"), Some(Series::V3_7));
+        assert_eq!(of("3.4.30"), None);
+        assert!(!find("feature-gates").unwrap().is_in(Series::V3_5));
+        assert!(find("listen-gossip-urls").is_none());
+    }
+}

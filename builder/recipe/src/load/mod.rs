@@ -1,0 +1,317 @@
+//! Turns text into a [`Recipe`], with one reader per section, in the order of the recipe reference.
+//!
+//! Each reader reads all of its keys before failing on any of them, so that one run reports every
+//! error. Checks that involve several sections run where those sections are combined.
+
+mod access;
+mod accounts;
+mod base;
+mod config_txt;
+mod consistency;
+mod disabled_section;
+mod etcd;
+mod files;
+mod firewall;
+mod image;
+mod kernel;
+mod listeners;
+mod network;
+mod nodes;
+mod options;
+mod paths;
+mod pki;
+mod repositories;
+mod rights;
+mod snapshots;
+mod system;
+mod tuning;
+mod units;
+mod updates;
+mod without_etcd;
+
+use crate::checker::{Checker, Reported, Table};
+use crate::error::RecipeErrors;
+use crate::etcd_options::OptionValue;
+use crate::extend::source_files::ExtendsChain;
+use crate::extend::{self, SourceText};
+use crate::keys;
+use crate::lock::defaults::LockedDefaults;
+use crate::lock::inputs::LockInputs;
+use crate::resolved::{Cluster, ConsoleAccess, Encryption, Node, Recipe, Warning, majority};
+use crate::write::print::{KeyLocations, print};
+use imgbuild_base::{Arch, ByteSize, HostName, NodeName};
+use serde::Deserialize as _;
+use toml::Spanned;
+use toml::de::{DeTable, Deserializer};
+
+/// A loaded recipe, including everything that it extends.
+#[derive(Clone, Debug)]
+pub struct LoadedRecipe {
+    pub recipe: Recipe,
+    /// The recipe as self-contained text. This is the original text if it extends nothing.
+    pub text: String,
+    /// The source location of each key. Empty if the recipe extends no other file.
+    pub places: KeyLocations,
+    /// Values that the lock pins for omitted keys.
+    pub defaults: LockedDefaults,
+}
+
+/// Parses and validates a recipe from a string, which cannot use `extends`. `file_name` is shown in
+/// errors.
+///
+/// # Errors
+/// Returns [`RecipeErrors`] with every error and its span.
+pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
+    let written = SourceText {
+        text,
+        name: file_name,
+        path: None,
+    };
+    check(written, None, |_, recipe, _| recipe)
+}
+
+/// Parses and validates a recipe and the files that it extends. Omitted keys use the defaults from
+/// `lock`, if given.
+pub(crate) fn resolve(
+    written: SourceText<'_>,
+    lock: Option<&LockInputs>,
+) -> Result<LoadedRecipe, RecipeErrors> {
+    check(written, lock, |chain, recipe, document| {
+        let defaults = defaults(document.get_ref(), lock);
+        if !chain.is_extended() {
+            return LoadedRecipe {
+                recipe,
+                text: written.text.to_owned(),
+                places: KeyLocations::new(),
+                defaults,
+            };
+        }
+        let places = extend::places(chain, document.get_ref());
+        // The document was just validated, so this cannot fail.
+        let document = toml::Table::deserialize(Deserializer::from(document)).unwrap_or_default();
+        let about: String = written
+            .text
+            .lines()
+            .take_while(|line| line.starts_with('#'))
+            .map(|line| format!("{line}\n"))
+            .collect();
+        LoadedRecipe {
+            recipe,
+            text: format!("{about}{}", print(&document, &KeyLocations::new())),
+            places,
+            defaults,
+        }
+    })
+}
+
+fn defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults {
+    lock.map(|lock| LockedDefaults::of(document, lock))
+        .unwrap_or_default()
+}
+
+/// Parses and validates a recipe. If there are no errors, passes it and its document to `make`.
+fn check<T>(
+    written: SourceText<'_>,
+    lock: Option<&LockInputs>,
+    make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>) -> T,
+) -> Result<T, RecipeErrors> {
+    let (checker, chain) = (Checker::default(), ExtendsChain::default());
+    let document = extend::document(&checker, &chain, written);
+    let locked = document
+        .as_ref()
+        .map(|document| defaults(document.get_ref(), lock));
+    let checker = checker.with_defaults(locked.unwrap_or_default());
+    let read = document.and_then(|document| Ok((read(&checker, &document)?, document)));
+    let mistakes = checker.into_mistakes();
+    match read {
+        Ok((recipe, document)) if mistakes.is_empty() => Ok(make(&chain, recipe, document)),
+        _ => Err(RecipeErrors::new(&chain, mistakes)),
+    }
+}
+
+fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Reported> {
+    let root = Table::root(checker, &keys::RECIPE, document);
+
+    let cluster_table = root.section(&keys::CLUSTER);
+    let cluster_table = cluster_table.as_ref().map_err(|&reported| reported);
+    let cluster = cluster_table.and_then(read_cluster);
+    let has_etcd = cluster_table
+        .and_then(|table| table.get(&keys::cluster::ETCD))
+        .map_or(true, |found| found.value);
+    let image_table = root.section(&keys::IMAGE);
+    let image_table = image_table.as_ref().map_err(|&reported| reported);
+    let image = image_table.and_then(image::read);
+    let etcd_table = root.section(&keys::ETCD);
+    // If the architecture is unknown, skip the architecture-specific restrictions below.
+    let machine = image.as_ref().map_or((None, None), |cluster| {
+        (Some(cluster.image.board), Some(cluster.image.arch))
+    });
+    let etcd_written = etcd_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .map(etcd::EtcdKeys::of);
+    let etcd = match (&etcd_table, &etcd_written) {
+        (Ok(table), Ok(written)) => written.settle(table, machine.1),
+        (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
+    };
+    let defaults = etcd_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|table| tuning::Defaults::of(table, machine.0, machine.1, etcd.as_ref().ok()));
+    let rights = etcd_table.as_ref().map_err(|&reported| reported);
+    let rights = rights.and_then(rights::read);
+    let tuning = match (&etcd_table, &defaults) {
+        (Ok(table), Ok(defaults)) => tuning::read(table, defaults),
+        (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
+    };
+    let pki_table = root.section(&keys::PKI);
+    let pki = pki_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|table| pki::read(table, has_etcd));
+    let sans = pki_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|table| table.list(&keys::pki::EXTRA_SANS));
+    let network_table = root.section(&keys::NETWORK);
+    let subnet = network_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(network::read_subnet);
+    let context = network::NetworkContext {
+        subnet: subnet.as_ref().ok(),
+        board: machine.0,
+    };
+    let network = network_table
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|table| network::read(table, context));
+    let firewall = root
+        .section(&keys::FIREWALL)
+        .and_then(|table| firewall::read(&table, context.subnet));
+    let snapshots = root.section(&keys::SNAPSHOTS);
+    let snapshots = snapshots.and_then(|table| snapshots::read(&table));
+    let updates = root.section(&keys::UPDATES);
+    let updates = updates.and_then(|table| updates::read(&table));
+    let image_read = image
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|cluster| Ok((image_table?, cluster)));
+    let system = system::ClusterSystem::read(&root, image_read);
+    let nodes = root.sections(&keys::NODE).and_then(|tables| {
+        let shared = nodes::Inherited {
+            context,
+            image: image.as_ref().map_err(|&reported| reported),
+            // Nodes cannot inherit invalid cluster settings.
+            etcd: etcd
+                .as_ref()
+                .map_err(|&reported| reported)
+                .and(etcd_written.as_ref().map_err(|&reported| reported)),
+            arch: machine.1,
+            firewall: firewall.as_ref().map_err(|&reported| reported),
+            network: network.as_ref().map_err(|&reported| reported),
+            tuning: tuning.as_ref().map_err(|&reported| reported),
+            defaults: defaults.as_ref().map_err(|&reported| reported),
+            pki: pki.as_ref().map_err(|&reported| reported),
+            sans: sans.as_deref().unwrap_or_default(),
+            has_etcd,
+            checks: updates.as_ref().map_or(&[], |(_, checks)| checks),
+            system: &system,
+        };
+        nodes::read(&tables, &shared)
+    });
+
+    if !has_etcd {
+        without_etcd::check(&root)?;
+    }
+    let (mut pki, nodes) = (pki?.pki, nodes?);
+    let names: Vec<&NodeName> = nodes.iter().map(|node| &node.name).collect();
+    pki::settle_nodes(&pki_table?, &mut pki, &names)?;
+    network?;
+    let names: Vec<&HostName> = nodes.iter().flat_map(Node::names).collect();
+    network::check_hosts(&network_table?, &names);
+    firewall?;
+    etcd?;
+
+    let mut recipe = Recipe {
+        cluster: cluster?,
+        image: image?.image,
+        pki,
+        rights: rights?,
+        snapshots: snapshots?,
+        updates: updates?.0,
+        repositories: system.repositories()?.to_vec(),
+        subnet: subnet?,
+        nodes,
+        warnings: Vec::new(),
+    };
+    image::enlarge_default_disks(&root, &root.sections(&keys::NODE)?, &mut recipe);
+    recipe.warnings = warnings(&recipe);
+    let together = consistency::check(&root, &recipe)?;
+    recipe.warnings.extend(together);
+    Ok(recipe)
+}
+
+fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
+    let name = table.get(&keys::cluster::NAME);
+    let token = table.given(&keys::cluster::TOKEN);
+    let name = name?.value;
+    let token = match token? {
+        Some(token) => token.value,
+        // A host name label is always a valid token: it uses allowed characters and has at most 63
+        // of them.
+        None => name
+            .as_str()
+            .parse()
+            .map_err(|why| table.refuse(&format!("{why}")))?,
+    };
+    Ok(Cluster { name, token })
+}
+
+fn warnings(recipe: &Recipe) -> Vec<Warning> {
+    let members = recipe.members().count();
+    let mut warnings = Vec::new();
+    if members > 0 && members.is_multiple_of(2) {
+        warnings.push(Warning::EvenMembers {
+            members,
+            majority: majority(members),
+        });
+    }
+    if members > 7 {
+        warnings.push(Warning::ManyMembers {
+            members,
+            majority: majority(members),
+        });
+    }
+    let open = |node: &Node| node.access.console == ConsoleAccess::Shell;
+    if recipe.nodes.iter().any(open) {
+        warnings.push(Warning::OpenConsole);
+    }
+    let has_tpm = |node: &Node| node.image.encrypt == Encryption::Tpm2;
+    if recipe.image.arch == Arch::Arm64 && recipe.nodes.iter().any(has_tpm) {
+        warnings.push(Warning::TpmOnArm);
+    }
+    let series = recipe.members().filter_map(|node| node.etcd.series());
+    if let (Some(oldest), Some(newest)) = (series.clone().min(), series.max())
+        && oldest != newest
+    {
+        warnings.push(Warning::MixedSeries {
+            oldest: oldest.to_string(),
+            newest: newest.to_string(),
+        });
+    }
+    for node in recipe.members() {
+        if node.tuning.options.get("unsafe-no-fsync") == Some(&OptionValue::Flag(true)) {
+            warnings.push(Warning::NoFsync {
+                node: node.name.clone(),
+            });
+        }
+        if node.tuning.quota > ByteSize::mib(8 << 10) {
+            warnings.push(Warning::LargeQuota {
+                node: node.name.clone(),
+                quota: node.tuning.quota,
+            });
+        }
+    }
+    warnings
+}

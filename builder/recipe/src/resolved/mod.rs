@@ -1,0 +1,209 @@
+//! The resolved recipe: complete, validated, and with all defaults filled in.
+//!
+//! Optional keys have been resolved, and per-node values are in [`Node`]. `load` is the only entry
+//! point, so a file cannot produce a combination that is impossible to build.
+
+mod access;
+mod base;
+mod bundle;
+mod etcd;
+mod firewall;
+mod image;
+mod network;
+mod node;
+mod part;
+mod peers;
+mod pki;
+mod protection;
+mod repository;
+mod rights;
+mod snapshots;
+mod system;
+mod updates;
+mod warning;
+
+pub use access::{Access, ConsoleAccess, Ssh};
+pub use base::BaseSpec;
+pub(crate) use base::TIME_ZONES;
+pub use bundle::{BondMode, BundleKind, InterfaceBundle};
+pub use etcd::{
+    Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
+};
+pub use firewall::Firewall;
+pub use image::{
+    ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
+};
+pub use imgbuild_base::KeyKind;
+pub use network::{
+    Addressing, Extra, ExtraAddressing, Interface, Neighbours, Network, PassphraseSource, Route,
+    Wifi, WifiSecurity,
+};
+pub use node::{MemberNode, Node};
+pub use part::{ClusterRole, MemberSettings, Programs};
+pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
+pub use pki::{
+    ClientPlace, FilePair, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient, PkiFiles,
+    PkiLayout, PkiServer,
+};
+pub use protection::{BootKeyFiles, Encryption, SecureBoot};
+pub use repository::Repository;
+pub use rights::{
+    API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, Permission, ROOT, Role,
+};
+pub use snapshots::{Period, Snapshots, Upload};
+pub use system::{
+    Account, ContentSource, KernelSettings, Start, System, UnitAction, UnitChange, UserFile,
+};
+pub use updates::UpdateSettings;
+pub use warning::{Warning, majority};
+
+use crate::values::ClusterToken;
+use imgbuild_base::ClusterName;
+use ipnet::IpNet;
+use serde::Serialize;
+
+/// A validated recipe, ready to build.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Recipe {
+    pub cluster: Cluster,
+    /// Image settings common to all nodes.
+    pub image: ImageSpec,
+    /// The CA and the certificates that are not specific to one node.
+    pub pki: Pki,
+    /// etcd's users and roles. If `None`, every client certificate has full access.
+    pub rights: Option<EtcdAccess>,
+    /// Automatic snapshot settings, if enabled.
+    pub snapshots: Option<Snapshots>,
+    /// Automatic update settings, if enabled.
+    pub updates: Option<UpdateSettings>,
+    /// Third-party apt repositories.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub repositories: Vec<Repository>,
+    /// The subnet that contains all node addresses.
+    pub subnet: IpNet,
+    /// The nodes in source order. There is at least one, and their names, host names and addresses
+    /// are unique.
+    pub nodes: Vec<Node>,
+    /// Non-fatal problems to show to the user.
+    pub warnings: Vec<Warning>,
+}
+
+impl Recipe {
+    /// Returns the nodes that are cluster members.
+    pub fn members(&self) -> impl DoubleEndedIterator<Item = MemberNode<'_>> + Clone {
+        self.nodes.iter().filter_map(Node::member)
+    }
+
+    /// Whether any node is on a wireless network.
+    pub fn has_wifi(&self) -> bool {
+        self.nodes.iter().any(|node| node.network.wifi.is_some())
+    }
+
+    /// Whether nodes copy their snapshots to object storage.
+    pub fn has_upload(&self) -> bool {
+        let mut snapshots = self.snapshots.iter();
+        snapshots.any(|snapshots| snapshots.upload.is_some())
+    }
+
+    /// Whether any node has a firewall.
+    pub fn has_firewall(&self) -> bool {
+        self.nodes.iter().any(|node| node.firewall.is_some())
+    }
+
+    /// Whether any node has an ssh server.
+    pub fn any_ssh(&self) -> bool {
+        self.nodes.iter().any(|node| node.access.ssh.is_some())
+    }
+
+    /// Whether any node has a password login on its console.
+    pub fn any_login(&self) -> bool {
+        let asks = |node: &Node| matches!(node.access.console, ConsoleAccess::Login { .. });
+        self.nodes.iter().any(asks)
+    }
+
+    /// Whether any node runs etcd in a container.
+    pub fn any_static_pod(&self) -> bool {
+        self.members()
+            .any(|node| node.etcd.run == RunMode::StaticPod)
+    }
+
+    /// Whether any node supports booting from a PC BIOS.
+    pub fn any_bios(&self) -> bool {
+        let hybrid = |node: &Node| node.image.firmware == Firmware::Hybrid;
+        self.nodes.iter().any(hybrid)
+    }
+
+    /// Returns the encryption mode in use that needs the most packages.
+    pub fn max_encryption(&self) -> Encryption {
+        self.nodes
+            .iter()
+            .map(|node| node.image.encrypt)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Whether the images include all kernel modules that a server might need.
+    pub fn has_all_modules(&self) -> bool {
+        let brings = |node: &Node| {
+            let System {
+                base, files, units, ..
+            } = &node.system;
+            base.named_packages().next().is_some() || !files.is_empty() || !units.is_empty()
+        };
+        match self.image.kernel_modules {
+            ModuleSet::All => true,
+            ModuleSet::Needed => false,
+            ModuleSet::Auto => self.nodes.iter().any(brings),
+        }
+    }
+
+    /// Returns the distinct etcd sources, in node order.
+    pub fn etcd_sources(&self) -> Vec<EtcdSource> {
+        let mut sources = Vec::new();
+        for (source, _) in self.nodes.iter().filter_map(Node::programs) {
+            if !sources.contains(&source) {
+                sources.push(source);
+            }
+        }
+        sources
+    }
+
+    /// Returns the access granted to a client certificate with this common name.
+    pub fn access_of(&self, common_name: &str) -> ClientAccess<'_> {
+        let Some(rights) = &self.rights else {
+            return ClientAccess::All;
+        };
+        let mut users = rights.users.iter();
+        match users.find(|user| user.name.as_str() == common_name) {
+            Some(user) if user.roles.iter().any(|role| role.as_str() == ROOT) => ClientAccess::All,
+            Some(user) => ClientAccess::Roles(&user.roles),
+            None if [ROOT, API_SERVER].contains(&common_name) => ClientAccess::All,
+            None => ClientAccess::Roles(&[]),
+        }
+    }
+
+    /// Formats the warnings, merging those that apply to several nodes.
+    pub fn warned(&self) -> Vec<String> {
+        let names: Vec<_> = self.nodes.iter().map(|node| &node.name).collect();
+        warning::messages(&self.warnings, &names)
+    }
+
+    /// Returns the distinct base layers, in node order.
+    pub fn bases(&self) -> Vec<&BaseSpec> {
+        let mut bases: Vec<&BaseSpec> = Vec::new();
+        for node in &self.nodes {
+            if !bases.contains(&&node.system.base) {
+                bases.push(&node.system.base);
+            }
+        }
+        bases
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Cluster {
+    /// Input to all derived names and keys. Also names the secret's file.
+    pub name: ClusterName,
+    /// etcd's `initial-cluster-token`.
+    pub token: ClusterToken,
+}

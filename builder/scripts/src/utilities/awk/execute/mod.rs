@@ -1,0 +1,363 @@
+//! The awk interpreter.
+
+mod functions;
+mod places;
+mod records;
+mod values;
+
+use super::format::integer;
+use super::program::{AwkProgram, AwkStatement, PrintTarget, RulePattern};
+use super::value::AwkValue;
+use crate::utilities::escapes::{self, Escape};
+use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
+use std::collections::{BTreeMap, VecDeque};
+
+/// The state of a running awk program.
+pub(super) struct AwkInterpreter<'p> {
+    program: &'p AwkProgram,
+    variables: BTreeMap<String, AwkValue>,
+    arrays: BTreeMap<String, BTreeMap<String, AwkValue>>,
+    /// One frame per active call, holding its local variables and the arrays bound to its
+    /// parameters.
+    frames: Vec<Frame>,
+    record: String,
+    fields: Vec<String>,
+    pending: VecDeque<String>,
+    /// The remaining operands, which are input files and assignments.
+    operands: VecDeque<String>,
+    read_any: bool,
+    in_range: Vec<bool>,
+    output: String,
+    files: BTreeMap<String, String>,
+    depth: u32,
+}
+
+#[derive(Default)]
+struct Frame {
+    variables: BTreeMap<String, AwkValue>,
+    arrays: BTreeMap<String, String>,
+}
+
+/// Non-local control flow out of a statement.
+enum StatementExit {
+    Break,
+    Continue,
+    Next,
+    /// `None` keeps the previous exit status.
+    Exit(Option<u8>),
+    Return(AwkValue),
+    Stop(InterpretError),
+}
+
+impl From<InterpretError> for StatementExit {
+    fn from(stop: InterpretError) -> Self {
+        Self::Stop(stop)
+    }
+}
+
+impl<'p> AwkInterpreter<'p> {
+    pub(super) fn new(program: &'p AwkProgram, operands: &[String]) -> Self {
+        let mut variables = BTreeMap::new();
+        for (name, text) in [
+            ("FS", " "),
+            ("OFS", " "),
+            ("ORS", "\n"),
+            ("RS", "\n"),
+            ("SUBSEP", "\u{1c}"),
+        ] {
+            variables.insert(name.to_owned(), AwkValue::Text(text.to_owned()));
+        }
+        Self {
+            program,
+            variables,
+            arrays: BTreeMap::new(),
+            frames: Vec::new(),
+            record: String::new(),
+            fields: Vec::new(),
+            pending: VecDeque::new(),
+            operands: operands.iter().cloned().collect(),
+            read_any: false,
+            in_range: vec![false; program.rules.len()],
+            output: String::new(),
+            files: BTreeMap::new(),
+            depth: 0,
+        }
+    }
+
+    /// Applies a `NAME=value` argument. Returns `false` if `text` is not an assignment.
+    pub(super) fn assign_argument(&mut self, text: &str) -> bool {
+        let Some((name, value)) = text.split_once('=') else {
+            return false;
+        };
+        if !crate::syntax::ast::is_name(name) {
+            return false;
+        }
+        let mut plain = String::new();
+        escapes::expand(value, Escape::Format, &mut plain);
+        self.variables
+            .insert(name.to_owned(), AwkValue::Input(plain));
+        true
+    }
+
+    /// Flushes buffered output to stdout and to files.
+    pub(super) fn flush(&mut self, call: &mut Invocation<'_>) -> Result<(), InterpretError> {
+        let output = std::mem::take(&mut self.output);
+        call.print(&output)?;
+        for (file, text) in std::mem::take(&mut self.files) {
+            match file.as_str() {
+                "/dev/stdout" | "-" => call.print(&text)?,
+                "/dev/stderr" => call.complain(text.trim_end())?,
+                _ => {
+                    let path = call.process.absolute(&file);
+                    let mode = 0o666 & !call.process.umask;
+                    let content = encode(&text).into_owned();
+                    call.charge(content.len())?;
+                    if let Err(error) = call.world.files.write(&path, content, mode) {
+                        call.complain(format!("cannot open {file}: {error}"))?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn run(
+        &mut self,
+        call: &mut Invocation<'_>,
+    ) -> Result<CommandStatus, InterpretError> {
+        let mut code = 0;
+        let mut ended = false;
+        let program = self.program;
+        for rule in program
+            .rules
+            .iter()
+            .filter(|rule| matches!(rule.pattern, RulePattern::Begin))
+        {
+            match self.statements(call, &rule.action) {
+                Err(StatementExit::Exit(status)) => {
+                    code = status.unwrap_or(0);
+                    ended = true;
+                    break;
+                }
+                Err(StatementExit::Stop(stop)) => return Err(stop),
+                _ => {}
+            }
+        }
+        let reads = program
+            .rules
+            .iter()
+            .any(|rule| !matches!(rule.pattern, RulePattern::Begin));
+        'records: while !ended && reads && self.read_record(call)? {
+            for (index, rule) in program.rules.iter().enumerate() {
+                let result = match self.applies(call, index, &rule.pattern) {
+                    Ok(true) => self.statements(call, &rule.action),
+                    Ok(false) => Ok(()),
+                    Err(leave) => Err(leave),
+                };
+                match result {
+                    Err(StatementExit::Exit(status)) => {
+                        code = status.unwrap_or(0);
+                        break 'records;
+                    }
+                    Err(StatementExit::Next) => break,
+                    Err(StatementExit::Stop(stop)) => return Err(stop),
+                    _ => {}
+                }
+            }
+        }
+        for rule in program
+            .rules
+            .iter()
+            .filter(|rule| matches!(rule.pattern, RulePattern::End))
+        {
+            match self.statements(call, &rule.action) {
+                Err(StatementExit::Exit(status)) => {
+                    code = status.unwrap_or(code);
+                    break;
+                }
+                Err(StatementExit::Stop(stop)) => return Err(stop),
+                _ => {}
+            }
+        }
+        Ok(CommandStatus(code))
+    }
+
+    fn applies(
+        &mut self,
+        call: &mut Invocation<'_>,
+        index: usize,
+        pattern: &RulePattern,
+    ) -> Result<bool, StatementExit> {
+        match pattern {
+            RulePattern::Begin | RulePattern::End => Ok(false),
+            RulePattern::Always => Ok(true),
+            RulePattern::When(expression) => Ok(self.value(call, expression)?.is_true()),
+            RulePattern::Range(first, last) => {
+                if !self.in_range[index] && !self.value(call, first)?.is_true() {
+                    return Ok(false);
+                }
+                self.in_range[index] = !self.value(call, last)?.is_true();
+                Ok(true)
+            }
+        }
+    }
+
+    fn statements(
+        &mut self,
+        call: &mut Invocation<'_>,
+        list: &[AwkStatement],
+    ) -> Result<(), StatementExit> {
+        list.iter()
+            .try_for_each(|statement| self.statement(call, statement))
+    }
+
+    fn looped(
+        &mut self,
+        call: &mut Invocation<'_>,
+        body: &[AwkStatement],
+    ) -> Result<bool, StatementExit> {
+        match self.statements(call, body) {
+            Err(StatementExit::Break) => Ok(false),
+            Err(StatementExit::Continue) | Ok(()) => Ok(true),
+            Err(leave) => Err(leave),
+        }
+    }
+
+    fn statement(
+        &mut self,
+        call: &mut Invocation<'_>,
+        statement: &AwkStatement,
+    ) -> Result<(), StatementExit> {
+        call.step(1)?;
+        match statement {
+            AwkStatement::Expression(expression) => {
+                self.value(call, expression)?;
+            }
+            AwkStatement::Block(list) => self.statements(call, list)?,
+            AwkStatement::Print(values, target) => {
+                let mut text = if values.is_empty() {
+                    self.record.clone()
+                } else {
+                    let mut texts = Vec::with_capacity(values.len());
+                    for value in values {
+                        texts.push(self.value(call, value)?.text());
+                    }
+                    texts.join(&self.text_of("OFS"))
+                };
+                text.push_str(&self.text_of("ORS"));
+                self.put(call, &text, target.as_ref())?;
+            }
+            AwkStatement::Printf(values, target) => {
+                let text = self.formatted(call, values)?;
+                self.put(call, &text, target.as_ref())?;
+            }
+            AwkStatement::If(condition, yes, no) => {
+                let branch = if self.value(call, condition)?.is_true() {
+                    yes
+                } else {
+                    no
+                };
+                self.statements(call, branch)?;
+            }
+            AwkStatement::While(condition, body) => {
+                while self.value(call, condition)?.is_true() && self.looped(call, body)? {
+                    call.step(1)?;
+                }
+            }
+            AwkStatement::Do(body, condition) => {
+                while self.looped(call, body)? && self.value(call, condition)?.is_true() {
+                    call.step(1)?;
+                }
+            }
+            AwkStatement::For(first, condition, step, body) => {
+                self.statements(call, first)?;
+                loop {
+                    call.step(1)?;
+                    if let Some(condition) = condition
+                        && !self.value(call, condition)?.is_true()
+                    {
+                        break;
+                    }
+                    if !self.looped(call, body)? {
+                        break;
+                    }
+                    self.statements(call, step)?;
+                }
+            }
+            AwkStatement::ForIn(key, array, body) => {
+                let array = self.array_name(array);
+                let keys: Vec<String> = self
+                    .arrays
+                    .get(&array)
+                    .map(|array| array.keys().cloned().collect())
+                    .unwrap_or_default();
+                for own in keys {
+                    self.set_variable(key, AwkValue::Input(own));
+                    if !self.looped(call, body)? {
+                        break;
+                    }
+                }
+            }
+            AwkStatement::Delete(array, index) => {
+                let array = self.array_name(array);
+                match index {
+                    None => {
+                        self.arrays.remove(&array);
+                    }
+                    Some(index) => {
+                        let key = self.key(call, index)?;
+                        self.arrays.entry(array).or_default().remove(&key);
+                    }
+                }
+            }
+            AwkStatement::Break => return Err(StatementExit::Break),
+            AwkStatement::Continue => return Err(StatementExit::Continue),
+            AwkStatement::Next => return Err(StatementExit::Next),
+            AwkStatement::Exit(value) => {
+                let Some(value) = value else {
+                    return Err(StatementExit::Exit(None));
+                };
+                let code = integer(self.value(call, value)?.number()).rem_euclid(256);
+                return Err(StatementExit::Exit(Some(u8::try_from(code).unwrap_or(0))));
+            }
+            AwkStatement::Return(value) => {
+                let value = match value {
+                    Some(value) => self.value(call, value)?,
+                    None => AwkValue::Unset,
+                };
+                return Err(StatementExit::Return(value));
+            }
+        }
+        Ok(())
+    }
+
+    fn put(
+        &mut self,
+        call: &mut Invocation<'_>,
+        text: &str,
+        target: Option<&PrintTarget>,
+    ) -> Result<(), StatementExit> {
+        call.charge(text.len())?;
+        let Some(target) = target else {
+            self.output.push_str(text);
+            return Ok(());
+        };
+        let file = self.value(call, &target.file)?.text();
+        if !self.files.contains_key(&file) {
+            let before = if target.append {
+                call.world
+                    .files
+                    .read(&call.process.absolute(&file))
+                    .unwrap_or_default()
+            } else {
+                bytes::Bytes::new()
+            };
+            self.files
+                .insert(file.clone(), decode(&before).into_owned());
+        }
+        if let Some(content) = self.files.get_mut(&file) {
+            content.push_str(text);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,345 @@
+//! The awk parser (POSIX awk, Grammar).
+
+mod expressions;
+
+use super::lexer::{AwkToken, tokens};
+use super::program::{
+    AwkProgram, AwkRule, AwkStatement, Expression, Function, PrintTarget, RulePattern,
+};
+
+/// The maximum nesting depth.
+const MAX_DEPTH: u32 = 120;
+
+struct AwkParser {
+    tokens: Vec<AwkToken>,
+    at: usize,
+    depth: u32,
+    /// Set within `print` arguments, where `>` is a redirection.
+    in_print: bool,
+}
+
+pub(super) fn parse(text: &str) -> Result<AwkProgram, String> {
+    let mut parser = AwkParser {
+        tokens: tokens(text)?,
+        at: 0,
+        depth: 0,
+        in_print: false,
+    };
+    let mut program = AwkProgram::default();
+    loop {
+        parser.skip_ends();
+        match parser.peek() {
+            AwkToken::End => return Ok(program),
+            AwkToken::Keyword("function") => {
+                parser.at += 1;
+                let name = parser.name()?;
+                parser.expect("(")?;
+                let mut parameters = Vec::new();
+                while !parser.eat(")") {
+                    parameters.push(parser.name()?);
+                    parser.eat(",");
+                }
+                parser.skip_newlines();
+                let body = parser.block()?;
+                program
+                    .functions
+                    .insert(name, Function { parameters, body });
+            }
+            _ => program.rules.push(parser.rule()?),
+        }
+    }
+}
+
+impl AwkParser {
+    fn peek(&self) -> &AwkToken {
+        self.tokens.get(self.at).unwrap_or(&AwkToken::End)
+    }
+
+    fn next(&mut self) -> AwkToken {
+        let token = self.peek().clone();
+        self.at += 1;
+        token
+    }
+
+    fn error<T>(&self) -> Result<T, String> {
+        Err(format!("syntax error at or near {:?}", self.peek()))
+    }
+
+    fn is(&self, operator: &str) -> bool {
+        matches!(self.peek(), AwkToken::Operator(own) if *own == operator)
+    }
+
+    fn eat(&mut self, operator: &str) -> bool {
+        let there = self.is(operator);
+        self.at += usize::from(there);
+        there
+    }
+
+    fn eat_keyword(&mut self, keyword: &str) -> bool {
+        let there = matches!(self.peek(), AwkToken::Keyword(own) if *own == keyword);
+        self.at += usize::from(there);
+        there
+    }
+
+    fn expect(&mut self, operator: &str) -> Result<(), String> {
+        if self.eat(operator) {
+            Ok(())
+        } else {
+            self.error()
+        }
+    }
+
+    fn name(&mut self) -> Result<String, String> {
+        match self.next() {
+            AwkToken::Name(name) | AwkToken::Call(name) => Ok(name),
+            _ => {
+                self.at -= 1;
+                self.error()
+            }
+        }
+    }
+
+    fn skip_newlines(&mut self) {
+        while *self.peek() == AwkToken::Newline {
+            self.at += 1;
+        }
+    }
+
+    fn skip_ends(&mut self) {
+        while *self.peek() == AwkToken::Newline || self.is(";") {
+            self.at += 1;
+        }
+    }
+
+    fn rule(&mut self) -> Result<AwkRule, String> {
+        let pattern = if self.eat_keyword("BEGIN") {
+            RulePattern::Begin
+        } else if self.eat_keyword("END") {
+            RulePattern::End
+        } else if self.is("{") {
+            RulePattern::Always
+        } else {
+            let first = self.expression()?;
+            if self.eat(",") {
+                self.skip_newlines();
+                RulePattern::Range(first, self.expression()?)
+            } else {
+                RulePattern::When(first)
+            }
+        };
+        let action = if self.is("{") {
+            self.block()?
+        } else {
+            vec![AwkStatement::Print(Vec::new(), None)]
+        };
+        Ok(AwkRule { pattern, action })
+    }
+
+    fn block(&mut self) -> Result<Vec<AwkStatement>, String> {
+        self.expect("{")?;
+        let mut statements = Vec::new();
+        loop {
+            self.skip_ends();
+            if self.eat("}") {
+                return Ok(statements);
+            }
+            statements.push(self.statement()?);
+        }
+    }
+
+    fn deeper(&mut self) -> Result<(), String> {
+        self.depth += 1;
+        if self.depth > MAX_DEPTH {
+            Err("nested too deeply".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Parses a statement body, which may start on the next line.
+    fn body(&mut self) -> Result<Vec<AwkStatement>, String> {
+        self.skip_newlines();
+        if self.eat(";") {
+            return Ok(Vec::new());
+        }
+        Ok(vec![self.statement()?])
+    }
+
+    fn statement(&mut self) -> Result<AwkStatement, String> {
+        self.deeper()?;
+        let statement = self.one_statement()?;
+        self.depth -= 1;
+        Ok(statement)
+    }
+
+    fn one_statement(&mut self) -> Result<AwkStatement, String> {
+        if self.is("{") {
+            return self.block().map(AwkStatement::Block);
+        }
+        if self.eat_keyword("if") {
+            let condition = self.in_parentheses()?;
+            let yes = self.body()?;
+            let before = self.at;
+            self.skip_ends();
+            if self.eat_keyword("else") {
+                return Ok(AwkStatement::If(condition, yes, self.body()?));
+            }
+            self.at = before;
+            return Ok(AwkStatement::If(condition, yes, Vec::new()));
+        }
+        if self.eat_keyword("while") {
+            let condition = self.in_parentheses()?;
+            return Ok(AwkStatement::While(condition, self.body()?));
+        }
+        if self.eat_keyword("do") {
+            let body = self.body()?;
+            self.skip_ends();
+            if !self.eat_keyword("while") {
+                return self.error();
+            }
+            return Ok(AwkStatement::Do(body, self.in_parentheses()?));
+        }
+        if self.eat_keyword("for") {
+            return self.for_statement();
+        }
+        let statement = self.simple()?;
+        if !(self.eat(";")
+            || matches!(self.peek(), AwkToken::Newline | AwkToken::End)
+            || self.is("}"))
+        {
+            return self.error();
+        }
+        Ok(statement)
+    }
+
+    fn in_parentheses(&mut self) -> Result<Expression, String> {
+        self.expect("(")?;
+        let expression = self.expression()?;
+        self.expect(")")?;
+        Ok(expression)
+    }
+
+    fn for_statement(&mut self) -> Result<AwkStatement, String> {
+        self.expect("(")?;
+        if let [
+            AwkToken::Name(key),
+            AwkToken::Keyword("in"),
+            AwkToken::Name(array),
+            AwkToken::Operator(")"),
+        ] = &self.tokens[self.at..self.tokens.len().min(self.at + 4)]
+        {
+            let (key, array) = (key.clone(), array.clone());
+            self.at += 4;
+            return Ok(AwkStatement::ForIn(key, array, self.body()?));
+        }
+        let first = if self.is(";") {
+            Vec::new()
+        } else {
+            vec![self.simple()?]
+        };
+        self.expect(";")?;
+        let condition = if self.is(";") {
+            None
+        } else {
+            Some(self.expression()?)
+        };
+        self.expect(";")?;
+        let step = if self.is(")") {
+            Vec::new()
+        } else {
+            vec![self.simple()?]
+        };
+        self.expect(")")?;
+        Ok(AwkStatement::For(first, condition, step, self.body()?))
+    }
+
+    fn simple(&mut self) -> Result<AwkStatement, String> {
+        let AwkToken::Keyword(keyword) = *self.peek() else {
+            return self.expression().map(AwkStatement::Expression);
+        };
+        if keyword == "getline" {
+            return self.expression().map(AwkStatement::Expression);
+        }
+        self.at += 1;
+        Ok(match keyword {
+            "print" | "printf" => {
+                let values = self.printed()?;
+                let target = match self.peek() {
+                    AwkToken::Operator(">" | ">>") => {
+                        let append = self.is(">>");
+                        self.at += 1;
+                        Some(PrintTarget {
+                            append,
+                            file: self.concatenation_free()?,
+                        })
+                    }
+                    AwkToken::Operator("|") => return Err("output to a command".to_owned()),
+                    _ => None,
+                };
+                match keyword {
+                    "print" => AwkStatement::Print(values, target),
+                    _ => AwkStatement::Printf(values, target),
+                }
+            }
+            "delete" => {
+                let array = self.name()?;
+                let index = if self.eat("[") {
+                    Some(self.list("]")?)
+                } else {
+                    None
+                };
+                AwkStatement::Delete(array, index)
+            }
+            "break" => AwkStatement::Break,
+            "continue" => AwkStatement::Continue,
+            "next" => AwkStatement::Next,
+            "exit" | "return" => {
+                let ends = matches!(self.peek(), AwkToken::Newline | AwkToken::End)
+                    || self.is(";")
+                    || self.is("}");
+                let value = if ends { None } else { Some(self.expression()?) };
+                if keyword == "exit" {
+                    AwkStatement::Exit(value)
+                } else {
+                    AwkStatement::Return(value)
+                }
+            }
+            _ => {
+                self.at -= 1;
+                return self.error();
+            }
+        })
+    }
+
+    fn printed(&mut self) -> Result<Vec<Expression>, String> {
+        let mut values = Vec::new();
+        let ends = |parser: &Self| {
+            matches!(parser.peek(), AwkToken::Newline | AwkToken::End)
+                || [";", "}", ">", ">>", "|"]
+                    .iter()
+                    .any(|operator| parser.is(operator))
+        };
+        if ends(self) {
+            return Ok(values);
+        }
+        // `print (a, b)` takes a list, whereas `print (a) b` takes an expression.
+        let start = self.at;
+        if self.eat("(")
+            && let Ok(list) = self.list(")")
+            && ends(self)
+        {
+            return Ok(list);
+        }
+        self.at = start;
+        let outer = std::mem::replace(&mut self.in_print, true);
+        loop {
+            values.push(self.expression()?);
+            if !self.eat(",") {
+                break;
+            }
+            self.skip_newlines();
+        }
+        self.in_print = outer;
+        Ok(values)
+    }
+}
