@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     /// Each case has a path and mode, the content, and the expected error (none if the file is
-    /// valid). tests/programs.rs runs the same cases against the real programs.
+    /// valid). tests/it/programs.rs runs the same cases against the real programs.
     #[test]
     fn detects_content_that_programs_reject() {
         let cases = include_str!("rejected.txt");
