@@ -10,7 +10,7 @@ use crate::stage::{Report, Stage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Events};
 use imgbuild_engine::lock::create::{LockOptions, NewLock};
-use imgbuild_engine::lock::resolve::UpdatePolicy;
+use imgbuild_engine::lock::update_policy::UpdatePolicy;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::RequestSource;

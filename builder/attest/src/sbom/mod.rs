@@ -5,6 +5,7 @@
 //! package's copyright file, or else NOASSERTION. The `imgbuild:copyright` property names the file
 //! in the package that has the full text.
 
+mod component;
 mod scanners;
 
 pub use scanners::{SourcePackage, identity};
@@ -12,6 +13,7 @@ pub use scanners::{SourcePackage, identity};
 use crate::licence::Licence;
 use crate::manifest::Builder;
 use crate::material::{Material, MaterialKind};
+use component::{Hash, LicenceChoice, Property, SbomComponent};
 use imgbuild_base::{Arch, Digest, Epoch};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,46 +86,6 @@ struct SbomMetadata {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct SbomTools {
     components: Vec<SbomComponent>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct SbomComponent {
-    #[serde(rename = "type")]
-    kind: String,
-    #[serde(rename = "bom-ref", default, skip_serializing_if = "String::is_empty")]
-    reference: String,
-    name: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    version: String,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    hashes: Vec<Hash>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    licenses: Vec<LicenceChoice>,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    purl: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    cpe: String,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    components: Vec<SbomComponent>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    properties: Vec<Property>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Hash {
-    alg: String,
-    content: Digest,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct LicenceChoice {
-    license: Licence,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Property {
-    name: String,
-    value: String,
 }
 
 impl Bom {

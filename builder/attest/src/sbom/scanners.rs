@@ -4,7 +4,7 @@
 //! `pkg/sbom/io/decode.go` in its source; for Syft's and Grype's, see Syft's
 //! `cyclonedxutil/helpers`.
 
-use super::{Property, SbomComponent};
+use super::component::{Property, SbomComponent};
 use crate::material::{encoded, golang};
 
 /// The source package of a Debian package. Debian tracks vulnerabilities per source package.

@@ -2,7 +2,8 @@
 
 use super::diff::{LockChange, diff};
 use super::format::Lock;
-use super::resolve::{Locked, Resolver, UpdatePolicy, snapshot_time};
+use super::resolve::{Locked, Resolver, snapshot_time};
+use super::update_policy::UpdatePolicy;
 use super::{own_packages, repositories};
 use crate::install_check;
 use crate::output::put_text;

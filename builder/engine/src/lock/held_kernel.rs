@@ -5,9 +5,9 @@
 //! nodes would soon stop receiving all other fixes too.
 
 use super::format::Debian;
-use super::resolve::UpdatePolicy;
 use super::sets::BasePackages;
-use imgbuild_base::Events;
+use super::update_policy::UpdatePolicy;
+use imgbuild_base::{Events, PackageOrigin, Pocket};
 use imgbuild_debian::lock::{LockedPackage, PackageArch};
 use imgbuild_debian::relation::PackageName;
 use imgbuild_recipe::Recipe;
@@ -28,23 +28,19 @@ fn is_boot_package(name: &str) -> bool {
 /// Returns the kernel metapackages, such as `linux-image-arm64`, and whether each comes from
 /// backports.
 fn flavours<'a>(
-    recipe: &Recipe,
     packages: impl IntoIterator<Item = &'a LockedPackage>,
 ) -> BTreeSet<(PackageName, bool)> {
-    let suite = recipe.image.suite;
-    let is_flavour = |package: &&LockedPackage| {
-        let flavour = package.name.as_str().strip_prefix("linux-image-");
-        flavour.is_some_and(|flavour| flavour.starts_with(char::is_alphabetic))
-            && package.suite.as_str().starts_with(&suite.to_string())
-    };
     packages
         .into_iter()
-        .filter(is_flavour)
-        .map(|package| {
-            (
-                package.name.clone(),
-                package.suite.as_str() == suite.backports(),
-            )
+        .filter(|package| {
+            let flavour = package.name.as_str().strip_prefix("linux-image-");
+            flavour.is_some_and(|flavour| flavour.starts_with(char::is_alphabetic))
+        })
+        .filter_map(|package| match package.origin() {
+            PackageOrigin::Debian { pocket, .. } => {
+                Some((package.name.clone(), pocket == Pocket::Backports))
+            }
+            PackageOrigin::Repository(_) | PackageOrigin::Local => None,
         })
         .collect()
 }
@@ -93,15 +89,12 @@ fn hold_in_base(
         .of(base, recipe.image.board)
         .unwrap_or_else(|_| old.packages.iter().collect());
     held.retain(|package| is_boot_package(package.name.as_str()));
-    let wanted = flavours(recipe, &new.packages);
+    let wanted = flavours(&new.packages);
     let is_same_arch = held.iter().all(|package| {
         package.arch == PackageArch::Only(recipe.image.arch) || package.arch == PackageArch::All
     });
     let is_current = |old: &&LockedPackage| new.packages.iter().any(|new| new.sha256 == old.sha256);
-    if wanted != flavours(recipe, held.iter().copied())
-        || !is_same_arch
-        || held.iter().all(is_current)
-    {
+    if wanted != flavours(held.iter().copied()) || !is_same_arch || held.iter().all(is_current) {
         return None;
     }
     let (flavour, _) = wanted.into_iter().next()?;

@@ -18,6 +18,7 @@ pub(crate) mod own_packages;
 mod repositories;
 pub mod resolve;
 mod sets;
+pub mod update_policy;
 
 pub use error::LockError;
 pub use format::{Debian, EtcdLock, Lock, ScriptProblem};

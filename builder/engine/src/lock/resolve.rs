@@ -6,6 +6,7 @@ use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
 use super::locking::LockingError;
 use super::sets::{BasePackages, combine};
+use super::update_policy::UpdatePolicy;
 use crate::lock::selection::selection;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::resources::Resources;
@@ -25,25 +26,6 @@ use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
 use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::macros::format_description;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UpdatePolicy {
-    /// Update only versions that are no longer available.
-    Keep,
-    /// Also update these packages (or `etcd`).
-    Update(BTreeSet<String>),
-    All,
-}
-
-impl UpdatePolicy {
-    fn updates(&self, name: &str) -> bool {
-        match self {
-            Self::Keep => false,
-            Self::Update(names) => names.contains(name),
-            Self::All => true,
-        }
-    }
-}
 
 /// Inputs to dependency resolution.
 pub struct Resolver<'a> {

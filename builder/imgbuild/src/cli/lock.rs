@@ -6,7 +6,7 @@ use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::lock::create::{LockOptions, NewLock};
-use imgbuild_engine::lock::resolve::UpdatePolicy;
+use imgbuild_engine::lock::update_policy::UpdatePolicy;
 use imgbuild_operate::stage::Stage;
 
 /// Converts `--update` and `--all` to an update policy.

@@ -154,7 +154,7 @@ pub(super) struct UntrustedCa;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::deploy::new_generation::GenerationFile;
+    use crate::deploy::generation_file::GenerationFile;
     use imgbuild_base::{Body, Epoch, Kind, Meta, TreePath};
     use imgbuild_cluster::ETCD_USERS;
 

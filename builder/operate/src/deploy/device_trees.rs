@@ -10,7 +10,7 @@
 //! additional kernel files, because released versions drop unknown roles when they derive one
 //! generation from another.
 
-use super::new_generation::GenerationFile;
+use super::generation_file::GenerationFile;
 use crate::node::{FileRole, Loader, NodeState};
 use imgbuild_base::{Body, Digest, Hasher, Kind, Tree};
 use imgbuild_formats::boot_partition::raspberry_pi::start_file_with_prefix;

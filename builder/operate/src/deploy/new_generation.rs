@@ -1,6 +1,7 @@
 //! The generation that a deploy installs on a node's boot partition.
 
 use super::device_trees;
+use super::generation_file::GenerationFile;
 use super::renewal::Renewal;
 use crate::node::{FileRole, Generation, Loader, NodeState, own_directory, own_layers};
 use bytes::Bytes;
@@ -12,16 +13,6 @@ use imgbuild_formats::boot_partition::{
     UNIFIED_KERNEL, VM_COMMAND_LINE, grub, raspberry_pi, stored_path,
 };
 use std::time::Duration;
-
-#[derive(Clone, Debug)]
-pub(super) struct GenerationFile {
-    pub(super) role: FileRole,
-    pub(super) digest: Digest,
-    /// Path on the boot partition.
-    pub(super) path: String,
-    /// The content, if the node does not have this file yet.
-    pub(super) missing: Option<Body>,
-}
 
 #[derive(Clone, Debug)]
 pub struct NewGeneration {
@@ -286,18 +277,6 @@ fn has_same_kernel(system: &NodeSystem, state: &NodeState) -> bool {
         let old = state.files.get(*path).map(|file| file.digest);
         new == old || (*path == PI_COMMAND_LINE && old.is_none())
     })
-}
-
-#[cfg(test)]
-impl GenerationFile {
-    pub(super) fn for_tests(role: FileRole, digest: Digest) -> Self {
-        Self {
-            role,
-            digest,
-            path: role.name().to_owned(),
-            missing: None,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::is_public_recipe;
 use imgbuild_recipe::resolved::{Format, Node, UnitAction};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -113,7 +114,7 @@ impl Request {
         options: &BuildOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
-        published::require_full_recipe(&project)?;
+        require_full_recipe(&project)?;
         let lock = project.matching_lock()?;
         let wanted = wanted(&project.recipe, &options.nodes)?;
         let image = &project.recipe.image;
@@ -315,4 +316,21 @@ fn wanted(recipe: &Recipe, names: &[String]) -> Result<Vec<usize>, AnyError> {
                 })
         })
         .collect()
+}
+
+/// Rejects a recipe taken from a release, since its nodes lack their real addresses, files and
+/// users.
+fn require_full_recipe(project: &Project) -> Result<(), AnyError> {
+    if !is_public_recipe(project.file_text()) {
+        return Ok(());
+    }
+    Err(Failure::Recipe
+        .error(format!(
+            "{} is from a release, and has no settings of nodes",
+            project.file_name()
+        ))
+        .hint(
+            "use the recipe that the release was made from. To start your own cluster from this one, \
+             delete its first line and replace the placeholders",
+        ))
 }

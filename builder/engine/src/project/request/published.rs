@@ -3,9 +3,9 @@
 use super::Request;
 use crate::lock::Lock;
 use crate::plan::{Plan, PlanInput};
-use crate::project::{Project, ProjectError};
+use crate::project::ProjectError;
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_recipe::{Recipe, is_public_recipe, public_recipe, without_credentials};
+use imgbuild_recipe::{Recipe, public_recipe, without_credentials};
 use std::collections::BTreeSet;
 
 /// The recipe and lock, reduced to the minimum needed to rebuild a cluster's shared parts.
@@ -90,21 +90,4 @@ impl Request {
             ));
         }
     }
-}
-
-/// Rejects a recipe taken from a release, since its nodes lack their real addresses, files and
-/// users.
-pub(super) fn require_full_recipe(project: &Project) -> Result<(), AnyError> {
-    if !is_public_recipe(project.file_text()) {
-        return Ok(());
-    }
-    Err(Failure::Recipe
-        .error(format!(
-            "{} is from a release, and has no settings of nodes",
-            project.file_name()
-        ))
-        .hint(
-            "use the recipe that the release was made from. To start your own cluster from this one, \
-             delete its first line and replace the placeholders",
-        ))
 }
