@@ -65,11 +65,10 @@ test test-more test-long check: export CARGO_INCREMENTAL ?= 0
 test: test-packages
 	$(TEST) --lib --bin imgbuild --test commands --test boots
 
-# Without a target, cargo runs every test inside the crates.
+# Without a target, cargo runs all tests inside the crates, but none in tests/.
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages
-	$(TEST) --tests --test more_commands --test more_boots
-	$(TEST) --doc
+	$(TEST); crates=$$?; $(TEST) --test more_commands --test more_boots && exit $$crates
 
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
@@ -107,7 +106,8 @@ check: TEST_PACKAGES = shellcheck
 check: test-packages check-docs
 	tests/shellcheck
 	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --lib --bins --tests --test '*' --locked -- -D warnings
+	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
+	$(CARGO) clippy --workspace --test '*' --locked -- -D warnings
 
 # The committed copies of generated files are what the program writes now. With a test among the targets,
 # dependencies have the same features as in `make test`, and are not compiled again.

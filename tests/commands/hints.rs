@@ -79,8 +79,7 @@ fn suggested_commands(text: &str) -> Vec<String> {
 pub(crate) fn one(text: &str, word: &str) -> String {
     let line = suggested_commands(text)
         .into_iter()
-        .filter(|line| line.contains(word))
-        .next();
+        .find(|line| line.contains(word));
     line.unwrap_or_else(|| panic!("no command with {word:?} in:\n{text}"))
 }
 
