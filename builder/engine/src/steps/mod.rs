@@ -39,7 +39,7 @@ mod tests {
             (compose::ComposeBase::KIND, "compose", 2),
             (base_layer::WriteBaseLayer::KIND, "base-layer", 5),
             (modules_layer::WriteModulesLayer::KIND, "modules-layer", 1),
-            (boot_files::MakeBootFiles::KIND, "boot", 4),
+            (boot_files::MakeBootFiles::KIND, "boot", 5),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
             (node::NODE_LAYER, "node-layer", 3),
