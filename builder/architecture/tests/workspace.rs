@@ -108,7 +108,8 @@ fn is_shell(text: &str) -> bool {
 fn node_scripts_have_at_most_300_lines() {
     let mut problems = Vec::new();
     for file in files(&workspace().join("overlays")) {
-        let text = fs_err::read_to_string(&file).unwrap();
+        let bytes = fs_err::read(&file).unwrap();
+        let text = String::from_utf8_lossy(&bytes);
         if !is_shell(&text) {
             continue;
         }

@@ -25,11 +25,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 27b51062",
-            "n2 32cc003f",
-            "n3 cc060682",
-            "controller-0 30d784cc",
-            "controller-1 a78f0def"
+            "n1 7fb791b4",
+            "n2 54ea50bf",
+            "n3 e34b30ce",
+            "controller-0 9a1125bd",
+            "controller-1 c6e2c6b9"
         ],
         "this changes every node's layer"
     );

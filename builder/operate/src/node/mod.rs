@@ -1,6 +1,7 @@
 //! The client for a node's agent (`overlays/base/usr/lib/imgbuild/agent`), which is the deploy
 //! key's forced ssh command.
 
+mod error;
 mod generation;
 mod held;
 mod keys;
@@ -9,6 +10,7 @@ mod protocol;
 mod signer;
 mod state;
 
+pub use error::NodeError;
 pub(crate) use generation::own_layers;
 pub use generation::{Generation, Loader};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
@@ -22,9 +24,7 @@ use crate::addresses::Addresses;
 use crate::patience::{Waited, wait_for};
 use held::Holding;
 use imgbuild_base::event::Task;
-use imgbuild_base::{
-    Classified, Digest, Epoch, ErrorClass, Events, Failure, TreePath, with_causes,
-};
+use imgbuild_base::{Digest, Epoch, Events, TreePath};
 use imgbuild_cluster::trust;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read, Write};
@@ -44,114 +44,6 @@ const HEALTHY: &str = "well";
 
 /// Bytes sent between progress updates.
 const CHUNK_SIZE: usize = 256 << 10;
-
-/// A request to a node failed.
-#[derive(Debug, thiserror::Error)]
-pub enum NodeError {
-    #[error("cannot run ssh")]
-    NoSsh(#[source] io::Error),
-    #[error("the address of {0} is unknown")]
-    Nowhere(String),
-    #[error("reading a file to send to a node")]
-    Input(#[source] io::Error),
-    #[error("{node} cannot be reached over ssh at {address}: {message}")]
-    Unreachable {
-        node: String,
-        address: SocketAddr,
-        message: String,
-    },
-    #[error("{node}: {message}")]
-    Refused {
-        node: String,
-        kind: Refusal,
-        message: String,
-    },
-    #[error("{node}: {source}")]
-    Answer { node: String, source: StateError },
-}
-
-impl Classified for NodeError {
-    fn class(&self) -> ErrorClass {
-        let failure = match self {
-            Self::NoSsh(_) => Failure::Other,
-            Self::Input(_) => Failure::Storage,
-            _ => Failure::Cluster,
-        };
-        ErrorClass {
-            failure,
-            hint: self.hint(),
-        }
-    }
-}
-
-impl NodeError {
-    fn hint(&self) -> Option<String> {
-        let hint = match self {
-            Self::NoSsh(_) => "install OpenSSH's client (Debian: openssh-client)",
-            Self::Unreachable { message, .. } if message.contains(KEY_REJECTED) => {
-                "its disk was written without `deploy = true` in [access], or with another cluster's secret"
-            }
-            Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
-                "another machine has this address, this is the secret of another cluster, or the node's keys are \
-                 not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
-            }
-            Self::Unreachable { .. } => {
-                "check that it is switched on, has started, and can be reached at port 22. Where its disk was \
-                 written without `deploy = true` in [access], nothing answers there"
-            }
-            Self::Refused {
-                kind: Refusal::Busy,
-                ..
-            } => {
-                "wait for the end of that one, and do the same again. If it has lost its connection, the node \
-                 notices within a minute"
-            }
-            Self::Nowhere(_) | Self::Input(_) | Self::Refused { .. } | Self::Answer { .. } => {
-                return None;
-            }
-        };
-        Some(hint.to_owned())
-    }
-}
-
-/// ssh's messages for a rejected key and for a host key mismatch.
-const KEY_REJECTED: &str = "Permission denied";
-const HOST_KEY_MISMATCH: &str = "Host key verification failed";
-
-impl NodeError {
-    /// Whether the node's agent is too old to support the command.
-    fn is_unknown(&self) -> bool {
-        matches!(
-            self,
-            Self::Refused {
-                kind: Refusal::UnknownAction,
-                ..
-            }
-        )
-    }
-
-    pub(crate) fn is_unknown_host_key(&self) -> bool {
-        matches!(self, Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH))
-    }
-
-    /// Returns the cause of the error, without the node's name.
-    fn reason(&self) -> String {
-        match self {
-            Self::Unreachable { message, .. } | Self::Refused { message, .. } => message.clone(),
-            other => with_causes(other),
-        }
-    }
-
-    /// Whether the error may be temporary because the node is still booting.
-    fn is_transient(&self) -> bool {
-        match self {
-            Self::Unreachable { message, .. } => {
-                !message.contains(KEY_REJECTED) && !message.contains(HOST_KEY_MISMATCH)
-            }
-            _ => false,
-        }
-    }
-}
 
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteNode<'a> {

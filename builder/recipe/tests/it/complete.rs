@@ -46,7 +46,7 @@ fn defaults_are_printed_once_for_all_nodes() {
     let shown = complete(&text, "home.toml").unwrap();
     for line in [
         "arch = \"amd64\"",
-        "size = \"384M\"",
+        "zstd_level = 9",
         "heartbeat_ms = 100",
         "leaf_days = 365",
         "dir = \"/etc/kubernetes/pki\"",
@@ -56,6 +56,8 @@ fn defaults_are_printed_once_for_all_nodes() {
         let times = shown.lines().filter(|it| *it == line).count();
         assert_eq!(times, 1, "{line} in\n{shown}");
     }
+    // The default size grows with the content, so writing it out would change the recipe.
+    assert!(!shown.contains("\nsize = "), "{shown}");
     assert!(shown.lines().count() < 110, "more than a page:\n{shown}");
     let end = "[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n";
     assert!(shown.ends_with(end), "{shown}");

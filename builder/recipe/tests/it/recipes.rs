@@ -52,7 +52,7 @@ fn defaults_depend_on_the_machine() {
     assert_eq!(vm.image.arch, Arch::Amd64);
     assert_eq!(
         vm.nodes[0].image.size,
-        DiskSize::Exactly(ByteSize::mib(384))
+        DiskSize::AtLeast(ByteSize::mib(384))
     );
     assert_eq!(vm.image.components, [ArchiveComponent::Main]);
     assert!(matches!(
