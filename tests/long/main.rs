@@ -10,6 +10,7 @@ mod builds;
 mod clusters;
 mod hosts;
 mod nodes;
+mod operations;
 mod pipelines;
 mod platforms;
 mod power;

@@ -228,7 +228,7 @@ fn every_first_year_command_is_tested() {
     let boots = [
         "long/clusters/virtual_machines.rs",
         "more/boots/deploy.rs",
-        "more/commands/first_year.rs",
+        "long/operations/first_year.rs",
         "more/commands/upgrade.rs",
     ]
     .map(|file| committed(&format!("tests/{file}")))

@@ -1,5 +1,7 @@
 //! Full compilations, and caches in object storage.
 
+mod architectures;
 mod compiled;
 mod install;
 mod object_storage;
+mod reproduce;

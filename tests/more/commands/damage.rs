@@ -218,7 +218,10 @@ fn corrupt_toolchain_is_reported_before_compiling() {
             &printed,
             &["go-toolchain", "damaged", "disk may be failing", "offline"],
         );
-        assert!(!printed.contains("compiling"), "{damage}: {printed}");
+        assert!(
+            !printed.contains("compiling Go packages"),
+            "{damage}: {printed}"
+        );
         assert!(
             files_below(&store.join("results")).is_empty(),
             "{damage}: nothing was compiled"

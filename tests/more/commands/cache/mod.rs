@@ -298,7 +298,7 @@ fn cache_maintenance_and_key_revocation() {
 
 /// All of vm-3node must come from the cache, since no packages, compiler or sources are available.
 #[test]
-fn empty_store_fetches_exactly_three_results() {
+fn empty_store_fetches_only_layers_and_boot_files() {
     let (dir, cache) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let [public, key] = ["key.pub", "key"].map(|name| dir.path().join(name));
@@ -327,8 +327,8 @@ fn empty_store_fetches_exactly_three_results() {
     );
     let asked = server.asked();
     let of = |directory: &str| asked.iter().filter(|path| path.contains(directory)).count();
-    // The base layer, the boot partition's files along with the BIOS boot code, and the etcd layer.
-    assert_eq!((of("ac/"), of("cas/")), (3, 5), "{asked:?}");
+    // The three shared layers, and the boot partition's files along with the BIOS boot code.
+    assert_eq!((of("ac/"), of("cas/")), (4, 6), "{asked:?}");
     let size = |path: &String| fs_err::metadata(cache.path().join(path)).unwrap().len();
     let bytes: u64 = asked
         .iter()

@@ -1,5 +1,5 @@
 //! Runs `imgbuild reproduce` against a release built locally with upstream's process. The real etcd
-//! is slow to compile, so it is covered in `tests/long`.
+//! is slow to compile, so `compiled.rs` covers it.
 
 use crate::support::fixtures::inputs::{assert_says, reference, scratch_beside_store};
 use crate::support::fixtures::toy_etcd::Toy;

@@ -1,0 +1,7 @@
+//! Operations on running nodes in namespaces: a first year, clients, failures and migrations.
+
+mod clients;
+mod first_year;
+mod moving;
+mod others;
+mod troubles;
