@@ -65,8 +65,8 @@ fn smallest_buildable_image_becomes_healthy() {
             out.path(),
         )))
     };
-    // Choose a reserve that leaves 80 MiB of the default size free.
-    let reserve = 200 + 384 - 80 - built("size = \"fit\"\nboot_reserve = \"200M\"");
+    // Choose a reserve that leaves 144 MiB of the default size free.
+    let reserve = 200 + 384 - 144 - built("size = \"fit\"\nboot_reserve = \"200M\"");
     let reserve = (reserve - 2..=reserve)
         .rfind(|reserve| built(&format!("boot_reserve = \"{reserve}M\"")) == 384)
         .unwrap();

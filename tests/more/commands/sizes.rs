@@ -33,7 +33,7 @@ fn default_size_grows_with_the_boot_partition() {
     let dir = scratch();
     assert_eq!(built(dir.path(), "boot_reserve = \"100M\"", "").0, 384);
     let (size, boot) = built(dir.path(), "boot_reserve = \"290M\"", "");
-    assert!((384 - 80..384).contains(&boot), "{boot}");
+    assert!((384 - 144..384).contains(&boot), "{boot}");
     assert_eq!(size, 640);
 }
 
@@ -47,7 +47,7 @@ fn rejects_size_without_space_for_var_and_reports_the_minimum() {
     let file = "[[file]]\npath = \"/opt/noise\"\nsource = \"noise\"\n";
 
     let (least, _) = built(dir.path(), "size = \"fit\"", file);
-    let least = least + 80;
+    let least = least + 144;
     let mut refused = imgbuild();
     refused.arg("build").arg(recipe(
         dir.path(),
@@ -66,6 +66,6 @@ fn rejects_size_without_space_for_var_and_reports_the_minimum() {
 
     // With /var on a different disk, the image needs no space for it.
     let elsewhere = format!("{file}[kernel]\nargs = [\"imgbuild.state=other-disk\"]\n");
-    let keys = format!("size = \"{}M\"", least - 79);
-    assert_eq!(built(dir.path(), &keys, &elsewhere).0, least - 79);
+    let keys = format!("size = \"{}M\"", least - 143);
+    assert_eq!(built(dir.path(), &keys, &elsewhere).0, least - 143);
 }

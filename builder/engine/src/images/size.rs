@@ -6,8 +6,9 @@ use imgbuild_recipe::resolved::{Board, DiskSize, NodeImage};
 
 /// The initramfs refuses to create a state partition of 32 MiB or less.
 const SYSTEM_STATE: ByteSize = ByteSize::mib(32);
-/// Larger than [`SYSTEM_STATE`], because etcd allocates 61 MiB for its write-ahead log at startup.
-const MEMBER_STATE: ByteSize = ByteSize::mib(80);
+/// etcd allocates two write-ahead log files of 61 MiB at startup. The file system and the journal
+/// need the rest.
+const MEMBER_STATE: ByteSize = ByteSize::mib(144);
 /// Minimum size of the state partition in an image that has outgrown the default size.
 const GROWN_IMAGE_STATE: ByteSize = ByteSize::mib(256);
 /// Images that outgrow the default are rounded up to a multiple of this, so that small changes do
@@ -79,19 +80,19 @@ mod tests {
     fn default_size_grows_only_if_too_small_to_boot() {
         let default = DiskSize::AtLeast(ByteSize::mib(512));
         assert_eq!(size(default, 150), Ok(ByteSize::mib(512)));
-        assert_eq!(size(default, 432), Ok(ByteSize::mib(512)));
-        assert_eq!(size(default, 433), Ok(ByteSize::mib(768)));
+        assert_eq!(size(default, 368), Ok(ByteSize::mib(512)));
+        assert_eq!(size(default, 369), Ok(ByteSize::mib(640)));
         assert_eq!(size(default, 1000), Ok(ByteSize::mib(1280)));
     }
 
     #[test]
     fn explicit_size_is_kept_or_rejected() {
         let explicit = DiskSize::Exactly(ByteSize::mib(512));
-        assert_eq!(size(explicit, 432), Ok(ByteSize::mib(512)));
+        assert_eq!(size(explicit, 368), Ok(ByteSize::mib(512)));
         assert_eq!(
             size(explicit, 497).unwrap_err(),
-            "image.size is 512 MiB, but the image needs at least 577 MiB: 497 MiB to boot from, and \
-             80 MiB for /var"
+            "image.size is 512 MiB, but the image needs at least 641 MiB: 497 MiB to boot from, and \
+             144 MiB for /var"
         );
         assert_eq!(size(DiskSize::Fit, 497), Ok(ByteSize::mib(497)));
     }
