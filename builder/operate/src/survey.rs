@@ -45,7 +45,7 @@ pub enum MemberRole {
     Follower,
     /// Follows the leader without voting.
     Learner,
-    /// Has no leader.
+    /// Responds, but reports no leader.
     Lost,
 }
 

@@ -44,7 +44,7 @@ pub struct EtcdClient {
     runtime: Arc<Runtime>,
     /// Used for unary calls, and for plain HTTP requests to the same port.
     calls: Http,
-    /// Has a timeout for each read instead of one for the whole response.
+    /// Used for snapshots: times out per read instead of per response.
     streaming: Http,
 }
 
