@@ -15,11 +15,17 @@ use serde::Deserialize;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-/// Read limits for each layer.
+/// Read limits for each layer. Only the files that are looked at count as content.
 pub(crate) const LIMITS: ReadLimits = ReadLimits {
     content: 64 << 20,
     ..ReadLimits::GENEROUS
 };
+
+/// The size in bytes above which a file is not searched for certificates.
+const MAX_FILE_SIZE: u64 = 1 << 20;
+
+/// The most content that is read from a layer, however large it is, in bytes.
+const MAX_CONTENT: u64 = 1 << 30;
 
 /// Maximum disk size to decompress for inspection. Decompressing this much takes about ten seconds.
 const MAX_UNPACKED_SIZE: ByteSize = ByteSize::mib(32 << 10);
@@ -189,12 +195,15 @@ impl Inspection {
             // A corrupt layer's content is not reliable, so skip it.
             return Ok(());
         }
-        let wanted = |path: &TreePath| {
-            layer.is_own || [NODE_IDENTITY, EtcdNote::PATH, DEBIAN].contains(&path.as_str())
+        let wanted = |path: &TreePath, size| {
+            let is_note = [NODE_IDENTITY, EtcdNote::PATH, DEBIAN].contains(&path.as_str());
+            size <= MAX_FILE_SIZE && (layer.is_own || is_note)
         };
         let source = disk.source(layer.content);
+        let mut limits = LIMITS.scaled_to(layer.content.size());
+        limits.content = limits.content.min(MAX_CONTENT);
         let tree =
-            squashfs::read_where(&source, &LIMITS, wanted).map_err(|error| damaged(&error))?;
+            squashfs::read_where(&source, &limits, wanted).map_err(|error| damaged(&error))?;
         if layer.is_own {
             self.own(&tree, layer.name)?;
         }

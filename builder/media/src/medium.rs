@@ -74,6 +74,15 @@ impl Medium {
             size: ByteSize::bytes(size),
         })
     }
+
+    /// Opens a regular file as it is, whatever it contains.
+    pub fn raw(path: &Path) -> Result<Self, AnyError> {
+        let file = fs_err::File::open(path)?;
+        Ok(Self {
+            size: ByteSize::bytes(file.metadata()?.len()),
+            file: file.into(),
+        })
+    }
 }
 
 impl Source for Medium {

@@ -144,11 +144,7 @@ impl Inode<'_> {
 
 impl<'a> Inode<'a> {
     /// Decodes an inode, rejecting files of more than `largest` bytes.
-    pub(super) fn decode(
-        bytes: &'a [u8],
-        block_log: u8,
-        largest: u64,
-    ) -> Result<Self, SquashReadError> {
+    pub(super) fn decode(bytes: &'a [u8], block_log: u8) -> Result<Self, SquashReadError> {
         let f = &mut FieldReader::new(bytes, "an inode");
         let [kind, mode, uid, gid] = [f.u16()?, f.u16()?, f.u16()?, f.u16()?];
         let (mtime, number) = (f.u32()?, f.u32()?);
@@ -179,14 +175,14 @@ impl<'a> Inode<'a> {
                 let start = u64::from(f.u32()?);
                 let tail = tail(f.u32()?, f.u32()?);
                 let size = u64::from(f.u32()?);
-                file(f, block_log, largest, [start, size, 0], tail, None)?
+                file(f, block_log, [start, size, 0], tail, None)?
             }
             9 => {
                 let numbers = [f.u64()?, f.u64()?, f.u64()?];
                 let _links = f.u32()?;
                 let tail = tail(f.u32()?, f.u32()?);
                 let attributes = Some(f.u32()?).filter(|&index| index != NONE_32);
-                file(f, block_log, largest, numbers, tail, attributes)?
+                file(f, block_log, numbers, tail, attributes)?
             }
             3 => {
                 let _links = f.u32()?;
@@ -235,17 +231,10 @@ const fn tail(fragment: u32, offset: u32) -> Option<Tail> {
 fn file<'a>(
     fields: &mut FieldReader<'a>,
     block_log: u8,
-    largest: u64,
     [start, size, sparse]: [u64; 3],
     tail: Option<Tail>,
     attributes: Option<u32>,
 ) -> Result<InodeKind<'a>, SquashReadError> {
-    if size > largest {
-        return Err(SquashReadError::TooLarge {
-            what: "bytes in a file",
-            limit: largest,
-        });
-    }
     let full = size >> block_log;
     let rest = u64::from(tail.is_none() && size & ((1 << block_log) - 1) != 0);
     let count = usize::try_from(full + rest).unwrap_or(usize::MAX);
@@ -292,9 +281,9 @@ mod tests {
         };
         let mut bytes = Vec::new();
         inode.encode(&mut bytes);
-        assert_eq!(Inode::decode(&bytes, 12, u64::MAX).unwrap(), inode);
+        assert_eq!(Inode::decode(&bytes, 12).unwrap(), inode);
         for length in 0..bytes.len() {
-            assert!(Inode::decode(&bytes[..length], 12, u64::MAX).is_err());
+            assert!(Inode::decode(&bytes[..length], 12).is_err());
         }
     }
 

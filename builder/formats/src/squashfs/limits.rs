@@ -1,5 +1,10 @@
 //! Resource limits for reading untrusted images.
 
+use imgbuild_base::ByteSize;
+
+/// The highest compression ratio expected of a large layer. Real ones are between 2 and 5.
+const MAX_RATIO: u64 = 16;
+
 /// Limits on the resources that reading an image may use. An image of a few kilobytes can expand to
 /// any amount of zeros or any number of names, so each resource is limited separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,4 +41,13 @@ impl ReadLimits {
         entries: 1 << 20,
         names: 128 << 20,
     };
+
+    /// Raises the content limit in proportion to the size of an image, so that a large layer can be
+    /// read while a small one still cannot expand without bound.
+    pub fn scaled_to(self, image: ByteSize) -> Self {
+        Self {
+            content: self.content.max(image.get().saturating_mul(MAX_RATIO)),
+            ..self
+        }
+    }
 }

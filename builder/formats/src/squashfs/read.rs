@@ -21,36 +21,37 @@ const MAX_UNPACK_FACTOR: u64 = 8;
 /// The number of decompressed fragment blocks to cache. Adjacent files use only a few.
 const FRAGMENT_CACHE_SIZE: usize = 8;
 
-/// Reads an image with the default [`ReadLimits`]. Only the features that [`super::write`] uses are
-/// supported: zstd, and no extended attributes other than capabilities. The root directory's owner
+/// Reads an image with the default [`ReadLimits`], scaled to its size. Only the features that
+/// [`super::write`] uses are supported: zstd, and no extended attributes other than capabilities. The root directory's owner
 /// and mode are not part of the tree.
 ///
 /// # Errors
 /// Returns [`SquashReadError`] if the image is corrupt, too large or uses unsupported features.
 pub fn read(image: &[u8]) -> Result<Tree, SquashReadError> {
-    read_with(image, &ReadLimits::default())
+    read_with(image, &ReadLimits::default().scaled_to(image.size()))
 }
 
 /// Like [`read`], but with custom limits.
 pub fn read_with(image: &[u8], limits: &ReadLimits) -> Result<Tree, SquashReadError> {
-    read_where(&image, limits, |_| true)
+    read_where(&image, limits, |_, _| true)
 }
 
 /// Verifies every block of an image without keeping its contents.
 pub fn check(image: &dyn Source, limits: &ReadLimits) -> Result<(), SquashReadError> {
     let mut reader = SquashReader::open(image, limits, ContentMode::Nothing)?;
-    reader.walk(&|_| true)
+    reader.walk(&|_, _| true)
 }
 
-/// Reads only the `wanted` entries and their parent directories. The contents of other files are
-/// not accessed, so a few files can be read from a large image on a slow medium.
+/// Reads only the files that are `wanted`, given their path and size in bytes. The contents of
+/// other files are not accessed and do not count against the limits, so a few files can be read
+/// from a large image on a slow medium.
 ///
 /// # Errors
 /// Returns the same errors as [`read`], plus [`SquashReadError::Medium`].
 pub fn read_where(
     image: &dyn Source,
     limits: &ReadLimits,
-    wanted: impl Fn(&TreePath) -> bool,
+    wanted: impl Fn(&TreePath, u64) -> bool,
 ) -> Result<Tree, SquashReadError> {
     let mut reader = SquashReader::open(image, limits, ContentMode::Tree)?;
     reader.walk(&wanted)?;
@@ -127,6 +128,8 @@ struct SquashReader<'a> {
     names: u64,
     /// The total number of block list entries in the files visited.
     lists: u64,
+    /// The total number of block list entries in the files skipped.
+    skipped: u64,
     /// The total number of decompressed bytes.
     unpacked: u64,
     bodies: HashMap<ContentKey, Body>,
@@ -174,6 +177,7 @@ impl<'a> SquashReader<'a> {
             entries: 0,
             names: 0,
             lists: 0,
+            skipped: 0,
             unpacked: 0,
             bodies: HashMap::new(),
             recent: VecDeque::with_capacity(FRAGMENT_CACHE_SIZE),
@@ -181,7 +185,7 @@ impl<'a> SquashReader<'a> {
         })
     }
 
-    fn walk(&mut self, wanted: &impl Fn(&TreePath) -> bool) -> Result<(), SquashReadError> {
+    fn walk(&mut self, wanted: &impl Fn(&TreePath, u64) -> bool) -> Result<(), SquashReadError> {
         let root = self.superblock.root;
         let mut seen = HashSet::from([root]);
         let (listing, size) = match self.inode(root)?.node {
@@ -224,7 +228,12 @@ impl<'a> SquashReader<'a> {
                         });
                         Kind::Directory
                     }
-                    InodeKind::File { .. } if !wanted(&path) => continue,
+                    InodeKind::File { size, blocks, .. } if !wanted(&path, size) => {
+                        // Many entries can refer to one long block list, which is decoded for each.
+                        let (blocks, most) = (blocks.len() as u64, self.limits.metadata);
+                        count(&mut self.skipped, blocks, "blocks in files", most)?;
+                        continue;
+                    }
                     InodeKind::File {
                         start,
                         size,
@@ -277,7 +286,7 @@ impl<'a> SquashReader<'a> {
 
     fn inode(&self, place: MetadataRef) -> Result<Inode<'_>, SquashReadError> {
         let bytes = self.inodes.at(place, "an inode")?;
-        Inode::decode(bytes, self.superblock.block_log, self.limits.content)
+        Inode::decode(bytes, self.superblock.block_log)
     }
 
     fn meta(&self, inode: &Inode<'_>) -> Result<Meta, SquashReadError> {

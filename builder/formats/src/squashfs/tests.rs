@@ -198,6 +198,32 @@ fn enforces_each_read_limit() {
     }
 }
 
+#[test]
+fn skipped_files_do_not_count_as_content() {
+    let meta = Meta::root(0o644, Epoch::ZERO);
+    let mut tree = Tree::new();
+    tree.put_file(path("large"), meta, vec![0; 8 << 20]);
+    tree.put_file(path("small"), meta, "text");
+    let (image, _) = image(&tree, &options(4096));
+    let limits = ReadLimits {
+        content: 1000,
+        ..ReadLimits::default()
+    };
+    let small = read_where(&&image[..], &limits, |_, size| size < 100).unwrap();
+    tree.remove(&path("large"));
+    assert_eq!(small, tree);
+    let error = read_with(&image, &limits).unwrap_err();
+    assert!(matches!(error, SquashReadError::TooLarge { .. }), "{error}");
+}
+
+#[test]
+fn content_limit_grows_with_the_image() {
+    let limits = ReadLimits::default();
+    assert_eq!(limits.scaled_to(imgbuild_base::ByteSize::mib(1)), limits);
+    let large = limits.scaled_to(imgbuild_base::ByteSize::mib(300));
+    assert!(large.content > 1 << 30);
+}
+
 /// Files of zeros compress almost completely, so a tiny image can expand to a tree of many GiB.
 #[test]
 fn rejects_decompression_bomb_before_allocating() {

@@ -24,8 +24,6 @@ const CODE: usize = 440;
 const GPT: usize = 34 * 512;
 /// Size of the unit that a medium writes atomically, in bytes.
 const BLOCK: usize = 4096;
-/// Size limit when searching for the node layer, which is only a few kilobytes.
-const LARGEST_LAYER: ByteSize = ByteSize::mib(16);
 
 /// The part of an image that precedes an existing state partition.
 pub(super) struct SystemImage<'a> {
@@ -188,16 +186,13 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
     if let Some(node) = encrypted {
         return Ok(name(&node));
     }
-    let small = files
-        .iter()
-        .filter_map(|(path, entry)| match &entry.kind {
-            ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
-            _ => None,
-        })
-        .filter(|layer| layer.size() <= LARGEST_LAYER);
-    let mut found: Vec<String> = small
+    let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
+        ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
+        _ => None,
+    });
+    let mut found: Vec<String> = layers
         .filter_map(|layer| {
-            let is_plate = |path: &TreePath| path.as_str() == NODE_IDENTITY;
+            let is_plate = |path: &TreePath, _| path.as_str() == NODE_IDENTITY;
             let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
             let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
             Some(name(&node))

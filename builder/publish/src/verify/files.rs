@@ -17,7 +17,7 @@ use std::sync::Arc;
 /// Size limit for files whose size is not in the manifest. The manifest and provenance are a few
 /// kilobytes, and an SBOM is under one megabyte.
 const LARGEST_DOCUMENT: u64 = 16 << 20;
-/// Size limit for files read into memory. A layer is tens of megabytes.
+/// Size limit for files read into memory, such as block maps.
 const LARGEST_IN_MEMORY: u64 = 256 << 20;
 /// Download limit for a release, enough for a hundred nodes with 600 MB raw images.
 const LARGEST_RELEASE: u64 = 64 << 30;

@@ -44,12 +44,19 @@ pub(super) fn check(
     }
     task.done();
     for layer in &manifest.layers {
-        if let Some(bytes) = files.read(&layer.path)
-            && let Err(error) = squashfs::check(&&bytes[..], &ReadLimits::GENEROUS)
+        if let Some(file) = files.file(&layer.path)
+            && let Err(error) = check_layer(file)
         {
-            problems.add(format!("{}: {error}", layer.path));
+            problems.add(format!("{}: {}", layer.path, with_causes(&*error)));
         }
     }
+}
+
+/// Checks every block of a layer, which may be too large to hold in memory.
+fn check_layer(file: &Path) -> Result<(), AnyError> {
+    let layer = Medium::raw(file)?;
+    let limits = ReadLimits::GENEROUS.scaled_to(layer.size());
+    squashfs::check(&layer, &limits).map_err(|error| Failure::Verify.error(error))
 }
 
 /// Returns the problems found in an image's disk and block map.
