@@ -2,6 +2,7 @@
 
 mod architectures;
 mod compiled;
+mod etcdctl;
 mod install;
 mod object_storage;
 mod reproduce;

@@ -130,7 +130,7 @@ impl NewLock {
 }
 
 /// Loads the archive signing keys from `file`, or the built-in ones by default.
-fn keyring(file: Option<&Path>) -> Result<Keyring, AnyError> {
+pub(super) fn keyring(file: Option<&Path>) -> Result<Keyring, AnyError> {
     let wrong = |error: &dyn Error| Failure::Verify.error(with_causes(error));
     let keyring = match file {
         None => Keyring::builtin(),

@@ -3,7 +3,7 @@
 
 use super::locking::{InReleaseError, LockingError};
 use crate::resources::Resources;
-use imgbuild_base::{Epoch, Events, with_causes};
+use imgbuild_base::{Arch, Epoch, Events, with_causes};
 use imgbuild_debian::index::{Index, PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::{Component, SuiteName};
 use imgbuild_debian::release::{DebianRelease, IndexRef, Keyring, verify_inrelease};
@@ -45,6 +45,15 @@ impl Indexes {
 impl IndexSource<'_> {
     /// Fetches the indexes of `components` in every suite.
     pub(super) fn indexes(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
+        self.indexes_for(self.recipe.image.arch, components)
+    }
+
+    /// Like [`Self::indexes`], for an architecture other than the recipe's.
+    pub(super) fn indexes_for(
+        &self,
+        arch: Arch,
+        components: &[ArchiveComponent],
+    ) -> Result<Indexes, LockingError> {
         let mut all = Indexes {
             verified: Vec::new(),
             newest: Epoch::ZERO,
@@ -61,7 +70,7 @@ impl IndexSource<'_> {
             all.newest = all.newest.max(release.date().unwrap_or(Epoch::ZERO));
             for component in components {
                 let component: Component = component.as_str().parse()?;
-                let (index, others) = release.index(&component, self.recipe.image.arch)?;
+                let (index, others) = release.index(&component, arch)?;
                 let places = |index: &IndexRef| {
                     let paths = index.paths().map(|path| format!("dists/{suite}/{path}"));
                     self.resources

@@ -5,6 +5,7 @@
 //! not its origin. [`Lock::parse`] reads a lock, [`create`] builds a new one using [`resolve`], and
 //! [`diff`] compares two.
 
+pub(crate) mod host_client;
 pub(crate) mod selection;
 
 pub mod create;

@@ -1,50 +1,119 @@
 //! Provides an `etcdctl` for the host in the version that the cluster runs, regardless of the
 //! nodes' architecture.
 
+use super::epoch;
 use crate::graph::StepGraph;
-use crate::lock::Lock;
+use crate::lock::host_client::HostClient;
+use crate::lock::{EtcdLock, Lock};
 use crate::plan::programs;
 use crate::realise::Realisation;
-use crate::resources::Resources;
-use imgbuild_base::{AnyError, Events, Failure};
+use crate::resources::{ResourceOptions, Resources};
+use crate::steps::fetch::FetchPackage;
+use crate::steps::unpack::UnpackPackage;
+use imgbuild_base::{AnyError, Events, Failure, Kind};
 use imgbuild_golang::HostPlatform;
-use imgbuild_recipe::resolved::EtcdSource;
-use imgbuild_store::VerifiedObject;
+use imgbuild_recipe::Recipe;
+use imgbuild_system::Overlays;
+use imgbuild_system::prune::{Keep, PruneOptions};
 use std::error::Error;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
 
 /// File name of the client binary.
 const ETCDCTL: &str = "etcdctl";
 
-/// Writes `etcdctl` to `dir` and returns its path. It is fetched or compiled if it is not in the
-/// store.
+/// Writes `etcdctl` to `dir` and returns the command that runs it. It is fetched or compiled if it
+/// is not in the store.
 pub fn etcdctl(
+    recipe: &Recipe,
     lock: &Lock,
-    source: EtcdSource,
-    resources: &Resources,
+    options: &ResourceOptions,
     events: &Events,
     dir: &Path,
-) -> Result<PathBuf, AnyError> {
+) -> Result<Command, AnyError> {
     let host = HostPlatform::current()
         .ok_or_else(|| unavailable("etcdctl is not available for this architecture"))?;
-    let arch = host.arch();
-    let etcd = lock.etcd(source).ok().flatten().ok_or_else(|| {
-        unavailable(
-            "the recipe uses Debian's etcd packages, which are pinned only for the nodes' architecture",
-        )
-    })?;
+    let sources = recipe.etcd_sources();
+    let source = *sources
+        .first()
+        .ok_or_else(|| unavailable("the recipe has no etcd"))?;
+    let resources = Resources::of_lock(options, recipe, lock, events)?;
+    let client = HostClient {
+        arch: host.arch(),
+        recipe,
+        resources: &resources,
+        now: epoch::now(events)?,
+        events,
+    };
+    let etcd = match lock.etcd(source).map_err(unavailable)? {
+        None => return packaged(&client, lock, dir),
+        Some(EtcdLock::Release(locked)) => EtcdLock::Release(client.release(locked)?),
+        Some(compiled @ EtcdLock::Build(_)) => compiled.clone(),
+    };
     let mut graph = StepGraph::default();
-    // Upstream's archives are pinned only for the nodes' architecture.
-    let programs = programs::provide(&mut graph, etcd, arch).map_err(unavailable)?;
-    let subject = format!("{}-{}", source.as_str(), arch.debian());
+    let programs = programs::provide(&mut graph, &etcd, client.arch).map_err(unavailable)?;
+    let subject = format!("{}-{}", source.as_str(), client.arch.debian());
     let programs = graph.add(subject, 1, programs);
-    let run = Realisation::new(resources, events);
+    let run = Realisation::new(&resources, events);
     run.realise(&graph, &[programs.key().clone()].into())?;
-    let program: VerifiedObject = run.program(&programs, ETCDCTL)?;
-    let path = dir.join(ETCDCTL);
-    fs_err::write(&path, program.bytes())?;
+    let program = run.program(&programs, ETCDCTL)?;
+    Ok(Command::new(install(dir, ETCDCTL, program.bytes())?))
+}
+
+/// Writes Debian's client to `dir` together with Debian's C library, since the host's may be older
+/// or not glibc at all.
+fn packaged(client: &HostClient<'_>, lock: &Lock, dir: &Path) -> Result<Command, AnyError> {
+    let options = PruneOptions {
+        docs: false,
+        modules: false,
+        firmware: false,
+    };
+    let keep = Arc::new(Keep::of_base(&Overlays::builtin(), options).map_err(unavailable)?);
+    let mut graph = StepGraph::default();
+    let mut steps = Vec::new();
+    for package in client.packages(lock)? {
+        let (name, cost) = (package.name.to_string(), package.size.get());
+        let unpack = UnpackPackage {
+            package: graph.add(&name, cost, FetchPackage { package }),
+            keep: Arc::clone(&keep),
+        };
+        steps.push(graph.add(&name, cost, unpack));
+    }
+    let run = Realisation::new(client.resources, client.events);
+    run.realise(
+        &graph,
+        &steps.iter().map(|step| step.key().clone()).collect(),
+    )?;
+    let libraries = format!("lib/{}", client.arch.triplet());
+    let mut loader = None;
+    for package in run.packages(&steps)? {
+        for (path, entry) in package.tree().iter() {
+            let (parent, name) = path.as_str().rsplit_once('/').unwrap_or_default();
+            if let Kind::File(body) = &entry.kind
+                && (parent.ends_with(&libraries) || (parent, name) == ("usr/bin", ETCDCTL))
+            {
+                let file = install(dir, name, body.bytes())?;
+                if name.starts_with("ld-linux") {
+                    loader = Some(file);
+                }
+            }
+        }
+    }
+    let loader = loader.ok_or_else(|| unavailable("Debian's libc6 contains no dynamic loader"))?;
+    let mut command = Command::new(loader);
+    command
+        .arg("--library-path")
+        .arg(dir)
+        .arg(dir.join(ETCDCTL));
+    Ok(command)
+}
+
+fn install(dir: &Path, name: &str, bytes: &[u8]) -> Result<PathBuf, AnyError> {
+    let path = dir.join(name);
+    fs_err::write(&path, bytes)?;
     fs_err::set_permissions(&path, Permissions::from_mode(0o755))?;
     Ok(path)
 }

@@ -10,7 +10,6 @@ use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::client;
-use imgbuild_engine::resources::Resources;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +20,7 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
     // Readable only by this user, and removed on drop.
     let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir();
     let dir = dir?;
-    let program = program(terminal, global, args, dir.path())?;
+    let mut program = program(terminal, global, args, dir.path())?;
     let credentials = &cluster.credentials;
     let file = |name: &str, text: &[u8]| write(&dir.path().join(name), text);
     let endpoints: Vec<String> = cluster
@@ -29,7 +28,7 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
         .iter()
         .map(|place| place.endpoint.to_string())
         .collect();
-    let status = Command::new(&program)
+    let status = program
         .env("ETCDCTL_ENDPOINTS", endpoints.join(","))
         .env("ETCDCTL_CACERT", file("ca.crt", &credentials.ca)?)
         .env(
@@ -39,9 +38,7 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
         .env("ETCDCTL_KEY", file("client.key", &credentials.key)?)
         .args(&args.words)
         .status()
-        .map_err(|error| {
-            Failure::Other.error(format!("starting {}: {error}", program.display()))
-        })?;
+        .map_err(|error| Failure::Other.error(format!("starting etcdctl: {error}")))?;
     if status.success() {
         Ok(())
     } else {
@@ -56,17 +53,15 @@ fn program(
     global: &GlobalArgs,
     args: &EtcdctlArgs,
     dir: &Path,
-) -> Result<PathBuf> {
+) -> Result<Command> {
     let events = terminal.events();
     let project = Project::find(&args.cluster.name)?;
     let lock = project.matching_lock()?;
     let resources = cache::resources(terminal, global)?;
-    let resources = Resources::new(&resources, &project.recipe, None, &events)?;
-    let source = project.recipe.etcd_sources()[0];
-    match client::etcdctl(&lock, source, &resources, &events, dir) {
+    match client::etcdctl(&project.recipe, &lock, &resources, &events, dir) {
         Ok(program) => Ok(program),
         Err(error) => match installed() {
-            Some(program) => Ok(program),
+            Some(program) => Ok(Command::new(program)),
             None => Err(error),
         },
     }

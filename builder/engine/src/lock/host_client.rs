@@ -1,0 +1,117 @@
+//! Pins etcd's client for this machine. A lock covers only the nodes' architecture, so for any
+//! other the client is looked up the way `imgbuild lock` would. The store remembers the result, and
+//! later runs need no network.
+
+use super::create::keyring;
+use super::format::Lock;
+use super::indexes::IndexSource;
+use super::locking::LockingError;
+use crate::realise::fetching::fetch_to_file;
+use crate::resources::Resources;
+use imgbuild_base::{AnyError, Arch, Digest, Epoch, Events, Failure};
+use imgbuild_debian::lock::LockedPackage;
+use imgbuild_debian::relation::{Dependency, PackageName};
+use imgbuild_debian::resolve::{ResolveOptions, resolve};
+use imgbuild_etcd::{ReleaseLock, release};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::ArchiveComponent;
+use imgbuild_store::{StepKey, StepKind, StepResult};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// Debian's client, and the C library that it is linked against.
+const PACKAGES: [&str; 2] = ["etcd-client", "libc6"];
+
+/// Name of the value that holds a remembered pin, as JSON.
+const PIN: &str = "pin";
+
+/// Looks up the client for one architecture.
+pub(crate) struct HostClient<'a> {
+    pub(crate) arch: Arch,
+    pub(crate) recipe: &'a Recipe,
+    pub(crate) resources: &'a Resources,
+    /// The time at which signatures must be valid.
+    pub(crate) now: Epoch,
+    pub(crate) events: &'a Events,
+}
+
+impl HostClient<'_> {
+    /// Returns upstream's archive of the locked version.
+    pub(crate) fn release(&self, locked: &ReleaseLock) -> Result<ReleaseLock, AnyError> {
+        if locked.archives.contains_key(&self.arch) {
+            return Ok(locked.clone());
+        }
+        self.remembered(locked, || {
+            let scratch = self.resources.store.scratch()?;
+            let fetch = fetch_to_file(&self.resources.fetcher);
+            let arches: Vec<Arch> = locked.archives.keys().copied().chain([self.arch]).collect();
+            let (version, locations) = (locked.version, &self.resources.etcd);
+            let found = release::resolve(version, &arches, locations, &fetch, scratch.path())
+                .map_err(LockingError::from)?;
+            let differs = |(arch, digest)| found.archives.get(arch) != Some(digest);
+            if locked.archives.iter().any(differs) {
+                let text = format!("the checksums of etcd {version} no longer match the lock");
+                return Err(Failure::Verify.error(text));
+            }
+            Ok(found)
+        })
+    }
+
+    /// Returns Debian's packages of the client and its C library.
+    pub(crate) fn packages(&self, lock: &Lock) -> Result<Vec<LockedPackage>, AnyError> {
+        let locked = client_packages(&lock.debian.packages);
+        if self.arch == self.recipe.image.arch {
+            return Ok(locked);
+        }
+        self.remembered(&locked, || {
+            let source = IndexSource {
+                recipe: self.recipe,
+                skip: &[],
+                keyring: &keyring(None)?,
+                resources: self.resources,
+                now: self.now,
+                events: self.events,
+            };
+            Ok(self.current_packages(&source)?)
+        })
+    }
+
+    fn current_packages(
+        &self,
+        source: &IndexSource<'_>,
+    ) -> Result<Vec<LockedPackage>, LockingError> {
+        let indexes = source.indexes_for(self.arch, &[ArchiveComponent::Main])?;
+        let client: PackageName = PACKAGES[0].parse().map_err(LockingError::Wanted)?;
+        let options = ResolveOptions::new(self.arch);
+        let found = resolve(&indexes.parse()?, &[Dependency::from(&client)], &options)?;
+        Ok(client_packages(&found.packages))
+    }
+
+    /// Returns the pin that was found earlier for what is `locked`, or else runs `find`.
+    fn remembered<T: Serialize + DeserializeOwned>(
+        &self,
+        locked: &T,
+        find: impl FnOnce() -> Result<T, AnyError>,
+    ) -> Result<T, AnyError> {
+        let invalid = |error| Failure::Storage.error(error);
+        let description = serde_json::to_vec(&(self.arch, locked)).map_err(invalid)?;
+        let kind = StepKind::new("client").map_err(|error| Failure::Other.error(error))?;
+        let key = StepKey::new(kind, Digest::of(&description));
+        let what = format!("etcdctl for {}", self.arch);
+        let result = self.resources.store.realise(&key, &what, || {
+            let pin = serde_json::to_string(&find()?).map_err(invalid)?;
+            Ok::<_, AnyError>(StepResult {
+                what: what.clone(),
+                values: [(PIN.to_owned(), pin)].into(),
+                ..StepResult::default()
+            })
+        })?;
+        let pin = result.into_result().values.remove(PIN).unwrap_or_default();
+        serde_json::from_str(&pin).map_err(invalid)
+    }
+}
+
+fn client_packages(all: &[LockedPackage]) -> Vec<LockedPackage> {
+    let is_needed = |package: &&LockedPackage| PACKAGES.contains(&package.name.as_str());
+    all.iter().filter(is_needed).cloned().collect()
+}
