@@ -221,6 +221,7 @@ impl<'a> Composer<'a> {
             let checks = node.checks.iter().map(|check| format!("{check}\n"));
             layer.text(CHECKS, checks.collect::<String>())?;
         }
+        crate::before_restart::add(&mut layer, &node.before_restart)?;
         if !node.system.config_txt.is_empty() {
             let lines = node
                 .system

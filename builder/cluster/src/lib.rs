@@ -24,6 +24,7 @@
 pub mod access;
 mod accounts;
 pub mod admin;
+mod before_restart;
 mod clock;
 mod composer;
 pub mod config;
@@ -53,6 +54,7 @@ pub mod unit;
 mod units;
 mod updates;
 
+pub use before_restart::BEFORE_RESTART;
 pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
 pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary, Composer};
 pub use data_dir::{directories, log_dir};

@@ -9,6 +9,7 @@ mod support;
 mod agent;
 mod authority;
 mod base_layer;
+mod before_restart;
 mod boards;
 mod cache;
 mod certificates;

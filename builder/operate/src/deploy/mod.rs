@@ -17,6 +17,7 @@ mod plan;
 mod renewal;
 mod rollout;
 pub(crate) mod run;
+mod upload;
 mod versions;
 
 pub use changes::Effect;
@@ -64,6 +65,8 @@ pub struct DeployOptions {
     /// Whether a Raspberry Pi may boot a new kernel. It cannot roll back from one that fails before
     /// the initramfs.
     pub may_change_kernel: bool,
+    /// Whether nodes restart without running their `before_restart` commands.
+    pub skip_before_restart: bool,
     /// How long a node may take to boot and become healthy before it rolls back.
     pub patience: Duration,
     pub clients: ClientOrder,
@@ -76,6 +79,7 @@ impl Default for DeployOptions {
             dry_run: false,
             may_interrupt: false,
             may_change_kernel: false,
+            skip_before_restart: false,
             patience: Duration::from_secs(600),
             clients: ClientOrder::First,
         }

@@ -2,7 +2,9 @@
 
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::access::HOST_KEY;
-use imgbuild_cluster::{CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust};
+use imgbuild_cluster::{
+    BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the paths of changed, added and removed files.
@@ -33,10 +35,10 @@ pub(super) fn is_stamp(path: &str) -> bool {
 }
 
 /// Whether the file can be replaced on a running system. This includes etcd's users, which a path
-/// unit watches.
+/// unit watches, and the `before_restart` commands, which the agent reads each time.
 pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     let is_users = path == ETCD_USERS && own.file(path).is_some();
-    is_users || is_certificate(path, own)
+    is_users || path == BEFORE_RESTART || is_certificate(path, own)
 }
 
 /// Whether a file is a certificate, a key, or related metadata. Programs reread these in full

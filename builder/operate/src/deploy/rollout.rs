@@ -3,15 +3,17 @@
 
 use super::cluster_health::{seen, trouble};
 use super::new_generation::NewGeneration;
-use super::{ClientOrder, DeployOptions, DeploySource, Effect, NodePlan, clocks};
+use super::upload::upload;
+use super::{ClientOrder, DeployOptions, Effect, NodePlan, clocks};
 use crate::addresses::{Addresses, MemberAddress};
 use crate::api::{Endpoint, EndpointStatus, EtcdClient, MemberId};
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
-use crate::node::{BootAttempts, BootState, Loader, NodeState};
+use crate::node::{BootAttempts, BootState, Loader};
+use crate::patience::with_progress;
 use crate::survey::{Survey, SurveyedMember};
 use crate::unfinished::Unfinished;
-use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit, with_causes};
+use imgbuild_base::{AnyError, Events, Failure, event::Unit, with_causes};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io;
@@ -178,7 +180,7 @@ impl Rollout<'_> {
 
     /// Replaces the certificates both in the next generation and in the running system.
     fn replace_certificates(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
-        let stored = self.store(planned)?;
+        let stored = self.store(planned, upload(planned, self.events)?)?;
         self.record()?;
         let node = &planned.node;
         self.note_partly_applied(planned.name());
@@ -211,7 +213,7 @@ impl Rollout<'_> {
     /// ones.
     fn restart_etcd_on_trial(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         self.check(planned)?;
-        let stored = self.store(planned)?;
+        let stored = self.store(planned, upload(planned, self.events)?)?;
         self.take_out_of_service(planned)?;
         let before = planned.node.boot_state()?;
         let status = self.status(planned.name());
@@ -229,7 +231,10 @@ impl Rollout<'_> {
 
     fn restart(&self, planned: &NodePlan<'_>) -> Result<u32, AnyError> {
         self.check(planned)?;
-        let stored = self.store(planned)?;
+        let target = upload(planned, self.events)?;
+        // Before the list exists: with GRUB and on a Pi, it would pass for a rollback target.
+        self.prepare_restart(planned)?;
+        let stored = self.store(planned, target)?;
         let node = &planned.node;
         self.record()?;
         let kept = [planned.state.running, stored.number];
@@ -277,39 +282,15 @@ impl Rollout<'_> {
         Ok(number)
     }
 
-    /// Uploads the missing files and the new generation's list.
-    fn store(&self, planned: &NodePlan<'_>) -> Result<StoredGeneration, AnyError> {
-        // Lists and entries need a few FAT clusters too.
-        const SPARE: u64 = 64 << 10;
-        let node = &planned.node;
-        let mut target = planned.source.target(node, &planned.state)?;
-        let mut free = planned.state.free;
-        if free < target.size().get() + SPARE {
-            let state = self.free_space(planned)?;
-            free = state.free;
-            // Pruning may have removed files that the target relied on.
-            target = planned.source.target(node, &state)?;
-        }
-        if free < target.size().get() + SPARE {
-            let error = Failure::Other.error(format!(
-                "the boot partition of {} has {} free, but {} is needed",
-                planned.name(),
-                ByteSize::bytes(free),
-                target.size()
-            ));
-            let hint = "its image was built with a small image.boot_reserve: flash the disk again";
-            return Err(error.hint(hint));
-        }
-        let what = format!("sending to {}", planned.name());
-        let size = target.size().get();
-        let task = self.events.start(what, Some(size), Unit::Bytes);
-        for (path, body) in target.missing() {
-            node.upload(path, body.bytes(), &task)?;
-        }
-        task.done();
+    /// Stores the list of a generation whose files have been uploaded.
+    fn store(
+        &self,
+        planned: &NodePlan<'_>,
+        target: NewGeneration,
+    ) -> Result<StoredGeneration, AnyError> {
         let last = planned.state.generations.last_key_value();
         let number = last.map_or(0, |(number, _)| *number) + 1;
-        node.list(number, &target.list())?;
+        planned.node.list(number, &target.list())?;
         Ok(StoredGeneration {
             number,
             entry: target.entry(number, self.options.patience),
@@ -317,15 +298,16 @@ impl Rollout<'_> {
         })
     }
 
-    /// Frees space by removing all generations that are not needed.
-    fn free_space(&self, planned: &NodePlan<'_>) -> Result<NodeState, AnyError> {
-        let mut needed = vec![planned.state.running];
-        needed.extend(planned.state.proven());
-        if let DeploySource::Before(number) = planned.source {
-            needed.push(number);
+    /// Runs the node's `before_restart` commands, if the cluster can still spare it.
+    fn prepare_restart(&self, planned: &NodePlan<'_>) -> Result<(), AnyError> {
+        if self.options.skip_before_restart {
+            return Ok(());
         }
-        planned.node.prune_generations(&needed)?;
-        Ok(planned.node.state()?)
+        self.check(planned)?;
+        let what = format!("running before_restart on {}", planned.name());
+        Ok(with_progress(&what, self.events, || {
+            planned.node.before_restart()
+        })?)
     }
 
     /// Copies the changed files into the running system.

@@ -2,7 +2,7 @@
 
 use super::protocol::Refusal;
 use super::state::StateError;
-use imgbuild_base::{Classified, ErrorClass, Failure, with_causes};
+use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, with_causes};
 use std::io;
 use std::net::SocketAddr;
 
@@ -27,8 +27,22 @@ pub enum NodeError {
         kind: Refusal,
         message: String,
     },
+    #[error("{node} was not restarted: {}{}", Untrusted(.message), indented(.output))]
+    BeforeRestart {
+        node: String,
+        message: String,
+        /// The last lines that the command printed.
+        output: String,
+    },
     #[error("{node}: {source}")]
     Answer { node: String, source: StateError },
+}
+
+fn indented(output: &str) -> String {
+    let lines = output.lines();
+    lines
+        .map(|line| format!("\n  {}", Untrusted(line)))
+        .collect()
 }
 
 impl Classified for NodeError {
@@ -66,6 +80,10 @@ impl NodeError {
             } => {
                 "wait for it to finish, then retry. If it has lost its connection, the node \
                  notices within a minute"
+            }
+            Self::BeforeRestart { .. } => {
+                "fix the cause and run the same command again. To restart nodes without these commands, run \
+                 `imgbuild deploy NAME --skip-before-restart`"
             }
             Self::Nowhere(_) | Self::Input(_) | Self::Refused { .. } | Self::Answer { .. } => {
                 return None;

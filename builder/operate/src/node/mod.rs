@@ -309,6 +309,20 @@ impl<'a> RemoteNode<'a> {
         self.ask(&format!("begin {mark} {}", join(dirs))).map(drop)
     }
 
+    /// Runs the `before_restart` commands of the running system. Older agents have none.
+    pub fn before_restart(&self) -> Result<(), NodeError> {
+        let output = self.call("before-restart", &mut io::empty(), None)?;
+        match self.judge(&output) {
+            Err(error) if error.is_unknown() => Ok(()),
+            Err(NodeError::Refused { node, message, .. }) => Err(NodeError::BeforeRestart {
+                node,
+                message,
+                output: String::from_utf8_lossy(&output.stdout).into_owned(),
+            }),
+            answer => answer.map(drop),
+        }
+    }
+
     pub fn reboot(&self) -> Result<(), NodeError> {
         self.ask("reboot")?;
         self.keys.held.end(self.name);
@@ -351,6 +365,15 @@ impl<'a> RemoteNode<'a> {
         input: &mut dyn Read,
         progress: Option<&Task>,
     ) -> Result<String, NodeError> {
+        self.judge(&self.call(words, input, progress)?)
+    }
+
+    fn call(
+        &self,
+        words: &str,
+        input: &mut dyn Read,
+        progress: Option<&Task>,
+    ) -> Result<Output, NodeError> {
         let mut ssh = self.ssh();
         ssh.arg(self.login());
         let held = &self.keys.held;
@@ -373,8 +396,7 @@ impl<'a> RemoteNode<'a> {
                 }
             }
         }
-        let output = child.wait_with_output().map_err(NodeError::NoSsh)?;
-        self.judge(&output)
+        child.wait_with_output().map_err(NodeError::NoSsh)
     }
 
     fn judge(&self, output: &Output) -> Result<String, NodeError> {

@@ -44,6 +44,8 @@ pub struct NodeState {
     pub protection: Protection,
     /// All generations on the boot partition, by number.
     pub generations: BTreeMap<u32, Generation>,
+    /// Whether generation 0 has been removed. Older agents do not record it.
+    pub is_factory_removed: Option<bool>,
     /// Files of the boot partition by path.
     pub files: BTreeMap<String, StoredFile>,
     /// UIDs by user name.
@@ -105,6 +107,7 @@ impl NodeState {
                 }
                 ["protocol", version] => state.protocol = version.parse().map_err(|_| wrong())?,
                 ["trial"] => state.on_trial = true,
+                ["generation-0", word] => state.is_factory_removed = Some(word == "removed"),
                 ["applying", generation] => state.applying = generation.parse().ok(),
                 ["kernel", version] => version.clone_into(&mut state.kernel),
                 ["free", _] => state.free = number(1).ok_or_else(wrong)?,
@@ -243,8 +246,7 @@ impl NodeState {
     /// Whether generation 0 still has all its layers.
     ///
     /// Generation 0 has no file list, and when the agent discards it, layers used by later
-    /// generations stay in place. It may also have had fewer layers than the running generation to
-    /// begin with.
+    /// generations stay in place. With an older agent, the remaining layers are the only evidence.
     fn is_factory_complete(&self) -> bool {
         let layers = |generation: &Generation| -> Vec<String> {
             generation
@@ -270,6 +272,9 @@ impl NodeState {
         };
         if !has(BASE_LAYER) || !has(NODE_LAYER_PREFIX) {
             return false;
+        }
+        if let Some(is_removed) = self.is_factory_removed {
+            return !is_removed;
         }
         let used_later: Vec<String> = self
             .generations

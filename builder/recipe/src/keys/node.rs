@@ -36,6 +36,7 @@ pub(crate) static NODE: Section = Section {
         &PKI.spec,
         &PACKAGES.spec,
         &CHECKS.spec,
+        &BEFORE_RESTART.spec,
         &ACCESS.spec,
         &KERNEL.spec,
         &PACKAGE.spec,
@@ -134,6 +135,14 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
      addition to `updates.checks`.",
 )
 .aka(&["check", "healthcheck", "health_checks"]);
+
+pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
+    "before_restart",
+    &ListOf(&COMMAND),
+    "[]",
+    "Commands that run before this node restarts, after those of `updates.before_restart`.",
+)
+.aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"]);
 
 pub(crate) static ACCESS: TableKey = TableKey::new(
     "access",

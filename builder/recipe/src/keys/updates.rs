@@ -1,7 +1,7 @@
 //! Keys of `[updates]`.
 
 use super::forms::{COMMAND, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
-use crate::checker::{Key, ListOf, Located, Required};
+use crate::checker::{Between, Key, ListOf, Located, Required};
 use crate::language::Section;
 use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
 
@@ -14,7 +14,14 @@ pub(crate) static UPDATES: Section = Section {
           healthy, and rolls back if its etcd does not become healthy. Node-specific files, \
           including certificates, are updated only by `imgbuild deploy` and `imgbuild renew`.",
     overrides: None,
-    own: &[&URL.spec, &KEY.spec, &WINDOW.spec, &CHECKS.spec],
+    own: &[
+        &URL.spec,
+        &KEY.spec,
+        &WINDOW.spec,
+        &CHECKS.spec,
+        &BEFORE_RESTART.spec,
+        &BEFORE_RESTART_TIMEOUT.spec,
+    ],
 };
 
 pub(crate) static URL: Key<DirectoryUrl> = Key::optional(
@@ -53,3 +60,22 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
 )
 .aka(&["check", "tests", "health_checks"])
 .added_to_by("node.checks");
+
+pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
+    "before_restart",
+    &ListOf(&COMMAND),
+    "[]",
+    "Commands that run on a node before a deploy or an update restarts it, for example to hand its \
+     work over to another node. If one fails, the node is not restarted. They run as root, with sh.",
+)
+.aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"])
+.added_to_by("node.before_restart");
+
+// The maximum is below the lifetime of the maintenance lock in `overlays/updates/update`.
+pub(crate) static BEFORE_RESTART_TIMEOUT: Key<u16, Required> = Key::default(
+    "before_restart_timeout",
+    &Between(1, 1200),
+    "300",
+    "Seconds that a node's `before_restart` commands may take together.",
+)
+.never_of_nodes(ONE_RULE);

@@ -192,6 +192,10 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let snapshots = root.section(&keys::SNAPSHOTS);
     let snapshots = snapshots.and_then(|table| snapshots::read(&table));
     let updates = root.section(&keys::UPDATES);
+    let before_restart = updates
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(updates::before_restart);
     let updates = updates.and_then(|table| updates::read(&table));
     let image_read = image
         .as_ref()
@@ -216,6 +220,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
             sans: sans.as_deref().unwrap_or_default(),
             has_etcd,
             checks: updates.as_ref().map_or(&[], |(_, checks)| checks),
+            before_restart: before_restart.as_ref().map_err(|&reported| reported),
             system: &system,
         };
         nodes::read(&tables, &shared)

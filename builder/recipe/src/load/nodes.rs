@@ -14,7 +14,9 @@ use crate::etcd_options::Series;
 use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
 use crate::keys::texts::Ip;
-use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs};
+use crate::resolved::{
+    Addressing, BeforeRestart, ClusterRole, Etcd, MemberSettings, Node, Programs,
+};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{Arch, HostName, NodeName};
 use ipnet::IpNet;
@@ -34,6 +36,7 @@ pub(super) struct Inherited<'a> {
     pub(super) pki: Result<&'a ClusterPki, Reported>,
     pub(super) sans: &'a [Located<San>],
     pub(super) checks: &'a [CheckCommand],
+    pub(super) before_restart: Result<&'a BeforeRestart, Reported>,
     /// Whether the cluster runs etcd.
     pub(super) has_etcd: bool,
     pub(super) system: &'a ClusterSystem,
@@ -155,6 +158,7 @@ fn read_node(
 ) -> (Result<Node, Reported>, Option<Located<MacAddress>>) {
     let own_sans = table.list(&keys::EXTRA_SANS);
     let own_checks = table.list(&keys::CHECKS);
+    let own_before_restart = table.list(&keys::BEFORE_RESTART);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
     let network = table
         .section(&keys::NETWORK)
@@ -261,6 +265,12 @@ fn read_node(
             checks: {
                 let own = own_checks?.into_iter().map(|check| check.value);
                 shared.checks.iter().cloned().chain(own).collect()
+            },
+            before_restart: {
+                let mut all = shared.before_restart?.clone();
+                let own = own_before_restart?.into_iter().map(|line| line.value);
+                all.commands.extend(own);
+                all
             },
         })
     };

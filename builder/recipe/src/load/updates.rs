@@ -3,7 +3,7 @@
 use super::disabled_section::DisabledSection;
 use crate::checker::{Reported, Table, mistake};
 use crate::keys::updates as keys;
-use crate::resolved::UpdateSettings;
+use crate::resolved::{BeforeRestart, UpdateSettings};
 use crate::values::CheckCommand;
 
 /// Returns the automatic update settings (`None` if disabled) and the checks that must pass before
@@ -40,10 +40,24 @@ pub(super) fn read(
     Ok((Some(updates), checks))
 }
 
+/// Returns the commands that run before any node restarts.
+pub(super) fn before_restart(table: &Table<'_>) -> Result<BeforeRestart, Reported> {
+    let commands = table.list(&keys::BEFORE_RESTART);
+    let timeout = table.get(&keys::BEFORE_RESTART_TIMEOUT);
+    Ok(BeforeRestart {
+        commands: commands?.into_iter().map(|line| line.value).collect(),
+        timeout: timeout?.value,
+    })
+}
+
 const OFF: DisabledSection = DisabledSection {
     by: &keys::URL,
     why: "updates are off",
     only: "needs updates",
-    except: &[&keys::CHECKS],
+    except: &[
+        &keys::CHECKS,
+        &keys::BEFORE_RESTART,
+        &keys::BEFORE_RESTART_TIMEOUT,
+    ],
     on: "\"https://...\"",
 };

@@ -54,7 +54,7 @@ pub use snapshots::{Period, Snapshots, Upload};
 pub use system::{
     Account, ContentSource, KernelSettings, Start, System, UnitAction, UnitChange, UserFile,
 };
-pub use updates::UpdateSettings;
+pub use updates::{BeforeRestart, UpdateSettings};
 pub use warning::{Warning, majority};
 
 use crate::values::ClusterToken;

@@ -8,6 +8,7 @@ use super::network::Network;
 use super::part::{ClusterRole, MemberSettings};
 use super::pki::{FilePair, NodePki, PkiLayout};
 use super::system::System;
+use super::updates::BeforeRestart;
 use crate::values::{CheckCommand, San};
 use imgbuild_base::{HostName, NodeName, TreePath};
 use serde::Serialize;
@@ -37,6 +38,8 @@ pub struct Node {
     /// Checks that must pass before the node keeps a new system.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckCommand>,
+    #[serde(skip_serializing_if = "BeforeRestart::is_empty")]
+    pub before_restart: BeforeRestart,
 }
 
 impl Node {

@@ -14,3 +14,17 @@ pub struct UpdateSettings {
     /// Checks that must pass before a node keeps an update.
     pub checks: Vec<CheckCommand>,
 }
+
+/// Commands that run on a node before imgbuild restarts it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct BeforeRestart {
+    pub commands: Vec<CheckCommand>,
+    /// In seconds, for all commands together.
+    pub timeout: u16,
+}
+
+impl BeforeRestart {
+    pub const fn is_empty(&self) -> bool {
+        self.commands.is_empty()
+    }
+}

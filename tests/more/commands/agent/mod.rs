@@ -1,9 +1,11 @@
 //! Tests the node agent without booting a node.
 
+mod before_restart;
 mod format;
 mod interrupted;
 mod machine;
 mod protocol;
+mod rollback;
 
 use crate::released::kept;
 use crate::support::nodes::systems::Node;

@@ -175,6 +175,10 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "other-kernel")]
     pub(crate) allow_kernel_change: bool,
 
+    /// Restart nodes without running their `before_restart` commands.
+    #[arg(long)]
+    pub(crate) skip_before_restart: bool,
+
     /// Roll a node back if its new system is not healthy after this many seconds.
     #[arg(
         long,
@@ -197,6 +201,7 @@ impl DeployArgs {
             dry_run: self.dry_run,
             may_interrupt: self.yes,
             may_change_kernel: self.allow_kernel_change,
+            skip_before_restart: self.skip_before_restart,
             patience: Duration::from_secs(self.rollback_after),
             clients: ClientOrder::First,
         }
