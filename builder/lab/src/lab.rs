@@ -150,6 +150,7 @@ impl Lab {
                 accelerator,
                 disk: scratch.join("disk.img"),
                 memory: spec.memory.unwrap_or(node.machine.memory()),
+                cpus: spec.cpus,
                 mac: node.mac(),
                 network,
                 mtu: spec.rules.mtu(),

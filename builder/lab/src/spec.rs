@@ -83,6 +83,10 @@ pub struct LabSpec {
     pub admin: PathBuf,
     /// Memory per node in MiB, overriding the machine's default.
     pub memory: Option<u32>,
+    /// Processors per node. One is best on a busy host: a kernel that patches its own code spins
+    /// until all its CPUs have stopped, and if the host does not run them simultaneously, that takes
+    /// long enough for units to time out.
+    pub cpus: u16,
     /// The accelerator to use, or `None` to detect it.
     pub accelerator: Option<Accelerator>,
     /// Clock value at power-on. Defaults to the host's time.

@@ -105,6 +105,7 @@ pub struct Machine {
     pub accelerator: Accelerator,
     pub disk: PathBuf,
     pub memory: u32,
+    pub cpus: u16,
     pub mac: [u8; 6],
     /// The switch socket to connect to.
     pub network: PathBuf,
@@ -129,7 +130,7 @@ impl Machine {
     pub fn arguments(&self, boot: Option<&Tree>) -> Result<Vec<OsString>, AnyError> {
         let mut args = Arguments::default();
         args.add(["-nodefaults", "-display", "none", "-monitor", "none"]);
-        self.one_processor(&mut args);
+        self.processors(&mut args);
         args.pair(
             "-chardev",
             format!(
@@ -158,21 +159,26 @@ impl Machine {
         Ok(args.0)
     }
 
-    /// Limits the machine to one CPU. A kernel that patches its own code spins until all its CPUs
-    /// have stopped, and if the host does not run them simultaneously, that takes long enough for
-    /// units to time out.
-    fn one_processor(&self, args: &mut Arguments) {
+    fn processors(&self, args: &mut Arguments) {
         let chip = match self.kind {
             MachineKind::Raspi2b => "bcm2836",
             MachineKind::Raspi3b => "bcm2837",
             MachineKind::Virtual(_) | MachineKind::PiOnVirt(_) => {
-                return args.add(["-accel", self.accelerator.qemu(), "-smp", "1"]);
+                args.add(["-accel", self.accelerator.qemu()]);
+                return args.pair("-smp", self.cpus.to_string());
             }
         };
         // These models always have four CPUs. With one thread each, even the disabled ones wake up
         // for every TLB flush.
         args.add(["-accel", "tcg,thread=single"]);
-        args.pair("-global", format!("{chip}.enabled-cpus=1"));
+        args.pair(
+            "-global",
+            format!("{chip}.enabled-cpus={}", self.board_cpus()),
+        );
+    }
+
+    fn board_cpus(&self) -> u16 {
+        self.cpus.min(4)
     }
 
     fn unlocking(&self, args: &mut Arguments) -> std::io::Result<()> {
@@ -286,8 +292,10 @@ impl Machine {
         };
         args.add(["-machine", model]);
         let command_line = self.boot_files(args, boot)?;
-        // These models reset immediately when the watchdog is enabled, and only one CPU is active.
-        let command_line = format!("{command_line} systemd.watchdog_sec=0 nr_cpus=1");
+        // These models reset immediately when the watchdog is enabled, and the kernel must not
+        // wait for disabled CPUs.
+        let cpus = self.board_cpus();
+        let command_line = format!("{command_line} systemd.watchdog_sec=0 nr_cpus={cpus}");
         args.pair("-append", command_line);
         let config = self.text(boot, "config.txt")?;
         let file = self.extract(boot, &with_os_prefix(&config, device_tree))?;

@@ -4,7 +4,7 @@
 use super::*;
 use imgbuild_base::{Epoch, Meta, TreePath};
 
-fn command_line(kind: MachineKind, accelerator: Accelerator) -> String {
+fn command_line(kind: MachineKind, accelerator: Accelerator, cpus: u16) -> String {
     let scratch = tempfile::tempdir().unwrap();
     let mut boot = Tree::new();
     for (name, text) in [
@@ -22,6 +22,7 @@ fn command_line(kind: MachineKind, accelerator: Accelerator) -> String {
         accelerator,
         disk: "disk".into(),
         memory: 256,
+        cpus,
         mac: [2; 6],
         network: "network".into(),
         mtu: 1500,
@@ -42,7 +43,7 @@ fn pi_models_use_one_cpu() {
         (MachineKind::Raspi2b, "bcm2836"),
         (MachineKind::Raspi3b, "bcm2837"),
     ] {
-        let line = command_line(kind, Accelerator::Tcg);
+        let line = command_line(kind, Accelerator::Tcg, 1);
         let one = format!("-accel tcg,thread=single -global {chip}.enabled-cpus=1");
         assert!(line.contains(&one) && line.contains("nr_cpus=1"), "{line}");
     }
@@ -51,6 +52,14 @@ fn pi_models_use_one_cpu() {
 #[test]
 fn aslr_is_disabled_only_under_tcg() {
     let kind = MachineKind::PiOnVirt(Arch::Arm64);
-    assert!(command_line(kind, Accelerator::Tcg).contains("quiet norandmaps"));
-    assert!(!command_line(kind, Accelerator::Kvm).contains("norandmaps"));
+    assert!(command_line(kind, Accelerator::Tcg, 1).contains("quiet norandmaps"));
+    assert!(!command_line(kind, Accelerator::Kvm, 1).contains("norandmaps"));
+}
+
+#[test]
+fn processors_are_limited_to_those_of_the_board() {
+    let generic = command_line(MachineKind::PiOnVirt(Arch::Arm64), Accelerator::Tcg, 6);
+    assert!(generic.contains("-smp 6"), "{generic}");
+    let board = command_line(MachineKind::Raspi3b, Accelerator::Tcg, 6);
+    assert!(board.contains("enabled-cpus=4") && board.contains("nr_cpus=4"));
 }

@@ -44,6 +44,10 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "MIB", value_parser = number::<u32>(64, 1 << 20))]
     pub(crate) memory: Option<u32>,
 
+    /// Processors per node; a model of a Raspberry Pi has at most 4.
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = number::<u16>(1, 8))]
+    pub(crate) cpus: u16,
+
     /// The machine that QEMU emulates, with its firmware, devices and network: a platform's
     /// machine, or `fast`. NODE=KIND sets it for one node; can be repeated.
     #[arg(

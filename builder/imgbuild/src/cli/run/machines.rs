@@ -48,6 +48,7 @@ pub(super) fn spec(
         ssh: recipe.any_ssh(),
         admin: built.admin.clone(),
         memory: args.memory,
+        cpus: args.cpus,
         accelerator,
         clock: args.clock.clone(),
         disk_size: args.disk_size.map(imgbuild_base::ByteSize::get),
