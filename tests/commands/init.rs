@@ -3,7 +3,7 @@
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::program::json_output::output_schema;
-use crate::support::{imgbuild, must, must_fail, scratch};
+use crate::support::{imgbuild, must, must_fail, repository, scratch};
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -310,4 +310,27 @@ fn validates_flags_before_prompting() {
     assert_eq!(output.status.code(), Some(3), "{printed}");
     assert_says(&printed, &["10.4.0.1"]);
     assert!(!printed.contains("Cluster name"), "{printed}");
+}
+
+#[test]
+fn copies_every_built_in_recipe_with_its_files() {
+    for builtin in &imgbuild_recipe::builtin::ALL {
+        let dir = scratch();
+        let flags = format!("--from {} --name mine", builtin.name);
+        must(&mut init(dir.path(), &flags));
+        assert_usable(dir.path(), "mine");
+        let text = fs_err::read_to_string(dir.path().join("recipes/mine.toml")).unwrap();
+        assert!(text.contains("\nname = \"mine\"\n"), "{text}");
+
+        // The embedded list of files is complete.
+        let original = repository().join("recipes").join(builtin.name);
+        if original.exists() {
+            let copy = dir.path().join("recipes/mine");
+            must(Command::new("diff").arg("-r").arg(original).arg(copy));
+        }
+        let again = must_fail(&mut init(dir.path(), &flags), 7);
+        assert_says(&again, &["recipes/mine.toml already exists"]);
+    }
+    let unknown = must_fail(&mut init(scratch().path(), "--from vm-3nodes"), 2);
+    assert_says(&unknown, &["vm-3node"]);
 }

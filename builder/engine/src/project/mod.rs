@@ -23,6 +23,8 @@ use imgbuild_store::RootOwner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tempfile::TempDir;
 
 /// An error loading a recipe, its lock or one of its local files.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +53,8 @@ pub enum ProjectError {
          {path}"
     )]
     NoDirectory { name: String, path: SourcePath },
+    #[error("unpacking the files of a built-in recipe")]
+    Unpack(#[source] io::Error),
     #[error("reading {path}, which the recipe names")]
     Source {
         /// The path as written in the recipe.
@@ -66,12 +70,13 @@ impl Classified for ProjectError {
             Self::Mistakes(error) => error.class(),
             Self::Lock(error) => error.class(),
             Self::Source { source, .. } => source.class(),
-            Self::Edit(_) => Failure::Recipe.into(),
+            Self::Edit(error) => error.class(),
             Self::OwnVersion { .. } => Failure::Recipe
                 .hint("edit the recipe, then run `imgbuild lock NAME` and `imgbuild deploy NAME`"),
             Self::NoDirectory { name, .. } => Failure::Recipe.hint(format!(
                 "save the recipe as recipes/{name}.toml and the file next to it"
             )),
+            Self::Unpack(_) => Failure::Storage.hint("set TMPDIR to a writable directory"),
             Self::ReadLock(_) => Failure::Lock.into(),
             Self::NoLock(_) => Failure::Lock
                 .hint("run `imgbuild lock NAME`, and commit the lock together with the recipe"),
@@ -79,8 +84,8 @@ impl Classified for ProjectError {
                 Failure::Lock.hint("run `imgbuild lock NAME` to pin the inputs again")
             }
             Self::BuiltinLock(name) => Failure::Lock.hint(format!(
-                "to pin other inputs, save the output of `imgbuild show NAME` as \
-                 recipes/{name}.toml, and lock that recipe"
+                "to pin other inputs, copy the recipe with `imgbuild init --from {name}`, and lock \
+                 the copy"
             )),
         }
     }
@@ -90,6 +95,8 @@ impl Classified for ProjectError {
 #[derive(Clone, Debug)]
 pub struct Project {
     source: RecipeSource,
+    /// The files of a built-in recipe, unpacked so that they are read like those of any other.
+    unpacked: Option<Arc<TempDir>>,
     text: String,
     places: KeyLocations,
     defaults: LockedDefaults,
@@ -124,6 +131,7 @@ impl Project {
             defaults,
         } = settled.map_err(ProjectError::Mistakes)?;
         Ok(Self {
+            unpacked: unpack(source.embedded_files()).map_err(ProjectError::Unpack)?,
             source,
             text,
             places,
@@ -291,6 +299,15 @@ impl Project {
         path.ok_or_else(|| ProjectError::BuiltinLock(self.name().to_owned()))
     }
 
+    /// Returns the directory that the recipe's sources are relative to. A built-in recipe without
+    /// files has none.
+    pub fn source_dir(&self) -> Option<&Path> {
+        match &self.source.origin {
+            RecipeOrigin::File(recipe) => Some(recipe.parent().unwrap_or(Path::new(""))),
+            RecipeOrigin::Builtin { .. } => self.unpacked.as_deref().map(TempDir::path),
+        }
+    }
+
     /// Reads the local files referenced by the recipe.
     pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
         let nodes = self.recipe.nodes.iter();
@@ -305,13 +322,12 @@ impl Project {
             .collect();
         let mut read = BTreeMap::new();
         for path in named {
-            let RecipeOrigin::File(recipe) = &self.source.origin else {
+            let Some(dir) = self.source_dir() else {
                 return Err(ProjectError::NoDirectory {
                     name: self.name().to_owned(),
                     path: path.clone(),
                 });
             };
-            let dir = recipe.parent().unwrap_or(Path::new(""));
             let bytes = read_source(&path.below(dir)).map_err(|source| ProjectError::Source {
                 path: path.clone(),
                 source,
@@ -363,6 +379,19 @@ impl Project {
     pub fn release_path(&self) -> PathBuf {
         Path::new("releases").join(self.name())
     }
+}
+
+fn unpack(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>> {
+    if files.is_empty() {
+        return Ok(None);
+    }
+    let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
+    for (name, text) in files {
+        let path = dir.path().join(name);
+        fs_err::create_dir_all(path.with_file_name(""))?;
+        fs_err::write(path, text)?;
+    }
+    Ok(Some(Arc::new(dir)))
 }
 
 /// Reads a file for a node layer. The size is limited because the layer is built in memory; larger

@@ -1,4 +1,4 @@
-//! `imgbuild init`: creates a recipe from flags and interactive prompts.
+//! `imgbuild init`: creates a recipe from flags and interactive prompts, or copies a built-in one.
 
 use super::args::InitArgs;
 use super::prompts::{Interview, usual_file};
@@ -9,9 +9,10 @@ use imgbuild_base::{AnyError, Events, Failure, counted};
 use imgbuild_cluster::Quorum;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{put_file, put_new_file};
-use imgbuild_recipe::draft::Draft;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::builtin::Builtin;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Runs `imgbuild init`.
 pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
@@ -22,6 +23,9 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
     {
         return Err(exists(path));
     }
+    if let Some(builtin) = args.from {
+        return copy(terminal, args, builtin);
+    }
     let draft = Interview::new(terminal, args)?.draft()?;
     let path = args
         .out
@@ -30,11 +34,71 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
     let text = draft.text();
     let recipe = imgbuild_recipe::load(&text, &path.display().to_string())?;
     write(&path, &text, args.force)?;
-    keep_private(&draft, &path, &terminal.events());
+    let passphrase = draft.wifi.as_ref().map(|wifi| {
+        let file = path.with_file_name("").join(wifi.passphrase_file.as_path());
+        keep_out_of_git(PrivateFile::File(&file), &terminal.events());
+        format!(
+            "put the passphrase of {} into {}",
+            wifi.ssid,
+            file.display()
+        )
+    });
+    finish(terminal, &recipe, path, passphrase);
+    Ok(())
+}
+
+/// Writes a built-in recipe under a new name, with its files in a directory of that name.
+fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
+    let mut recipe = builtin.source().settle()?.recipe;
+    if let Some(name) = &args.name {
+        recipe.cluster.name = name.clone();
+    }
+    let name = &recipe.cluster.name;
+    let path = args
+        .out
+        .clone()
+        .unwrap_or_else(|| usual_file(name.as_str()));
+    let files = builtin.files_in(name.as_str());
+    let files = files.map(|(file, text)| (path.with_file_name("").join(file), text.to_owned()));
+    // The recipe comes last, so that it never exists without its files.
+    let mut missing: Vec<_> = files
+        .chain([(path.clone(), builtin.renamed(name)?)])
+        .collect();
+    // A file that an interrupted run wrote is no obstacle.
+    let is_written = |file: &Path, text: &str| {
+        file != path && fs_err::read(file).is_ok_and(|old| old == text.as_bytes())
+    };
+    missing.retain(|(file, text)| !is_written(file, text));
+    if let Some((file, _)) = missing
+        .iter()
+        .rfind(|(file, _)| !args.force && file.exists())
+    {
+        return Err(exists(file));
+    }
+    for (file, text) in &missing {
+        write(file, text, args.force)?;
+    }
+    let edit = "edit its board, network and nodes".to_owned();
+    finish(terminal, &recipe, path, Some(edit));
+    Ok(())
+}
+
+/// Reports the new recipe and the next steps, beginning with `first`.
+fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, first: Option<String>) {
+    keep_private(&path, &terminal.events());
     for warning in recipe.warned() {
         terminal.events().warn(warning);
     }
-    let next = next(terminal, &draft, &path);
+    let name = recipe.cluster.name.to_string();
+    let argument = if path == usual_file(&name) {
+        name.clone()
+    } else {
+        path.display().to_string()
+    };
+    let invocation = terminal.invocation().with_recipe(&argument);
+    let mut next = Vec::from_iter(first);
+    next.push(format!("next: {}", invocation.command("lock NAME")));
+    next.push(format!("then: {}", invocation.command("build NAME")));
     terminal.summary(&format!(
         "wrote {}: {}. {}\n{}",
         path.display(),
@@ -44,50 +108,20 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
     ));
     terminal.message(&Message::Init(messages::program::Init {
         path,
-        name: draft.name.to_string(),
+        name,
         nodes: recipe.nodes.len(),
     }));
-    Ok(())
 }
 
-/// Makes git ignore the files that will hold the cluster's keys and passphrases.
-fn keep_private(draft: &Draft, recipe: &Path, events: &Events) {
+/// Makes git ignore the files that will hold the cluster's keys.
+fn keep_private(recipe: &Path, events: &Events) {
     let secret = recipe.with_extension("secret");
     keep_out_of_git(PrivateFile::File(&secret), events);
-    if let Some(wifi) = &draft.wifi {
-        let passphrase = recipe
-            .with_file_name("")
-            .join(wifi.passphrase_file.as_path());
-        keep_out_of_git(PrivateFile::File(&passphrase), events);
-    }
     let name = recipe.file_stem().unwrap_or_default();
     keep_out_of_git(
         PrivateFile::Directory(&Path::new("images").join(name)),
         events,
     );
-}
-
-/// Returns the next steps, one per line.
-fn next(terminal: &Terminal, draft: &Draft, path: &Path) -> Vec<String> {
-    let argument = if path == usual_file(draft.name.as_str()) {
-        draft.name.to_string()
-    } else {
-        path.display().to_string()
-    };
-    let mut lines = Vec::new();
-    if let Some(wifi) = &draft.wifi {
-        lines.push(format!(
-            "put the passphrase of {} into {}",
-            wifi.ssid,
-            path.with_file_name("")
-                .join(wifi.passphrase_file.as_path())
-                .display()
-        ));
-    }
-    let invocation = terminal.invocation().with_recipe(&argument);
-    lines.push(format!("next: {}", invocation.command("lock NAME")));
-    lines.push(format!("then: {}", invocation.command("build NAME")));
-    lines
 }
 
 fn write(path: &Path, text: &str, force: bool) -> Result<()> {

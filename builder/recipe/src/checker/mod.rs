@@ -13,12 +13,13 @@ pub(crate) use found::{Located, OptionalValue, own_or};
 pub(crate) use key::{
     At, Key, KeyDeclaration, Many, One, Optional, OptionsKey, Required, TableKey, TablesKey,
 };
-pub(crate) use table::Table;
+pub(crate) use table::{Table, same};
 
 use crate::error::Mistake;
 use crate::language::Section;
 use crate::language::old_names;
 use crate::lock::defaults::LockedDefaults;
+use crate::resolved::Warning;
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::ops::Range;
@@ -32,6 +33,7 @@ pub(crate) struct Reported(());
 #[derive(Default)]
 pub(crate) struct Checker {
     mistakes: RefCell<Vec<Mistake>>,
+    warnings: RefCell<Vec<Warning>>,
     extends: OnceCell<Extends>,
     defaults: LockedDefaults,
 }
@@ -60,9 +62,16 @@ impl Checker {
         Reported(())
     }
 
+    pub(crate) fn warn(&self, warning: Warning) {
+        self.warnings.borrow_mut().push(warning);
+    }
+
+    pub(crate) fn take_warnings(&self) -> Vec<Warning> {
+        self.warnings.take()
+    }
+
     /// Records that the recipe extends another file.
     pub(crate) fn extends(&self, extends: Extends) {
-        // Only the first call counts: it is for the recipe's own `extends`.
         let _ = self.extends.set(extends);
     }
 

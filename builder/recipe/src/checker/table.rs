@@ -430,7 +430,7 @@ impl<'a> Table<'a> {
 }
 
 /// Whether two values are equal, ignoring spans.
-fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
+pub(crate) fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
     match (one, other) {
         (DeValue::Array(one), DeValue::Array(other)) => {
             one.len() == other.len()
@@ -439,6 +439,14 @@ fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
                     .zip(other.iter())
                     .all(|(one, other)| same(one.get_ref(), other.get_ref()))
         }
+        (DeValue::Table(one), DeValue::Table(other)) => {
+            one.len() == other.len()
+                && one.iter().all(|(name, one)| {
+                    let other = other.get(&**name.get_ref());
+                    other.is_some_and(|other| same(one.get_ref(), other.get_ref()))
+                })
+        }
+        (DeValue::Float(one), DeValue::Float(other)) => one.as_str() == other.as_str(),
         (DeValue::Boolean(one), DeValue::Boolean(other)) => one == other,
         (DeValue::String(one), DeValue::String(other)) => one == other,
         (DeValue::Integer(one), DeValue::Integer(other)) => {

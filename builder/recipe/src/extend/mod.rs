@@ -1,220 +1,172 @@
-//! Implements `extends`: merges a recipe and the files that it extends into one document.
+//! Implements `extends` and `include`: merges the files of a recipe into one document.
 //!
-//! Sections are merged key by key, and the file nearest to the recipe wins. Any other value,
-//! including an array or the whole list of a repeated section (`[[node]]`), comes from the nearest
-//! file that sets it. File paths are relative to the directory of the file that contains them.
+//! With `extends`, sections are merged key by key, and the file nearest to the recipe wins. Any
+//! other value, including an array or the whole list of a repeated section (`[[node]]`), comes from
+//! the nearest file that sets it. Parts from `include` are added to the result, and those of single
+//! nodes come last. File paths are relative to the directory of the file that contains them.
 
+mod include;
+mod node_part;
+mod reader;
 pub(crate) mod source_files;
 
-use crate::checker::{At, Checker, Extends, Reported, mistake, parse};
-use crate::error::nearest;
-use crate::keys::{self, is_host_path};
-use crate::language::{Section, Shape};
-use crate::values::SourcePath;
+pub(crate) use reader::{Siblings, SourceText, tidy};
+
+use crate::checker::{At, Checker, Extends, Key, Located, Reported, same};
+use crate::keys;
+use crate::resolved::Warning;
 use crate::write::print::dotted;
-use source_files::{ChainFile, DEPTH, ExtendsChain, SourceLocation};
+use include::{Includer, same_subject};
+use node_part::NodePart;
+use reader::{Parsed, Reader, Relation};
+use source_files::{ChainFile, ExtendsChain, SourceLocation};
 use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// A recipe's text and origin.
-#[derive(Clone, Copy)]
-pub(crate) struct SourceText<'w> {
-    pub(crate) text: &'w str,
-    pub(crate) name: &'w str,
-    /// The file path. Only recipes read from a file can use `extends`.
-    pub(crate) path: Option<&'w Path>,
-}
-
-/// Reads a recipe and everything it extends into `chain`, and merges them into one document.
+/// Reads a recipe and the files that it refers to into `chain`, and merges them into one document.
 pub(crate) fn document<'c>(
     checker: &Checker,
     chain: &'c ExtendsChain,
     recipe: SourceText<'_>,
 ) -> Result<Spanned<DeTable<'c>>, Reported> {
-    let mut bases = Bases {
+    let (mut reader, recipe) = Reader::new(checker, chain, recipe);
+    let mut document = complete(&mut reader, recipe)?;
+    add_parts_of_nodes(&mut reader, document.get_mut())?;
+    reader.syntax.map(|()| document)
+}
+
+/// Merges a file with its base and its parts.
+fn complete<'c>(
+    reader: &mut Reader<'_, 'c>,
+    file: Parsed<'c>,
+) -> Result<Spanned<DeTable<'c>>, Reported> {
+    let Parsed { mut table, range } = file;
+    let checker = reader.checker;
+    if let Some(named) = take(checker, table.get_mut(), &keys::EXTENDS)? {
+        let is_recipe = reader.is_at_recipe();
+        let base = reader.read(Relation::Extends, &named, |reader, base| {
+            if is_recipe {
+                checker.extends(Extends {
+                    at: named.span.clone(),
+                    base: base.range.start,
+                });
+            }
+            complete(reader, base)
+        })?;
+        merge(reader, table.get_mut(), base.into_inner(), "");
+    }
+    let parts = take(checker, table.get_mut(), &keys::INCLUDE)?;
+    let includer = Includer { checker, range };
+    let mut result = Ok(());
+    for named in parts.iter().flat_map(|parts| &parts.value) {
+        let part = reader.read(Relation::Includes, named, complete);
+        let added = part.and_then(|part| includer.add(table.get_mut(), part.into_inner(), ""));
+        result = result.and(added);
+    }
+    result.map(|()| table)
+}
+
+fn add_parts_of_nodes<'c>(
+    reader: &mut Reader<'_, 'c>,
+    cluster: &mut DeTable<'c>,
+) -> Result<(), Reported> {
+    let Some((key, mut nodes)) = cluster.remove_entry(keys::NODE.spec.name) else {
+        return Ok(());
+    };
+    let mut result = Ok(());
+    if let DeValue::Array(nodes) = nodes.get_mut() {
+        for node in nodes.iter_mut() {
+            if let DeValue::Table(node) = node.get_mut() {
+                result = result.and(add_parts_of_node(reader, cluster, node));
+            }
+        }
+    }
+    cluster.insert(key, nodes);
+    result
+}
+
+fn add_parts_of_node<'c>(
+    reader: &mut Reader<'_, 'c>,
+    cluster: &mut DeTable<'c>,
+    node: &mut DeTable<'c>,
+) -> Result<(), Reported> {
+    let checker = reader.checker;
+    let Some(parts) = take(checker, node, &keys::node::INCLUDE)? else {
+        return Ok(());
+    };
+    let file = reader.chain.file_at(parts.span.start);
+    let range = file.map_or(0..0, ChainFile::range);
+    let mut target = NodePart {
+        includer: Includer { checker, range },
+        cluster,
+        node,
+    };
+    parts.value.iter().try_for_each(|named| {
+        let part = reader.read(Relation::Includes, named, complete)?;
+        target.add(part.into_inner())
+    })
+}
+
+/// Removes a key from `table` and parses its value.
+fn take<T>(
+    checker: &Checker,
+    table: &mut DeTable<'_>,
+    key: &'static Key<T>,
+) -> Result<Option<Located<T>>, Reported> {
+    let Some(value) = table.remove(key.spec.name) else {
+        return Ok(None);
+    };
+    let at = At {
         checker,
-        chain,
-        recipe: recipe.path,
-        seen: Vec::new(),
+        path: key.spec.name,
+        key: &key.spec,
     };
-    let first = chain.add(recipe.name, recipe.text);
-    let (mut document, mut whole) =
-        parse(checker, &keys::RECIPE, first.map_or("", ChainFile::padded));
-    let mut extends = document.get_mut().remove(keys::EXTENDS.spec.name);
-    // Path of the current file, relative to the recipe's directory.
-    let mut at = PathBuf::new();
-    while let Some(value) = extends {
-        let (path, file) = bases.next(&at, &value)?;
-        checker.extends(Extends {
-            at: value.span(),
-            base: file.start(),
-        });
-        let (mut base, read) = parse(checker, &keys::RECIPE, file.padded());
-        whole = whole.and(read);
-        extends = base.get_mut().remove(keys::EXTENDS.spec.name);
-        let dir = path.parent().unwrap_or(Path::new(""));
-        if dir != Path::new("") {
-            rebase_paths(base.get_mut(), &keys::RECIPE, dir);
-        }
-        merge(document.get_mut(), base.into_inner());
-        at = path;
-    }
-    whole.map(|()| document)
+    let parsed = key.form.read(&at, &value)?;
+    Ok(Some(Located::written(parsed, value.span())))
 }
 
-/// Locates the files that a recipe extends.
-struct Bases<'b, 'c> {
-    checker: &'b Checker,
-    chain: &'c ExtendsChain,
-    recipe: Option<&'b Path>,
-    /// Canonical path and display name of each file visited so far.
-    seen: Vec<(PathBuf, String)>,
-}
-
-impl<'c> Bases<'_, 'c> {
-    /// Reads the file extended by `from`, and returns it with its path relative to the recipe's
-    /// directory.
-    fn next(
-        &mut self,
-        from: &Path,
-        extends: &Spanned<DeValue<'_>>,
-    ) -> Result<(PathBuf, &'c ChainFile), Reported> {
-        let key = &keys::EXTENDS;
-        let at = At {
-            checker: self.checker,
-            path: key.spec.name,
-            key: &key.spec,
+/// Adds the keys that only `base` has to `table`, whose dotted key is `path`.
+fn merge<'t>(reader: &Reader<'_, '_>, table: &mut DeTable<'t>, base: DeTable<'t>, path: &str) {
+    for (name, value) in base {
+        let path = dotted(path, name.get_ref());
+        let Some(own) = table.get_mut(&**name.get_ref()) else {
+            table.insert(name, value);
+            continue;
         };
-        let named: SourcePath = key.form.read(&at, extends)?;
-        let refuse = |message: String, label: &str, help: String| {
-            let wrong = mistake(extends.span(), format!("`extends`: {message}"));
-            Err(self.checker.report(wrong.label(label).help(help)))
-        };
-        let Some(recipe) = self.recipe else {
-            return refuse(
-                "this recipe is not a file, so it cannot extend another file".to_owned(),
-                "relative to an unknown directory",
-                "save it as a file, or copy the other recipe's settings here".to_owned(),
-            );
-        };
-        if self.seen.is_empty() {
-            let itself = fs_err::canonicalize(recipe).unwrap_or_else(|_| recipe.to_owned());
-            self.seen.push((itself, recipe.display().to_string()));
-        }
-        let path = tidy(&named.below(from.parent().unwrap_or(Path::new(""))));
-        let shown = tidy(&recipe.with_file_name("").join(&path));
-        let name = shown.display().to_string();
-        let found = match fs_err::canonicalize(&shown) {
-            Ok(found) if found.is_file() => found,
-            _ => {
-                let help = match near(&shown) {
-                    Some(near) => format!("did you mean {near}? It lies in the same directory"),
-                    None => "paths are relative to the file that contains them".to_owned(),
-                };
-                return refuse(format!("there is no file {name}"), "not found", help);
-            }
-        };
-        let again = self.seen.iter().any(|(file, _)| *file == found);
-        self.seen.push((found, name.clone()));
-        if again {
-            let names: Vec<&str> = self.seen.iter().map(|(_, name)| name.as_str()).collect();
-            return refuse(
-                format!("a cycle: {}", names.join(" extends ")),
-                "closes the cycle",
-                "remove `extends` from one of them".to_owned(),
-            );
-        }
-        let text = match fs_err::read_to_string(&shown) {
-            Ok(text) => text,
-            Err(error) => {
-                let help = "a recipe must be a readable text file".to_owned();
-                return refuse(error.to_string(), "cannot be read", help);
-            }
-        };
-        match self.chain.add(&name, &text) {
-            Some(file) => Ok((path, file)),
-            None => refuse(
-                format!("more than {DEPTH} levels of `extends`"),
-                "one too many",
-                "merge some of them".to_owned(),
-            ),
-        }
-    }
-}
-
-/// Normalizes a path lexically, removing `.` and any `..` that follows a directory name.
-pub(crate) fn tidy(path: &Path) -> PathBuf {
-    let mut tidy = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir if tidy.file_name().is_some() => {
-                tidy.pop();
-            }
-            part => tidy.push(part),
-        }
-    }
-    tidy
-}
-
-/// Finds a similarly named recipe in the directory of the missing file.
-fn near(missing: &Path) -> Option<String> {
-    let dir = match missing.parent()? {
-        dir if dir == Path::new("") => Path::new("."),
-        dir => dir,
-    };
-    let entries = fs_err::read_dir(dir).ok()?;
-    let mut names: Vec<String> = entries
-        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".toml"))
-        .collect();
-    names.sort();
-    let wanted = missing.file_name()?.to_string_lossy();
-    let near = nearest(&wanted, names.iter().map(String::as_str));
-    near.map(str::to_owned)
-}
-
-/// Prefixes relative host paths with `dir`.
-fn rebase_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) {
-    for (name, value) in table.iter_mut() {
-        let shape = section.key(name.get_ref()).map(|key| key.shape());
-        match (shape, value.get_mut()) {
-            (Some(Shape::Table(inner)), DeValue::Table(entries)) => {
-                rebase_paths(entries, inner, dir);
-            }
-            (Some(Shape::Tables(inner)), DeValue::Array(sections)) => {
-                for section in sections.iter_mut() {
-                    if let DeValue::Table(entries) = section.get_mut() {
-                        rebase_paths(entries, inner, dir);
-                    }
-                }
-            }
-            (Some(Shape::Text(form)), DeValue::String(path)) if is_host_path(form) => {
-                let moved = tidy(&dir.join(&**path));
-                *path = moved.to_string_lossy().into_owned().into();
+        match (own.get_mut(), value.into_inner()) {
+            (DeValue::Table(own), DeValue::Table(base)) => merge(reader, own, base, &path),
+            (DeValue::Array(own), DeValue::Array(base)) => {
+                warn_if_dropped(reader, own, &base, path)
             }
             _ => {}
         }
     }
 }
 
-/// Adds the keys that only `base` has to `table`.
-fn merge<'t>(table: &mut DeTable<'t>, base: DeTable<'t>) {
-    for (name, value) in base {
-        match table.get_mut(&**name.get_ref()) {
-            None => {
-                table.insert(name, value);
-            }
-            Some(own) => {
-                if let (DeValue::Table(own), DeValue::Table(base)) =
-                    (own.get_mut(), value.into_inner())
-                {
-                    merge(own, base);
-                }
-            }
-        }
+/// Warns if repeated sections replace different ones of the base. Replacing its nodes is the usual
+/// purpose of `extends`, and an empty list is explicit.
+fn warn_if_dropped(
+    reader: &Reader<'_, '_>,
+    own: &[Spanned<DeValue<'_>>],
+    base: &[Spanned<DeValue<'_>>],
+    section: String,
+) {
+    let is_kept = |old: &DeValue<'_>| {
+        let mut own = own.iter().map(Spanned::get_ref);
+        own.any(|new| same(new, old) || same_subject(new, old))
+    };
+    let place = |value: &Spanned<DeValue<'_>>| reader.chain.place(value.span().start);
+    let mut sections = base.iter().filter(|old| old.get_ref().is_table());
+    let dropped = sections.find(|old| !is_kept(old.get_ref()));
+    if section != keys::NODE.spec.name
+        && let (Some(by), Some(dropped)) = (own.first().and_then(place), dropped.and_then(place))
+    {
+        reader.checker.warn(Warning::DroppedSections {
+            section,
+            by: by.to_string(),
+            dropped: dropped.to_string(),
+        });
     }
 }
 

@@ -1,4 +1,4 @@
-//! The source text of a recipe and the files that it extends.
+//! The source text of a recipe and the files that it extends or includes.
 //!
 //! The texts are laid out consecutively, so a single offset identifies a position in any of them.
 //! An error can therefore involve two files and underline a span in each.
@@ -6,13 +6,20 @@
 use serde::Serialize;
 use std::cell::OnceCell;
 use std::fmt;
+use std::ops::Range;
 
-/// Maximum depth of an `extends` chain.
+/// Maximum nesting of `extends` and `include`.
 pub(crate) const DEPTH: usize = 8;
+pub(crate) const MAX_FILES: usize = 256;
 
-/// A recipe's text, followed by those of the files that it extends.
-#[derive(Default)]
-pub(crate) struct ExtendsChain([OnceCell<ChainFile>; DEPTH + 1]);
+/// A recipe's text, followed by those of the files that it extends or includes.
+pub(crate) struct ExtendsChain(Vec<OnceCell<ChainFile>>);
+
+impl Default for ExtendsChain {
+    fn default() -> Self {
+        Self((0..MAX_FILES).map(|_| OnceCell::new()).collect())
+    }
+}
 
 pub(crate) struct ChainFile {
     pub(crate) name: String,
@@ -35,21 +42,27 @@ impl ChainFile {
     pub(crate) const fn start(&self) -> usize {
         self.start
     }
+
+    /// Returns the file's offsets in the chain.
+    pub(crate) const fn range(&self) -> Range<usize> {
+        self.start..self.padded.len()
+    }
 }
 
 impl ExtendsChain {
-    /// Appends a file. Returns `None` if [`DEPTH`] files already follow the recipe.
+    /// Appends a file, unless it is already there. Returns `None` if there are too many files.
     pub(crate) fn add(&self, name: &str, text: &str) -> Option<&ChainFile> {
         let mut start = 0;
         for place in &self.0 {
             match place.get() {
+                Some(file) if file.name == name => return Some(file),
                 Some(file) => start = file.padded.len() + 1,
                 None => {
                     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
                     return Some(place.get_or_init(|| ChainFile {
                         name: name.to_owned(),
                         start,
-                        padded: format!("{:start$}{text}", ""),
+                        padded: " ".repeat(start) + text,
                     }));
                 }
             }
@@ -62,7 +75,7 @@ impl ExtendsChain {
         self.0.iter().filter_map(OnceCell::get)
     }
 
-    /// Whether the recipe extends another file.
+    /// Whether the recipe extends or includes another file.
     pub(crate) fn is_extended(&self) -> bool {
         self.files().count() > 1
     }

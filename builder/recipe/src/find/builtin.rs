@@ -1,6 +1,8 @@
 //! Recipes embedded in the binary.
 
 use crate::find::source::{RecipeOrigin, RecipeSource};
+use crate::write::edit::{EditError, with_value};
+use imgbuild_base::ClusterName;
 
 /// A recipe embedded in the binary.
 #[derive(Debug)]
@@ -8,6 +10,8 @@ pub struct Builtin {
     pub name: &'static str,
     pub text: &'static str,
     pub lock: &'static str,
+    /// Paths and texts of its templates and parts, which are in a directory named after the recipe.
+    pub files: &'static [(&'static str, &'static str)],
 }
 
 impl Builtin {
@@ -19,6 +23,20 @@ impl Builtin {
             text: self.text.to_owned(),
         }
     }
+
+    /// Returns the text for a cluster called `name`, with its files in a directory of that name.
+    pub fn renamed(&self, name: &ClusterName) -> Result<String, EditError> {
+        let text = self
+            .text
+            .replace(&format!("{}/", self.name), &format!("{name}/"));
+        with_value(&text, "cluster", "name", name.as_str())
+    }
+
+    /// Returns the files with their paths in `dir`, instead of the recipe's own directory.
+    pub fn files_in(&self, dir: &str) -> impl Iterator<Item = (String, &'static str)> {
+        let files = self.files.iter();
+        files.map(move |(path, text)| (path.replacen(self.name, dir, 1), *text))
+    }
 }
 
 pub fn find(name: &str) -> Option<&'static Builtin> {
@@ -26,11 +44,15 @@ pub fn find(name: &str) -> Option<&'static Builtin> {
 }
 
 macro_rules! builtin {
-    ($name:literal) => {
+    ($name:literal $(, $file:literal)* $(,)?) => {
         Builtin {
             name: $name,
             text: include_str!(concat!("../../../../recipes/", $name, ".toml")),
             lock: include_str!(concat!("../../../../recipes/", $name, ".lock")),
+            files: &[$((
+                concat!($name, "/", $file),
+                include_str!(concat!("../../../../recipes/", $name, "/", $file)),
+            )),*],
         }
     };
 }

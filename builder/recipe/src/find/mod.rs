@@ -7,7 +7,7 @@ pub(crate) mod relations;
 pub(crate) mod source;
 
 use crate::error::{RecipeErrors, nearest};
-use crate::extend::SourceText;
+use crate::extend::{Siblings, SourceText};
 use crate::keys;
 use crate::load::{LoadedRecipe, resolve};
 use crate::lock::defaults::inputs;
@@ -101,10 +101,18 @@ impl RecipeSource {
         SourceText {
             text: &self.text,
             name,
-            path: match &self.origin {
-                RecipeOrigin::File(path) => Some(path),
-                RecipeOrigin::Builtin { .. } => None,
+            siblings: match &self.origin {
+                RecipeOrigin::File(path) => Siblings::Beside(path),
+                RecipeOrigin::Builtin { .. } => Siblings::Embedded(self.embedded_files()),
             },
+        }
+    }
+
+    /// Returns the paths and texts of a built-in recipe's files.
+    pub fn embedded_files(&self) -> &'static [(&'static str, &'static str)] {
+        match (&self.origin, builtin::find(&self.name)) {
+            (RecipeOrigin::Builtin { .. }, Some(builtin)) => builtin.files,
+            _ => &[],
         }
     }
 

@@ -1,13 +1,13 @@
 //! Reads the references between recipe files, without validating the files.
 
-use crate::extend::source_files::DEPTH;
+use crate::extend::source_files::MAX_FILES;
 use crate::extend::tidy;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
-use toml::Table;
+use toml::{Table, Value};
 
-/// Returns the base files among `files`: those that are extended by another and have no nodes. They
-/// do not describe clusters.
+/// Returns the base files among `files`: those that another extends or includes, and that have no
+/// nodes. They do not describe clusters.
 pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeSet<PathBuf> {
     let mut extended = BTreeSet::new();
     let mut without_nodes = Vec::new();
@@ -16,7 +16,7 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
         let Ok(table) = text.parse::<Table>() else {
             continue;
         };
-        extended.extend(extended_by(path, &table));
+        extended.extend(referenced(path, &table));
         if !table.contains_key("node") {
             without_nodes.push(path);
         }
@@ -32,26 +32,31 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
 /// recipe.
 pub(crate) fn cluster_name(path: &Path) -> Option<String> {
     let (mut name, mut has_nodes) = (None, false);
-    let mut next = Some(path.to_owned());
-    for _ in 0..=DEPTH {
-        let Some(path) = next else { break };
+    let mut next = VecDeque::from([path.to_owned()]);
+    for _ in 0..MAX_FILES {
+        let Some(path) = next.pop_front() else { break };
         let table: Table = fs_err::read_to_string(&path).ok()?.parse().ok()?;
         let own = table.get("cluster").and_then(|cluster| cluster.get("name"));
         name = name.or_else(|| Some(own?.as_str()?.to_owned()));
         has_nodes |= table.contains_key("node");
-        next = if name.is_some() && has_nodes {
-            None
-        } else {
-            extended_by(&path, &table)
-        };
+        if name.is_some() && has_nodes {
+            break;
+        }
+        next.extend(referenced(&path, &table));
     }
     name.filter(|_| has_nodes)
 }
 
-/// Returns the file that `path` extends.
-fn extended_by(path: &Path, table: &Table) -> Option<PathBuf> {
-    let other = table.get("extends")?.as_str()?;
-    Some(tidy(&path.with_file_name("").join(other)))
+/// Returns the files that `path` extends or includes.
+fn referenced(path: &Path, table: &Table) -> Vec<PathBuf> {
+    let nodes = table.get("node").and_then(Value::as_array);
+    let of_nodes = nodes.into_iter().flatten().map(|node| node.get("include"));
+    let lists = of_nodes.chain([table.get("include")]);
+    let parts = lists.filter_map(|list| list?.as_array()).flatten();
+    let all = table.get("extends").into_iter().chain(parts);
+    all.filter_map(Value::as_str)
+        .map(|other| tidy(&path.with_file_name("").join(other)))
+        .collect()
 }
 
 #[cfg(test)]

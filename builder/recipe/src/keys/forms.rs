@@ -391,7 +391,7 @@ pub(super) static SYSCTL: Pairs = Pairs {
 /// Whether strings of this form are paths on the build host, relative to the file that contains
 /// them.
 pub(crate) fn is_host_path(form: &TextForm) -> bool {
-    let all = [&BESIDE, &SOURCE, &LOCAL_FILE, &DEB];
+    let all = [&RECIPE_FILE, &BESIDE, &SOURCE, &LOCAL_FILE, &DEB];
     all.into_iter().any(|one| std::ptr::eq(one, form))
 }
 

@@ -23,7 +23,7 @@ pub(crate) mod updates;
 pub(crate) mod user;
 pub(crate) mod words;
 
-use crate::checker::{Key, Many, One, Optional, TableKey, TablesKey};
+use crate::checker::{Key, ListOf, Located, Many, One, Optional, TableKey, TablesKey};
 use crate::language::DefaultSpec::{self, Depends, Mistake};
 use crate::language::Section;
 use crate::values::SourcePath;
@@ -37,6 +37,7 @@ pub static RECIPE: Section = Section {
     overrides: None,
     own: &[
         &EXTENDS.spec,
+        &INCLUDE.spec,
         &CLUSTER.spec,
         &IMAGE.spec,
         &ETCD.spec,
@@ -66,7 +67,16 @@ pub(crate) static EXTENDS: Key<SourcePath, Optional> = Key::optional(
      differs. Sections are merged key by key; values, arrays and repeated sections replace those of \
      the other recipe.",
 )
-.aka(&["extend", "inherits", "include", "base", "from"]);
+.aka(&["extend", "inherits", "base", "from"]);
+
+pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::optional(
+    "include",
+    &ListOf(&forms::RECIPE_FILE),
+    "nothing",
+    "Files whose settings are added to this recipe, relative to this file's directory. Sections and \
+     arrays add up. Two different values for one key are an error, unless this file sets the key.",
+)
+.aka(&["includes", "import", "imports", "parts"]);
 
 pub(crate) static CLUSTER: TableKey = TableKey::new(
     "cluster",

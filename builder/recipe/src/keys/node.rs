@@ -16,7 +16,7 @@ use crate::checker::{
 };
 use crate::keys::texts::Ip;
 use crate::language::{DefaultSpec, Section};
-use crate::values::{CheckCommand, PackageName, San};
+use crate::values::{CheckCommand, PackageName, San, SourcePath};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static NODE: Section = Section {
@@ -28,6 +28,7 @@ pub(crate) static NODE: Section = Section {
         &HOSTNAME.spec,
         &ADDRESS.spec,
         &MEMBER.spec,
+        &INCLUDE.spec,
         &EXTRA_SANS.spec,
         &IMAGE.spec,
         &NETWORK.spec,
@@ -72,6 +73,15 @@ pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
      etcdctl, which queries all members, and a client certificate.",
 )
 .aka(&["is_member", "role", "type", "kind"]);
+
+pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::optional(
+    "include",
+    &ListOf(&super::forms::RECIPE_FILE),
+    "nothing",
+    "Files whose settings are added for this node alone. They are written like those of the recipe's \
+     `include`.",
+)
+.aka(&["includes", "import", "imports", "parts", "roles"]);
 
 pub(crate) static EXTRA_SANS: Key<Vec<Located<San>>, Required> = Key::default(
     "extra_sans",

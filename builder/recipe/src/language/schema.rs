@@ -1,7 +1,7 @@
 //! Generates the JSON Schema and the reference from [`crate::language`].
 
 use crate::etcd_options::{self, OptionKind, OptionOwner};
-use crate::keys::{EXTENDS, RECIPE};
+use crate::keys::{EXTENDS, INCLUDE, RECIPE};
 use crate::language::{DefaultSpec, EtcdOptions, MapSection, Nodes, Section, SectionKey, Shape};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -10,8 +10,9 @@ use std::fmt::Write as _;
 /// every key, type, keyword and pattern, but not constraints between keys.
 pub fn schema() -> Value {
     let mut schema = section_schema(&RECIPE, Needs::Elsewhere);
-    // A recipe that extends another can inherit required keys from it.
-    schema["if"] = json!({ "required": [EXTENDS.spec.name] });
+    // Required keys may be in the other files.
+    let others = [EXTENDS.spec.name, INCLUDE.spec.name].map(|key| json!({ "required": [key] }));
+    schema["if"] = json!({ "anyOf": others });
     schema["else"] = needs(&RECIPE);
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
     schema["title"] = "imgbuild recipe".into();

@@ -33,7 +33,7 @@ use crate::checker::{Checker, Reported, Table};
 use crate::error::RecipeErrors;
 use crate::etcd_options::OptionValue;
 use crate::extend::source_files::ExtendsChain;
-use crate::extend::{self, SourceText};
+use crate::extend::{self, Siblings, SourceText};
 use crate::keys;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
@@ -65,7 +65,7 @@ pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
     let written = SourceText {
         text,
         name: file_name,
-        path: None,
+        siblings: Siblings::None,
     };
     check(written, None, |_, recipe, _| recipe)
 }
@@ -254,6 +254,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     recipe.warnings = warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;
     recipe.warnings.extend(together);
+    recipe.warnings.extend(checker.take_warnings());
     Ok(recipe)
 }
 

@@ -105,6 +105,15 @@ pub enum Warning {
          and token, and their members may mix; use a different name for each cluster"
     )]
     SameCluster { name: ClusterName, file: String },
+    #[error(
+        "[[{section}]] at {by} replaces all such sections of the base, including the one at {dropped}: \
+         to keep them, move the new ones to a file in `include`"
+    )]
+    DroppedSections {
+        section: String,
+        by: String,
+        dropped: String,
+    },
     #[error("using {used}; to use {other}, give its path")]
     TwoRecipes { used: String, other: String },
     #[error("using {used} in this directory, not the built-in recipe {name}")]

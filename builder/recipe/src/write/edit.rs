@@ -1,6 +1,7 @@
 //! Edits a recipe's text while preserving its formatting and comments.
 
 use crate::values::EtcdVersion;
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use toml_edit::{DocumentMut, Item, TomlError, Value, table};
 
 /// The text is not valid TOML.
@@ -8,21 +9,36 @@ use toml_edit::{DocumentMut, Item, TomlError, Value, table};
 #[error("the recipe cannot be changed")]
 pub struct EditError(#[from] TomlError);
 
+impl Classified for EditError {
+    fn class(&self) -> ErrorClass {
+        Failure::Recipe.into()
+    }
+}
+
 /// Returns the recipe with `etcd.version` set to `version`.
 ///
 /// # Errors
 /// Fails if `text` is not valid TOML.
 pub fn with_etcd_version(text: &str, version: EtcdVersion) -> Result<String, EditError> {
+    with_value(text, "etcd", "version", &version.to_string())
+}
+
+pub(crate) fn with_value(
+    text: &str,
+    section: &str,
+    key: &str,
+    value: &str,
+) -> Result<String, EditError> {
     let mut recipe: DocumentMut = text.parse()?;
-    let etcd = recipe.entry("etcd").or_insert_with(table);
-    let mut new = Value::from(version.to_string());
-    let old = etcd.get_mut("version").and_then(Item::as_value_mut);
+    let section = recipe.entry(section).or_insert_with(table);
+    let mut new = Value::from(value);
+    let old = section.get_mut(key).and_then(Item::as_value_mut);
     if let Some(old) = old {
         // Preserve any trailing comment.
         *new.decor_mut() = old.decor().clone();
         *old = new;
-    } else if let Some(etcd) = etcd.as_table_like_mut() {
-        etcd.insert("version", Item::Value(new));
+    } else if let Some(section) = section.as_table_like_mut() {
+        section.insert(key, Item::Value(new));
     }
     Ok(recipe.to_string())
 }

@@ -40,10 +40,10 @@ address = "10.0.0.10"
 "#;
 
 /// A temporary directory of recipe files.
-struct Files(tempfile::TempDir);
+pub(crate) struct Files(tempfile::TempDir);
 
 impl Files {
-    fn new(files: &[(&str, &str)]) -> Self {
+    pub(crate) fn new(files: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = dir.path().join(name);
@@ -53,7 +53,7 @@ impl Files {
         Self(dir)
     }
 
-    fn settle(&self, name: &str) -> Result<LoadedRecipe, RecipeErrors> {
+    pub(crate) fn settle(&self, name: &str) -> Result<LoadedRecipe, RecipeErrors> {
         let path = self.0.path().join(name);
         let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
         source.settle()
@@ -61,7 +61,7 @@ impl Files {
 
     /// Renders the errors, with paths relative to the directory.
     #[track_caller]
-    fn mistakes(&self, name: &str) -> String {
+    pub(crate) fn mistakes(&self, name: &str) -> String {
         let mut text = String::new();
         GraphicalReportHandler::new_themed(GraphicalTheme::none())
             .with_width(300)
@@ -72,7 +72,7 @@ impl Files {
 }
 
 #[track_caller]
-fn assert_contains_all(text: &str, parts: &[&str]) {
+pub(crate) fn assert_contains_all(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no {part:?} in\n{text}");
     }

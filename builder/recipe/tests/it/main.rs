@@ -8,6 +8,7 @@ mod draft;
 mod every_key;
 mod extends;
 mod find;
+mod include;
 mod locked;
 mod mistakes;
 mod network;

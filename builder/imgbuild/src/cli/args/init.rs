@@ -2,7 +2,9 @@
 
 use super::values::{WordParser, number};
 use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
+use imgbuild_recipe::builtin::{self, Builtin};
 use imgbuild_recipe::draft::{DraftNode, Source, address, subnet};
 use imgbuild_recipe::resolved::Board;
 use imgbuild_recipe::values::{Country, HostPath, Ssid, ValueError};
@@ -57,6 +59,20 @@ pub(crate) struct InitArgs {
     /// The name of the cluster and of its recipe.
     #[arg(long, value_name = "NAME")]
     pub(crate) name: Option<ClusterName>,
+
+    /// Copy a built-in recipe with its templates, to edit it.
+    #[arg(
+        long,
+        value_name = "RECIPE",
+        value_parser = PossibleValuesParser::new(builtin::ALL.iter().map(|recipe| recipe.name))
+            .try_map(|name| builtin::find(&name).ok_or("not a built-in recipe")),
+        hide_possible_values = true,
+        conflicts_with_all = [
+            "board", "arch", "source", "no_etcd", "nodes", "node", "subnet", "gateway", "dns",
+            "ssh_key", "wifi",
+        ]
+    )]
+    pub(crate) from: Option<&'static Builtin>,
 
     /// The kind of machine.
     #[arg(long, value_name = "BOARD", value_parser = BOARDS)]

@@ -1,0 +1,296 @@
+//! Finds and parses the files that a recipe extends or includes.
+
+use super::source_files::{ChainFile, DEPTH, ExtendsChain, MAX_FILES};
+use crate::checker::{Checker, Located, Reported, mistake, parse};
+use crate::error::nearest;
+use crate::keys::{self, is_host_path};
+use crate::language::{Section, Shape};
+use crate::values::SourcePath;
+use std::ops::Range;
+use std::path::{Component, Path, PathBuf};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+/// Limits the work for parts that include each other many times over.
+const MAX_READS: usize = 10_000;
+
+/// A recipe's text and origin.
+#[derive(Clone, Copy)]
+pub(crate) struct SourceText<'w> {
+    pub(crate) text: &'w str,
+    pub(crate) name: &'w str,
+    pub(crate) siblings: Siblings<'w>,
+}
+
+/// The place of the files that a recipe refers to.
+#[derive(Clone, Copy)]
+pub(crate) enum Siblings<'w> {
+    None,
+    /// Next to this recipe file.
+    Beside(&'w Path),
+    /// The paths and texts of a built-in recipe's files.
+    Embedded(&'static [(&'static str, &'static str)]),
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Relation {
+    Extends,
+    Includes,
+}
+
+impl Relation {
+    const fn key(self) -> &'static str {
+        match self {
+            Self::Extends => "extends",
+            Self::Includes => "include",
+        }
+    }
+
+    const fn verb(self) -> &'static str {
+        match self {
+            Self::Extends => "extends",
+            Self::Includes => "includes",
+        }
+    }
+}
+
+/// One parsed file. Its host paths are relative to the recipe's directory.
+pub(super) struct Parsed<'c> {
+    pub(super) table: Spanned<DeTable<'c>>,
+    /// The file's offsets in the chain.
+    pub(super) range: Range<usize>,
+}
+
+/// A file that is being read, for detecting cycles.
+struct OpenFile {
+    identity: PathBuf,
+    /// How it was reached, such as `extends base.toml`.
+    step: String,
+}
+
+pub(super) struct Reader<'r, 'c> {
+    pub(super) checker: &'r Checker,
+    pub(super) chain: &'c ExtendsChain,
+    recipe: SourceText<'r>,
+    open: Vec<OpenFile>,
+    reads: usize,
+    /// An error if any file so far had a syntax error.
+    pub(super) syntax: Result<(), Reported>,
+}
+
+/// The reason why a file cannot be used.
+struct Refusal {
+    message: String,
+    label: &'static str,
+    help: String,
+}
+
+impl Refusal {
+    fn new(message: impl Into<String>, label: &'static str, help: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            label,
+            help: help.into(),
+        }
+    }
+}
+
+impl<'r, 'c> Reader<'r, 'c> {
+    /// Returns a reader and the parsed recipe.
+    pub(super) fn new(
+        checker: &'r Checker,
+        chain: &'c ExtendsChain,
+        recipe: SourceText<'r>,
+    ) -> (Self, Parsed<'c>) {
+        let identity = match recipe.siblings {
+            Siblings::Beside(path) => fs_err::canonicalize(path).unwrap_or_default(),
+            Siblings::None | Siblings::Embedded(_) => PathBuf::new(),
+        };
+        let step = recipe.name.to_owned();
+        let mut reader = Self {
+            checker,
+            chain,
+            recipe,
+            open: vec![OpenFile { identity, step }],
+            reads: 0,
+            syntax: Ok(()),
+        };
+        let file = chain.add(recipe.name, recipe.text);
+        let parsed = reader.parse(file, Path::new(""));
+        (reader, parsed)
+    }
+
+    /// Whether the file that is being read is the recipe itself.
+    pub(super) const fn is_at_recipe(&self) -> bool {
+        self.open.len() == 1
+    }
+
+    /// Parses the file `named` and passes it to `then`, which may read further files.
+    pub(super) fn read<T>(
+        &mut self,
+        relation: Relation,
+        named: &Located<SourcePath>,
+        then: impl FnOnce(&mut Self, Parsed<'c>) -> Result<T, Reported>,
+    ) -> Result<T, Reported> {
+        let path = tidy(&named.value.below(Path::new("")));
+        let (open, file) = self.open(relation, &path).map_err(|refusal| {
+            let message = format!("`{}`: {}", relation.key(), refusal.message);
+            let wrong = mistake(named.span.clone(), message);
+            self.checker
+                .report(wrong.label(refusal.label).help(refusal.help))
+        })?;
+        let parsed = self.parse(Some(file), path.parent().unwrap_or(Path::new("")));
+        self.open.push(open);
+        let result = then(self, parsed);
+        self.open.pop();
+        result
+    }
+
+    fn parse(&mut self, file: Option<&'c ChainFile>, dir: &Path) -> Parsed<'c> {
+        let text = file.map_or("", ChainFile::padded);
+        let (mut table, syntax) = parse(self.checker, &keys::RECIPE, text);
+        self.syntax = self.syntax.and(syntax);
+        if dir != Path::new("") {
+            rebase_paths(table.get_mut(), &keys::RECIPE, dir);
+        }
+        Parsed {
+            table,
+            range: file.map_or(0..0, ChainFile::range),
+        }
+    }
+
+    fn open(
+        &mut self,
+        relation: Relation,
+        path: &Path,
+    ) -> Result<(OpenFile, &'c ChainFile), Refusal> {
+        let (identity, name, text) = load(self.recipe.siblings, path)?;
+        let step = format!("{} {name}", relation.verb());
+        if self.open.iter().any(|open| open.identity == identity) {
+            let steps: Vec<&str> = self.open.iter().map(|open| open.step.as_str()).collect();
+            return Err(Refusal::new(
+                format!("a cycle: {} {step}", steps.join(" ")),
+                "closes the cycle",
+                format!("remove `{}` from one of them", relation.key()),
+            ));
+        }
+        let too_many = |message| Refusal::new(message, "one too many", "merge some of them");
+        if self.open.len() > DEPTH {
+            let key = relation.key();
+            return Err(too_many(format!("more than {DEPTH} levels of `{key}`")));
+        }
+        self.reads += 1;
+        if self.reads > MAX_READS {
+            let message = format!("files are included more than {MAX_READS} times");
+            return Err(too_many(message));
+        }
+        match self.chain.add(&name, &text) {
+            Some(file) => Ok((OpenFile { identity, step }, file)),
+            None => Err(too_many(format!(
+                "the recipe consists of more than {MAX_FILES} files"
+            ))),
+        }
+    }
+}
+
+/// Returns the canonical path, display name and text of the file at `path`.
+fn load(siblings: Siblings<'_>, path: &Path) -> Result<(PathBuf, String, String), Refusal> {
+    let missing = |shown: &Path, help: String| {
+        let message = format!("there is no file {}", shown.display());
+        Refusal::new(message, "not found", help)
+    };
+    let relative = || "paths are relative to the file that contains them".to_owned();
+    match siblings {
+        Siblings::None => Err(Refusal::new(
+            "this recipe is not a file, so it cannot refer to another file",
+            "relative to an unknown directory",
+            "save it as a file, or copy the other file's settings here",
+        )),
+        Siblings::Embedded(files) => {
+            let found = files.iter().find(|(name, _)| Path::new(name) == path);
+            let (name, text) = found.ok_or_else(|| missing(path, relative()))?;
+            let shown = format!("{name} (built in)");
+            Ok((path.to_owned(), shown, (*text).to_owned()))
+        }
+        Siblings::Beside(recipe) => {
+            let shown = tidy(&recipe.with_file_name("").join(path));
+            let found = fs_err::canonicalize(&shown).ok();
+            let Some(identity) = found.filter(|found| found.is_file()) else {
+                let help = near(&shown).map_or_else(relative, |near| {
+                    format!("did you mean {near}? It is in the same directory")
+                });
+                return Err(missing(&shown, help));
+            };
+            let text = fs_err::read_to_string(&shown).map_err(|error| {
+                let help = "a recipe must be a readable text file";
+                Refusal::new(error.to_string(), "cannot be read", help)
+            })?;
+            Ok((identity, shown.display().to_string(), text))
+        }
+    }
+}
+
+/// Normalizes a path lexically, removing `.` and any `..` that follows a directory name.
+pub(crate) fn tidy(path: &Path) -> PathBuf {
+    let mut tidy = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::CurDir => {}
+            Component::ParentDir if tidy.file_name().is_some() => {
+                tidy.pop();
+            }
+            part => tidy.push(part),
+        }
+    }
+    tidy
+}
+
+/// Finds a similarly named recipe in the directory of the missing file.
+fn near(missing: &Path) -> Option<String> {
+    let dir = match missing.parent()? {
+        dir if dir == Path::new("") => Path::new("."),
+        dir => dir,
+    };
+    let entries = fs_err::read_dir(dir).ok()?;
+    let mut names: Vec<String> = entries
+        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+        .filter(|name| name.ends_with(".toml"))
+        .collect();
+    names.sort();
+    let wanted = missing.file_name()?.to_string_lossy();
+    let near = nearest(&wanted, names.iter().map(String::as_str));
+    near.map(str::to_owned)
+}
+
+/// Prefixes relative host paths with `dir`.
+fn rebase_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) {
+    for (name, value) in table.iter_mut() {
+        if let Some(key) = section.key(name.get_ref()) {
+            rebase_value(value.get_mut(), &key.shape(), dir);
+        }
+    }
+}
+
+fn rebase_value(value: &mut DeValue<'_>, shape: &Shape, dir: &Path) {
+    match (shape, value) {
+        (Shape::Table(inner) | Shape::Tables(inner), DeValue::Table(entries)) => {
+            rebase_paths(entries, inner, dir);
+        }
+        (Shape::Tables(_), DeValue::Array(sections)) => {
+            for section in sections.iter_mut() {
+                rebase_value(section.get_mut(), shape, dir);
+            }
+        }
+        (Shape::List(shape), DeValue::Array(items)) => {
+            for item in items.iter_mut() {
+                rebase_value(item.get_mut(), shape, dir);
+            }
+        }
+        (Shape::Text(form), DeValue::String(path)) if is_host_path(form) => {
+            let moved = tidy(&dir.join(&**path));
+            let slash = if path.ends_with('/') { "/" } else { "" };
+            *path = format!("{}{slash}", moved.display()).into();
+        }
+        _ => {}
+    }
+}
