@@ -21,6 +21,8 @@ pub enum MaterialKind {
     GoModule,
     /// An upstream archive of prebuilt binaries.
     Archive,
+    /// A file from a recipe's `[[download]]`.
+    Download,
     /// Go's standard library, which ships with the compiler.
     StandardLibrary,
     /// A compiler, which is not itself part of the images.
@@ -99,6 +101,23 @@ impl Material {
             purl: golang("std", go),
             name: "std".to_owned(),
             version: go.to_owned(),
+            digest,
+        }
+    }
+
+    /// Describes a downloaded file. Without a version, the start of its digest stands in for one.
+    pub fn download(name: &str, version: Option<&str>, url: &str, digest: Digest) -> Self {
+        let version = version.map_or_else(|| digest.short(), str::to_owned);
+        Self {
+            kind: MaterialKind::Download,
+            purl: format!(
+                "pkg:generic/{}@{}?download_url={}",
+                encoded(name),
+                encoded(&version),
+                encoded(url)
+            ),
+            name: name.to_owned(),
+            version,
             digest,
         }
     }

@@ -1,6 +1,7 @@
 //! On-disk formats as pure byte transformations, with no access to the clock, network or file
 //! system.
 
+pub mod archive;
 pub mod bmap;
 pub mod boot_partition;
 pub mod compress;

@@ -35,6 +35,7 @@
 //! # Ok::<(), imgbuild_recipe::RecipeErrors>(())
 //! ```
 
+mod artifact_mistake;
 mod checker;
 pub mod content;
 mod error;
@@ -50,6 +51,7 @@ pub mod resolved;
 pub mod values;
 mod write;
 
+pub use artifact_mistake::ArtifactMistake;
 pub use error::{Mistake, RecipeErrors, RelatedLocation};
 pub use extend::source_files::SourceLocation;
 pub use find::relations::bases;

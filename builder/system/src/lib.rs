@@ -43,3 +43,4 @@ pub use compose::{
 pub use imgbuild_recipe::resolved::Board;
 pub use imgbuild_scripts::install::Problem;
 pub use overlays::{OverlayError, Overlays};
+pub use resolve::resolve;

@@ -7,7 +7,7 @@ const MAX_SYMLINKS: usize = 40;
 
 /// Resolves `path` (absolute or relative to the root), following all symlinks. Returns `None` if a
 /// component is missing, the links form a loop, or the result is the root.
-pub(crate) fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
+pub fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
     let mut rest: Vec<String> = path.split('/').rev().map(str::to_owned).collect();
     let mut done: Vec<String> = Vec::new();
     let mut links = 0;

@@ -5,9 +5,10 @@ use crate::outcome;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use imgbuild_base::{Arch, Digest, Epoch};
+use imgbuild_base::{Arch, ByteSize, Digest, Epoch, Kind};
 use imgbuild_debian::deb::{self as package_format, UnpackedDeb};
 use imgbuild_etcd::ReleaseLock;
+use imgbuild_formats::archive as download;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::cpio as initramfs;
 use imgbuild_formats::squashfs::{self as layer, BlockSize, Level};
@@ -46,6 +47,24 @@ pub fn cpio(data: &[u8]) {
         initramfs::read_newc(&written).expect("it was just written"),
         tree
     );
+}
+
+/// Unpacks a download, and checks that the result is a tree within the limits.
+pub fn archive(data: &[u8]) {
+    let limits = download::Limits {
+        size: ByteSize::bytes(MAX_DECOMPRESSED),
+        entries: 1000,
+    };
+    outcome::note(&download::decompress(data, &limits));
+    let read = download::unpack(data, &limits);
+    outcome::note(&read);
+    let Ok(tree) = read else { return };
+    for (path, entry) in tree.iter() {
+        assert_eq!((entry.meta.mode & 0o7000, entry.meta.uid), (0, 0));
+        if let Some(parent) = path.parent() {
+            assert_eq!(tree.get(&parent).map(|it| &it.kind), Some(&Kind::Directory));
+        }
+    }
 }
 
 /// Maximum number of decompressed bytes to read from a stream.

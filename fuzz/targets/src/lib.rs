@@ -50,6 +50,7 @@ pub static TARGETS: &[Target] = &[
     target("squashfs", 8 << 10, archives::squashfs),
     target("cpio", 8 << 10, archives::cpio),
     target("compressed", 8 << 10, archives::compressed),
+    target("archive", 16 << 10, archives::archive),
     target("deb", 8 << 10, archives::deb),
     target("deb_data", 16 << 10, archives::deb_data),
     target("package", 4 << 10, archives::package),

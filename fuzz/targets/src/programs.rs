@@ -21,6 +21,7 @@ pub fn elf(data: &[u8]) {
         data.to_vec(),
     );
     outcome::note(&check::check(&tree, Arch::Amd64));
+    check::Binaries::of(&tree).check(&tree, &tree, Arch::Amd64);
 }
 
 fn path(text: &str) -> TreePath {

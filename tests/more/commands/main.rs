@@ -16,6 +16,7 @@ mod certificates;
 mod checksums;
 mod damage;
 mod dist;
+mod downloads;
 mod etcd_options;
 mod etcd_tls;
 mod etcdctl;

@@ -1,6 +1,7 @@
 //! Nodes update themselves from a release, one at a time, using the scripts in their images.
 
 use crate::agent::{assert_rejects_invalid_requests, assert_released_agents_work};
+use crate::downloads::Workshop;
 use crate::layers::stages_a_release_that_removes_or_reorders_layers;
 use crate::page::assert_page_lists_missing_members;
 use crate::released::kept;
@@ -355,4 +356,47 @@ fn node_waits_when_the_cluster_cannot_grant_the_lock() {
     );
     let printed = must(Command::new("dash").args(["-uc", &ask]));
     assert_eq!(printed, "waits: the cluster does not respond\n");
+}
+
+#[test]
+fn new_version_of_a_download_or_program_transfers_only_its_layer() {
+    let dir = scratch_beside_store();
+    let shop = Workshop::new(dir.path());
+    shop.sh("for v in 1 2; do printf '#!/bin/sh\\necho download %s\\n' $v >site/tool-$v; done");
+    let publish = |name: &str, download: u32| {
+        shop.write(&format!(
+            "[[download]]\nurl = \"SITE/tool-{download}\"\npath = \"/usr/local/bin/tool\"\n"
+        ));
+        must(&mut shop.lock());
+        shop.release(name)
+    };
+    shop.write("");
+    must(&mut shop.lock());
+    let image = shop.build().join("etcd-0.img");
+    let releases = [publish("first", 1), publish("second", 2)];
+
+    let publisher = Publisher {
+        dir: dir.path().to_owned(),
+        recipe: shop.recipe.clone(),
+        key: PathBuf::new(),
+    };
+    let site = Site::new(dir, ROUTER);
+    let mut nodes = [Node::new(&site, "etcd-0", "10.40.0.10", &image)];
+    nodes[0].start();
+    nodes[0].wait();
+    let _server = publisher.server(&site);
+    let expected = [(1, "download 1\n"), (1, "download 2\n")];
+    for (release, (new_layers, output)) in releases.iter().zip(expected) {
+        let before = nodes[0].stored();
+        publisher.serve(release);
+        let (printed, restarts) = run_update_round(&mut nodes, || {});
+        assert_eq!(restarts, 1, "{printed:?}");
+        let stored = nodes[0].stored();
+        let is_payload = |file: &&PathBuf| file.parent().unwrap().ends_with("store");
+        let new: Vec<_> = stored.difference(&before).filter(is_payload).collect();
+        let is_layer = |file: &&&PathBuf| file.extension().unwrap() == "squashfs";
+        assert_eq!(new.iter().filter(is_layer).count(), new_layers, "{new:?}");
+        let answer = nodes[0].run(&["/usr/local/bin/tool"]);
+        assert_eq!(String::from_utf8_lossy(&answer.stdout), output);
+    }
 }

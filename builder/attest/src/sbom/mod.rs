@@ -219,7 +219,9 @@ fn component(part: &SbomItem, debian: &str) -> SbomComponent {
         MaterialKind::StandardLibrary => scanners::standard_library(&material.version),
         kind => SbomComponent {
             kind: match kind {
-                MaterialKind::Archive | MaterialKind::Toolchain => "application",
+                MaterialKind::Archive | MaterialKind::Download | MaterialKind::Toolchain => {
+                    "application"
+                }
                 // This includes firmware, because Trivy skips components of type "firmware".
                 _ => "library",
             }

@@ -46,18 +46,20 @@ impl<'a> Assembly<'a> {
         boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
         let run = Arc::new(Realisation::new(&request.resources, &request.events));
-        let steps = run.realise(&plan.graph, &plan.goals())?;
+        let project = &request.project;
+        let steps = run
+            .realise(&plan.graph, &plan.goals())
+            .map_err(|error| project.underline_step(error))?;
         run.protect(&plan.graph, &plan.root)?;
         let mut etcd = BTreeMap::new();
         for (node, layer) in &plan.etcd_layer_of {
             etcd.insert(node.clone(), run.shared_layer(plan.arch, layer)?);
         }
-        let recipe = &request.project.recipe;
         let shared = plan
             .platforms
             .iter()
             .enumerate()
-            .map(|platform| SharedDisk::new(recipe, &plan, platform, &run, boot_keys.clone()))
+            .map(|platform| SharedDisk::new(project, &plan, platform, &run, boot_keys.clone()))
             .map(|disk| disk.map(Arc::new));
         Ok(Self {
             shared: shared.collect::<Result<_, _>>()?,

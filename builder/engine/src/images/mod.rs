@@ -8,4 +8,5 @@ pub mod node_disk;
 pub(crate) mod node_layer;
 pub mod shared_disk;
 mod size;
+pub(crate) mod stack;
 pub mod summary;

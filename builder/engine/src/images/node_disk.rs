@@ -62,7 +62,9 @@ impl<'a> NodeDisk<'a> {
         secret: &ClusterSecret,
         epoch: Epoch,
     ) -> Result<Self, NodeLayerError> {
-        let tree = node_layer::compose(project, composer, node, &shared.outline, &shared.below)?;
+        let tree = shared
+            .stack
+            .node_layer(project, composer, node, &|_| None)?;
         let seal = composer.seal(&tree);
         let name = format!("{NODE_LAYER_PREFIX}{}-{}.squashfs", node.name, seal.short());
         let mut key = Hasher::new();

@@ -5,14 +5,14 @@
 use crate::graph::StepHandle;
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
 use crate::images::size::least_state;
+use crate::images::stack::Stack;
 use crate::plan::{Plan, PlatformSteps};
+use crate::project::Project;
 use crate::realise::{Realisation, SharedLayer, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
-use imgbuild_cluster::LowerLayers;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
-use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{DiskSize, Firmware};
 use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
@@ -27,10 +27,7 @@ pub struct SharedDisk {
     pub key: Digest,
     /// A description of the Raspberry Pi models that the disk boots on.
     pub boards: Option<String>,
-    /// The base layer's paths, with content only for files that define users and units.
-    pub(super) outline: Tree,
-    /// `outline`, prepared for composing node layers.
-    pub(super) below: LowerLayers,
+    pub(super) stack: Stack,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
     boot: StepHandle<MakeBootFiles>,
@@ -44,13 +41,22 @@ impl SharedDisk {
     /// Describes the disk for platform `number` of the plan. The platform's steps must have
     /// finished.
     pub(super) fn new(
-        recipe: &Recipe,
+        project: &Project,
         plan: &Plan,
         (number, steps): (usize, &PlatformSteps),
         run: &Arc<Realisation>,
         boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
-        let outline = run.outline(&steps.outline)?;
+        let recipe = &project.recipe;
+        let mut parts = Vec::new();
+        for layer in &steps.content {
+            parts.extend(run.part_outlines(&layer.step)?);
+        }
+        let stack = Stack::new(run.outline(&steps.outline)?, parts, &run.events)?;
+        let mut nodes = recipe.nodes.iter();
+        if let Some(node) = nodes.find(|node| plan.platform_of.get(&node.name) == Some(&number)) {
+            stack.check(project, node, &|_| None)?;
+        }
         let boot_digests =
             BootDigests::of(&run.result(&steps.boot)?).ok_or_else(|| StepError::Incomplete {
                 step: steps.boot.name().to_string(),
@@ -78,8 +84,7 @@ impl SharedDisk {
             boards: run.boards(&steps.boot)?,
             boot_keys,
             layers,
-            below: LowerLayers::new(outline.clone())?,
-            outline,
+            stack,
             options,
             boot: steps.boot.clone(),
             boot_digests,
@@ -90,7 +95,7 @@ impl SharedDisk {
 
     /// Returns the operating system's users, by name.
     pub fn users(&self) -> &BTreeMap<String, u32> {
-        self.below.users()
+        self.stack.below.users()
     }
 
     /// Returns a disk without a node layer, which is safe to publish. Adding a node layer under

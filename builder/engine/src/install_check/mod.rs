@@ -5,17 +5,20 @@
 
 mod remedies;
 
-use crate::images::node_layer::{self, NodeLayerError};
+use crate::images::node_layer::NodeLayerError;
+use crate::images::stack::Stack;
 use crate::lock::{Lock, ScriptProblem};
 use crate::plan::{Plan, PlanInput, SharedSystem};
 use crate::project::Project;
 use crate::project::authority::with_quick_keys;
-use crate::realise::{self, StepError};
+use crate::project::local_content;
+use crate::realise::{self, Realisation, StepError};
 use crate::resources::Resources;
+use crate::steps::content_layer::PartOutline;
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers, Passphrase, RecipeFiles};
+use imgbuild_cluster::{ComposeNodeError, Composer, Passphrase, RecipeFiles};
 use imgbuild_pki::ClusterSecret;
-use imgbuild_recipe::resolved::{KeyKind, PkiAuthority};
+use imgbuild_recipe::resolved::{KeyKind, Node, PkiAuthority};
 use imgbuild_system::check::{self, CheckError, Finding};
 use imgbuild_system::{BaseSystem, outline};
 use remedies::PackageSuggestions;
@@ -51,6 +54,7 @@ pub fn install(
     let formats = recipe.image.formats.iter().copied().collect();
     let nodes: Vec<_> = recipe.nodes.iter().collect();
     let (sources, owner) = (project.sources()?, project.root_owner());
+    let local = local_content::read(project)?;
     let (graph, systems) = Plan::systems(&PlanInput {
         recipe,
         lock: &lock,
@@ -59,6 +63,7 @@ pub fn install(
         nodes: &nodes,
         formats: &formats,
         sources: &sources,
+        local: &local,
         owner: &owner,
     })?;
     let bases = realise::try_systems(&graph, &systems, resources, events)?;
@@ -71,7 +76,8 @@ pub fn install(
             cut: &base.cut,
         };
         check_system(system, base, &remedies, events)?;
-        check_nodes(project, &lock, &sources, system, base, &remedies)?;
+        let stacks = stacks(project, system, base, resources, events)?;
+        check_nodes(project, &lock, &sources, &stacks, &remedies)?;
         services.extend(base.services.iter().cloned());
         problems.extend(base.problems.iter().map(ScriptProblem::of));
     }
@@ -138,17 +144,46 @@ fn check_system(
     }
 }
 
+/// Groups a system's nodes by their artifacts, and stacks a preview of those on the system.
+fn stacks<'a>(
+    project: &Project,
+    system: &SharedSystem<'a>,
+    base: &BaseSystem,
+    resources: &Resources,
+    events: &Events,
+) -> Result<Vec<(Stack, Vec<&'a Node>)>, StepError> {
+    let run = Realisation::new(resources, events);
+    let mut stacks: Vec<(Stack, Vec<&Node>)> = Vec::new();
+    for &node in &system.nodes {
+        let is_alike = |other: &&Node| other.system.artifacts == node.system.artifacts;
+        if let Some((_, nodes)) = stacks
+            .iter_mut()
+            .find(|(_, nodes)| nodes.iter().any(is_alike))
+        {
+            nodes.push(node);
+            continue;
+        }
+        let mut parts = Vec::new();
+        for part in system.content.get(&node.name).into_iter().flatten() {
+            let files = part
+                .source
+                .preview(&run)
+                .map_err(|error| project.underline_step(error))?;
+            parts.push(PartOutline::of(&part.origin, &files));
+        }
+        stacks.push((Stack::new(outline(&base.tree), parts, events)?, vec![node]));
+    }
+    Ok(stacks)
+}
+
 /// Composes each node layer on top of the system, as a build would, using throwaway keys.
 fn check_nodes(
     project: &Project,
     lock: &Lock,
     sources: &RecipeFiles,
-    system: &SharedSystem<'_>,
-    base: &BaseSystem,
+    stacks: &[(Stack, Vec<&Node>)],
     remedies: &PackageSuggestions<'_>,
 ) -> Result<(), AnyError> {
-    let outline = outline(&base.tree);
-    let below = LowerLayers::new(outline.clone()).map_err(StepError::from)?;
     let mut recipe = project.recipe.clone();
     with_quick_keys(&mut recipe);
     // A user-supplied CA is checked elsewhere, and only where its files are available.
@@ -171,10 +206,15 @@ fn check_nodes(
         .filter_map(|wifi| Some((wifi.passphrase.clone(), passphrase.clone().ok()?)))
         .collect();
     let composer = composer.with_passphrases(passphrases);
-    for wanted in &system.nodes {
+    let find_package = |missing: &Finding| remedies.of(std::iter::once(missing)).pop_first();
+    let nodes = stacks
+        .iter()
+        .flat_map(|(stack, nodes)| nodes.iter().map(move |node| (stack, node)));
+    for (stack, wanted) in nodes {
+        stack.check(project, wanted, &find_package)?;
         let own = recipe.nodes.iter().find(|node| node.name == wanted.name);
         let Some(own) = own else { continue };
-        if let Err(error) = node_layer::compose(project, &composer, own, &outline, &below) {
+        if let Err(error) = stack.node_layer(project, &composer, own, &find_package) {
             let packages = match &error {
                 NodeLayerError::Check(CheckError(findings)) => remedies.of(findings.iter()),
                 NodeLayerError::Compose(ComposeNodeError::NoUnit(unit)) => {

@@ -2,6 +2,7 @@
 
 use super::diff::{LockChange, diff};
 use super::format::Lock;
+use super::pin_content::ContentPinner;
 use super::resolve::{Locked, Resolver, snapshot_time};
 use super::update_policy::UpdatePolicy;
 use super::{own_packages, repositories};
@@ -78,10 +79,19 @@ impl NewLock {
         let snapshot = SnapshotTime::Present(snapshot_time(now)?);
         let resources = Resources::new(&resource_options, &project.recipe, Some(snapshot), events)?;
         let keyring = keyring(options.keyring.as_deref())?;
+        let content = ContentPinner {
+            project,
+            old: old.as_ref().map(|old| &old.content),
+            update: &options.update,
+            resources: &resources,
+            events,
+        }
+        .pin()?;
         let mut others = repositories::indexes(project, &resources, now, events)?;
-        others.extend(own_packages::index(project, &resources)?);
+        others.extend(own_packages::index(project, &resources, events)?);
         let Locked { lock, archive } = Resolver {
             others: &others,
+            content: &content,
             recipe: &project.recipe,
             old: old.as_ref(),
             update: &options.update,
@@ -95,7 +105,9 @@ impl NewLock {
         .lock()?;
         let resources =
             resources.with_kernel_snapshot(&resource_options, &project.recipe, &lock)?;
-        let is_same = |old: &Lock| old.debian == lock.debian && old.inputs == lock.inputs;
+        let is_same = |old: &Lock| {
+            old.debian == lock.debian && old.inputs == lock.inputs && old.content == lock.content
+        };
         let new = if options.diff_only || old.as_ref().is_some_and(is_same) {
             lock
         } else {

@@ -60,5 +60,8 @@ fn versions(lock: &Lock) -> BTreeMap<String, String> {
             }
         }
     });
-    packages.chain(etcd).collect()
+    packages
+        .chain(etcd)
+        .chain(lock.content.versions())
+        .collect()
 }

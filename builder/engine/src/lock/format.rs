@@ -1,5 +1,6 @@
 //! The lock file format.
 
+use super::content::ContentLock;
 use super::error::LockError;
 use super::sets::PackageSet;
 use imgbuild_base::Epoch;
@@ -57,6 +58,8 @@ pub struct Lock {
         skip_serializing_if = "Vec::is_empty"
     )]
     further_etcd: Vec<EtcdLock>,
+    #[serde(default, skip_serializing_if = "ContentLock::is_empty")]
+    pub content: ContentLock,
 }
 
 /// Inputs pinned from the Debian archive.
@@ -201,6 +204,7 @@ impl Lock {
             debian,
             etcd: etcds.next(),
             further_etcd: etcds.collect(),
+            content: ContentLock::default(),
         }
     }
 
@@ -210,6 +214,13 @@ impl Lock {
         Self {
             certificates_before: self.replaced_at(now),
             certificates: (now != self.epoch).then_some(now),
+            ..self
+        }
+    }
+
+    pub(super) fn with_content(self, content: &ContentLock) -> Self {
+        Self {
+            content: content.clone(),
             ..self
         }
     }

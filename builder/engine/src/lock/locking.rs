@@ -140,7 +140,7 @@ impl Classified for LockingError {
             }
             Self::Release(_) | Self::Index(_) => Failure::Verify.into(),
             Self::NotLocked(_) => Failure::Other
-                .hint("use a package name from the lock, or `etcd`; --all updates everything"),
+                .hint("use the name of a package, download, program or image, or `etcd`; --all updates everything"),
             Self::Selection(_) | Self::Name(_) | Self::Excluded(_) | Self::Snapshot(_) => {
                 Failure::Other.into()
             }

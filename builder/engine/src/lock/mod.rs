@@ -8,6 +8,7 @@
 pub(crate) mod host_client;
 pub(crate) mod selection;
 
+mod content;
 pub mod create;
 pub mod diff;
 mod error;
@@ -16,11 +17,13 @@ mod held_kernel;
 mod indexes;
 mod locking;
 pub(crate) mod own_packages;
+mod pin_content;
 mod repositories;
 pub mod resolve;
 mod sets;
 pub mod update_policy;
 
+pub use content::{ContentLock, LockedDownload};
 pub use error::LockError;
 pub use format::{Debian, EtcdLock, Lock, ScriptProblem};
 pub use locking::{InReleaseError, LockingError};

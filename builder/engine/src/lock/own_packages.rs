@@ -4,7 +4,7 @@
 use super::format::Lock;
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::{AnyError, ByteSize, Digest, Failure, PackageOrigin};
+use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, PackageOrigin, Tree};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb;
 use imgbuild_debian::index::VerifiedIndex;
@@ -12,6 +12,7 @@ use imgbuild_debian::lock::PackageArch;
 use imgbuild_debian::release::{Compression, IndexRef};
 use imgbuild_recipe::values::{PackageName, SourcePath};
 use imgbuild_store::ExpectedObject;
+use imgbuild_system::check::Binaries;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -46,13 +47,15 @@ fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
 pub(super) fn index(
     project: &Project,
     resources: &Resources,
+    events: &Events,
 ) -> Result<Option<VerifiedIndex>, AnyError> {
     let mut text = String::new();
     for package in local_packages(project) {
         let bytes = fs_err::read(&package.file).map_err(|error| Failure::Recipe.error(error))?;
         let unreadable = |error| Failure::Recipe.error(error).while_doing(reading(&package));
-        let unpacked = deb::unpack(&bytes, &|_| false).map_err(unreadable)?;
+        let unpacked = deb::unpack(&bytes, &|_| true).map_err(unreadable)?;
         check(project, &package, unpacked.control())?;
+        check_binaries(project, &package, &unpacked.tree(), events)?;
         let digest = Digest::of(&bytes);
         resources.store.put(&bytes)?;
         let file = package.file.file_name().unwrap_or_default();
@@ -111,6 +114,25 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
             )))
         }
     }
+}
+
+/// Checks the architecture of the package's programs. Their libraries are checked with the base system.
+fn check_binaries(
+    project: &Project,
+    package: &OwnPackage<'_>,
+    files: &Tree,
+    events: &Events,
+) -> Result<(), AnyError> {
+    let arch = project.recipe.image.arch;
+    for found in Binaries::of(files).foreign(arch) {
+        let problem = format!("{}: {}", package.source, found.problem);
+        if !found.is_warning {
+            let error = Failure::Recipe.error(problem);
+            return Err(error.hint(format!("build the package's programs for {arch}")));
+        }
+        events.warn(problem);
+    }
+    Ok(())
 }
 
 /// Adds the local packages found next to the recipe to the store. Any others must already be in the

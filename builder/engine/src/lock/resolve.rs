@@ -1,6 +1,7 @@
 //! Resolves a recipe's inputs to pinned versions. This is the only operation that looks up the
 //! latest versions.
 
+use super::content::ContentLock;
 use super::format::{Debian, EtcdLock, Lock};
 use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
@@ -33,6 +34,7 @@ pub struct Resolver<'a> {
     /// Indexes from outside Debian: third-party repositories and local packages.
     pub others: &'a [VerifiedIndex],
     pub old: Option<&'a Lock>,
+    pub content: &'a ContentLock,
     pub update: &'a UpdatePolicy,
     /// Whether to reissue certificates even if nothing else changed.
     pub renew: bool,
@@ -98,17 +100,20 @@ impl Resolver<'_> {
                 && old.debian.sets == debian.sets
         };
         let Some(old) = self.old.filter(same_packages) else {
-            let lock = Lock::new(self.recipe, self.now, debian, etcds);
+            let lock = Lock::new(self.recipe, self.now, debian, etcds).with_content(self.content);
             return Ok(lock.of_same_cluster(self.old));
         };
-        if old.etcds().eq(&etcds) && old.check(self.recipe).is_ok() {
+        if old.etcds().eq(&etcds) && old.content == *self.content && old.check(self.recipe).is_ok()
+        {
             return Ok(if self.renew {
                 old.clone().renewed(self.now)
             } else {
                 old.clone()
             });
         }
-        let lock = Lock::new(self.recipe, old.epoch, debian, etcds).renewed(self.now);
+        let lock = Lock::new(self.recipe, old.epoch, debian, etcds)
+            .with_content(self.content)
+            .renewed(self.now);
         Ok(lock.of_same_cluster(Some(old)))
     }
 
@@ -123,7 +128,10 @@ impl Resolver<'_> {
                 .into_iter()
                 .flatten()
                 .flat_map(|lock| &lock.packages);
-            name == "etcd" || packages.any(|package| package.name.as_str() == name)
+            let mut artifacts = self.recipe.artifacts().into_iter();
+            name == "etcd"
+                || artifacts.any(|artifact| artifact.name.as_str() == name)
+                || packages.any(|package| package.name.as_str() == name)
         };
         match names.iter().find(|name| !pinned(name)) {
             None => Ok(()),

@@ -5,7 +5,7 @@ use imgbuild_base::{Classified, ErrorClass, Failure, NodeName};
 use imgbuild_etcd::{EtcdReleaseError, container};
 use imgbuild_formats::oci::ReferenceError;
 use imgbuild_formats::squashfs::SquashWriteError;
-use imgbuild_recipe::values::ModuleName;
+use imgbuild_recipe::values::{ArtifactName, ModuleName};
 use imgbuild_system::OverlayError;
 
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +29,10 @@ pub enum PlanError {
         container::PAUSE_PACKAGE
     )]
     NoPause { packages: usize },
+    #[error("the lock does not pin {0}")]
+    NotLocked(ArtifactName),
+    #[error("the release has no layer for {0}")]
+    NotReleased(String),
     #[error("describing the lock")]
     State(#[source] serde_json::Error),
     #[error("describing the node {node}")]
@@ -44,7 +48,8 @@ impl Classified for PlanError {
             Self::Lock(error) => error.class(),
             Self::Level(_) => Failure::Recipe.into(),
             Self::Blacklisted { .. } => Failure::Recipe.hint("remove it from kernel.blacklist"),
-            Self::Release(_) | Self::NoPause { .. } => {
+            Self::NotReleased(_) => Failure::Verify.into(),
+            Self::NotLocked(_) | Self::Release(_) | Self::NoPause { .. } => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")
             }
             Self::State(_) => Failure::Lock.into(),

@@ -12,20 +12,30 @@
 //!   fetch:ARCHIVE ────────────────►┘
 //! ```
 //!
+//! Each download, program and container image adds a `content-layer:NAME`, which also depends on
+//! `base-layer`.
+//!
 //! etcd comes from one of three sources: Debian's packages, Go modules or upstream's archive. If
 //! nodes differ in packages, kernel arguments or etcd, each variant gets its own steps, and
 //! identical steps are merged. An overlay archive, `overlay:NODE`, needs only `etcd-layer`, so a
 //! build without disks fetches no packages except etcd's.
 
+mod content;
 mod error;
+mod input;
+mod local;
 mod planner;
 pub mod programs;
 
+pub use content::ContentLayer;
 pub use error::PlanError;
-pub use planner::{PlanInput, PlatformSteps};
+pub use input::PlanInput;
+pub use local::{LocalContent, ReleasedLayers};
+pub use planner::PlatformSteps;
 
 use crate::graph::{StepGraph, StepHandle};
 use crate::steps::compose::ComposeBase;
+use crate::steps::content_layer::ContentPart;
 use crate::steps::layer::PlannedLayer;
 use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
@@ -60,6 +70,8 @@ pub struct Plan {
 pub struct SharedSystem<'a> {
     pub base: StepHandle<ComposeBase>,
     pub nodes: Vec<&'a Node>,
+    /// The artifacts of each node.
+    pub content: BTreeMap<NodeName, Vec<ContentPart>>,
 }
 
 /// The store's record of what a build used.
@@ -132,11 +144,16 @@ impl Plan {
         let nodes = if planner.has_disks { input.nodes } else { &[] };
         for &node in nodes {
             let base = planner.base(node)?;
+            let parts = content::parts(&mut planner.graph, input, &node.system.artifacts)?;
             match systems.iter_mut().find(|system| system.base == base) {
-                Some(system) => system.nodes.push(node),
+                Some(system) => {
+                    system.nodes.push(node);
+                    system.content.insert(node.name.clone(), parts);
+                }
                 None => systems.push(SharedSystem {
                     base,
                     nodes: vec![node],
+                    content: [(node.name.clone(), parts)].into(),
                 }),
             }
         }

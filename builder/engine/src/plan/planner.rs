@@ -1,9 +1,10 @@
 //! Turns a recipe and its lock into steps.
 
+use super::content::{self, ContentLayer};
 use super::error::PlanError;
+use super::input::PlanInput;
 use super::programs::{self, MAX_COST};
 use crate::graph::{Input, StepGraph, StepHandle};
-use crate::lock::Lock;
 use crate::lock::selection::features;
 use crate::steps::base_layer::WriteBaseLayer;
 use crate::steps::boot_files::MakeBootFiles;
@@ -17,40 +18,20 @@ use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
-use imgbuild_base::{Digest, Epoch, PackageOrigin, Pocket};
-use imgbuild_cluster::RecipeFiles;
+use imgbuild_base::{Digest, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
 use imgbuild_formats::squashfs::Level;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Encryption, EtcdSource, Format, Node, NodeImage};
+use imgbuild_recipe::resolved::{Encryption, EtcdSource, Node, NodeImage};
 use imgbuild_recipe::values::ModuleName;
-use imgbuild_store::RootOwner;
 use imgbuild_system::kmod::{self, ModulesOfPackages};
 use imgbuild_system::packages::Feature;
 use imgbuild_system::prune::{Keep, PruneOptions};
 use imgbuild_system::{Overlays, PackageChoices};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The planner's input.
-#[derive(Clone, Copy, Debug)]
-pub struct PlanInput<'a> {
-    pub recipe: &'a Recipe,
-    pub lock: &'a Lock,
-    /// The timestamp used as the current time.
-    pub epoch: Epoch,
-    /// Timestamp of all files in shared results, if the environment sets one.
-    pub shared: Option<Epoch>,
-    pub nodes: &'a [&'a Node],
-    /// Output formats to write for each node.
-    pub formats: &'a BTreeSet<Format>,
-    /// Local files referenced by the recipe.
-    pub sources: &'a RecipeFiles,
-    /// Owner of the store root that keeps the results.
-    pub owner: &'a RootOwner,
-}
 
 /// The steps that build everything below the node layer for one platform. All nodes of a cluster
 /// share a platform, unless some have additional packages (a different base layer), different
@@ -59,6 +40,8 @@ pub struct PlanInput<'a> {
 pub struct PlatformSteps {
     /// The shared layers, lowest first.
     pub layers: Vec<PlannedLayer>,
+    /// The content layers among them.
+    pub content: Vec<ContentLayer>,
     /// The step that stores the outline against which node layers are composed.
     pub outline: StepHandle<WriteBaseLayer>,
     /// The step that builds the board's boot files.
@@ -175,10 +158,13 @@ impl<'a> Planner<'a> {
             PlannedLayer::new(LayerName::MODULES, self.modules_layer(&base)),
         ];
         layers.extend(etcd_layer.cloned());
+        let content = content::layers(&mut self.graph, self.input, node, &base_layer, self.squash)?;
+        layers.extend(content.iter().map(ContentLayer::planned));
         // Generation 0 is stacked by file name, later generations and signed systems by this list.
         layers.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(PlatformSteps {
             layers,
+            content,
             outline: base_layer,
             boot: self.boot(node, &base),
             image: node.image,

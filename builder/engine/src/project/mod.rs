@@ -6,10 +6,12 @@ pub mod boot_keys;
 pub mod client;
 pub mod epoch;
 pub mod formats;
+pub(crate) mod local_content;
 pub mod passphrase;
 pub mod request;
 pub mod secret;
 pub mod secret_record;
+mod underline;
 
 use crate::lock::{Lock, LockError};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};

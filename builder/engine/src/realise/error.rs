@@ -9,8 +9,10 @@ use imgbuild_etcd::container::{self, ContainerError};
 use imgbuild_etcd::{BinariesError, EtcdReleaseError};
 use imgbuild_fetch::{FetchError, LocationError};
 use imgbuild_formats::grub::GrubError;
-use imgbuild_formats::squashfs::SquashWriteError;
+use imgbuild_formats::squashfs::{SquashReadError, SquashWriteError};
 use imgbuild_golang::HostPlatform;
+use imgbuild_recipe::values::ArtifactName;
+use imgbuild_recipe::{ArtifactMistake, NodeMistake, RecipeErrors};
 use imgbuild_store::StoreError;
 use imgbuild_system::ComposeError;
 use imgbuild_system::boot::BootError;
@@ -40,6 +42,21 @@ pub enum StepError {
     },
     #[error(transparent)]
     FetchRelease(FetchError),
+    #[error("cannot download {name}")]
+    FetchDownload {
+        name: ArtifactName,
+        source: FetchError,
+    },
+    /// A problem that has not been located in the recipe yet.
+    #[error(transparent)]
+    Artifact(Box<ArtifactMistake>),
+    #[error("{0}")]
+    Recipe(#[source] RecipeErrors),
+    /// Problems with files that cannot be traced to a section of the recipe.
+    #[error("{}", .0.iter().map(|one| &*one.problem).collect::<Vec<_>>().join("\n"))]
+    Files(Vec<NodeMistake>),
+    #[error("a layer of the release cannot be read")]
+    ReleasedLayer(#[from] SquashReadError),
     #[error(transparent)]
     Cache(#[from] CacheError),
     /// An invalid mirror or upstream URL.
@@ -121,6 +138,7 @@ boxed!(
     Boot(BootError),
     Release(EtcdReleaseError),
     Package(DebError),
+    Artifact(ArtifactMistake),
 );
 
 impl StepError {
@@ -159,6 +177,23 @@ impl Classified for StepError {
             Self::Fetch(error) | Self::FetchRelease(error) => {
                 error.class().failure.hint(fetch_hint(error))
             }
+            Self::FetchDownload { name, source } => {
+                source.class().failure.hint(if source.is_offline() {
+                    "run it once without --offline".to_owned()
+                } else {
+                    format!(
+                        "check the network, or build with a store or cache that has the file; if it has \
+                         changed for a good reason, pin it again with `imgbuild lock NAME --update {name}`"
+                    )
+                })
+            }
+            Self::Artifact(mistake) => Failure::Recipe.hint(&mistake.instead),
+            Self::Recipe(errors) => errors.class(),
+            Self::Files(found) => match found.first() {
+                Some(first) => Failure::Recipe.hint(&first.instead),
+                None => Failure::Recipe.into(),
+            },
+            Self::ReleasedLayer(_) => Failure::Verify.into(),
             Self::Deleted { .. } => Failure::Fetch.hint(
                 "pin the version that it has now with `imgbuild lock NAME`, or build with a store or cache \
                  that has the old one",

@@ -12,7 +12,7 @@ use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
 use imgbuild_store::VerifiedObject;
 
 /// The kind shared by all downloads, since a file is identified by its digest alone.
-const FETCH: Kind = Kind {
+pub(super) const FETCH: Kind = Kind {
     name: "fetch",
     version: 1,
     doing: ("fetching packages", "fetching {}"),

@@ -8,7 +8,10 @@ use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StoredStep};
 use crate::steps::squash::LAYER;
 use imgbuild_base::{Arch, Digest};
-use imgbuild_formats::boot_partition::{BASE_LAYER, ETCD_LAYER, MODULES_LAYER};
+use imgbuild_formats::boot_partition::{
+    ARTIFACT_LAYER_PREFIX, BASE_LAYER, ETCD_LAYER, MODULES_LAYER, PUBLIC_FILES_LAYER,
+};
+use imgbuild_recipe::resolved::Artifact;
 use imgbuild_store::{StepKey, VerifiedObject};
 use std::borrow::Cow;
 use std::fmt::Debug;
@@ -29,6 +32,36 @@ impl LayerName {
     pub const BASE: Self = Self::builtin(BASE_LAYER, "operating system");
     pub const MODULES: Self = Self::builtin(MODULES_LAYER, "kernel modules");
     pub const ETCD: Self = Self::builtin(ETCD_LAYER, "etcd");
+    /// Above the artifacts, whose files it may replace.
+    pub const PUBLIC_FILES: Self = Self::builtin(PUBLIC_FILES_LAYER, "public files");
+
+    /// Names a layer after its first artifact. Names contain no dot, so no prefix starts with
+    /// another, and file names sort like their prefixes.
+    pub(crate) fn of_artifacts(artifacts: &[&Artifact]) -> Self {
+        let prefix =
+            |one: &&Artifact| format!("{ARTIFACT_LAYER_PREFIX}{}.{}", one.name, one.source.kind());
+        let label = |one: &&Artifact| format!("{} {}", one.source.kind(), one.name);
+        Self {
+            prefix: artifacts.first().map(prefix).unwrap_or_default().into(),
+            label: artifacts
+                .iter()
+                .map(label)
+                .collect::<Vec<_>>()
+                .join(", ")
+                .into(),
+        }
+    }
+
+    /// Returns the subject of the layer's step, such as `coredns`.
+    pub(crate) fn subject(&self) -> &str {
+        let name = self.prefix.split_once('-').map_or("", |(_, name)| name);
+        name.split('.').next().unwrap_or(name)
+    }
+
+    pub fn is_of_file(&self, file_name: &str) -> bool {
+        let rest = file_name.strip_prefix(&*self.prefix);
+        rest.is_some_and(|rest| rest.starts_with('-'))
+    }
 
     const fn builtin(prefix: &'static str, label: &'static str) -> Self {
         Self {

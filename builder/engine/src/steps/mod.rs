@@ -7,6 +7,8 @@ pub mod base_layer;
 pub mod boot_files;
 pub mod compose;
 mod compressors;
+pub mod content_layer;
+pub mod download;
 pub mod etcd;
 pub mod etcd_layer;
 pub mod fetch;
@@ -15,6 +17,7 @@ pub mod layer;
 pub mod modules_layer;
 pub mod node;
 pub(crate) mod packed_tree;
+pub(crate) mod released_layer;
 pub mod reproduce;
 pub mod squash;
 #[cfg(test)]
@@ -30,7 +33,7 @@ mod tests {
     /// results of that kind.
     #[test]
     fn kind_names_and_versions_are_stable() {
-        let all: [(Kind, &str, u32); 17] = [
+        let all: &[(Kind, &str, u32)] = &[
             (fetch::FetchPackage::KIND, "fetch", 1),
             (fetch::FetchRelease::KIND, "fetch", 1),
             (go::FetchToolchain::KIND, "go-toolchain", 1),
@@ -42,6 +45,8 @@ mod tests {
             (boot_files::MakeBootFiles::KIND, "boot", 5),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
+            (download::FetchDownload::KIND, "fetch", 1),
+            (content_layer::WriteContentLayer::KIND, "content-layer", 1),
             (node::NODE_LAYER, "node-layer", 3),
             (node::DISK, "disk", 1),
             (node::OVERLAY, "overlay", 1),
@@ -53,7 +58,7 @@ mod tests {
             (reproduce::AssembleRepository::KIND, "etcd-repository", 1),
             (reproduce::CompileAsUpstream::KIND, "etcd-as-upstream", 1),
         ];
-        for (kind, name, version) in all {
+        for &(kind, name, version) in all {
             assert_eq!((kind.name, kind.version), (name, version));
         }
     }

@@ -27,6 +27,9 @@ pub const PRIVATE: &str = "private";
 pub const BASE_LAYER: &str = "00-base";
 pub const MODULES_LAYER: &str = "05-modules";
 pub const ETCD_LAYER: &str = "10-etcd";
+/// Name prefix of the layers of downloads, programs and container images.
+pub const ARTIFACT_LAYER_PREFIX: &str = "12-";
+pub const PUBLIC_FILES_LAYER: &str = "15-files";
 /// Name prefix of the node layer in generation 0. It sorts after all shared layers.
 pub const NODE_LAYER_PREFIX: &str = "20-";
 /// File extension of a layer that contains only renewed certificates and is stacked on top of the

@@ -7,28 +7,29 @@ use imgbuild_base::{Failure, Kind};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::lock::EtcdLock;
 use imgbuild_engine::steps::layer::LayerName;
-use imgbuild_formats::squashfs;
+use imgbuild_formats::boot_partition::ARTIFACT_LAYER_PREFIX;
+use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_golang::BuildInfo;
 use std::collections::BTreeSet;
 
 /// The version that Go records for a module built from a local directory.
 const UNVERSIONED: &str = "(devel)";
 
-/// Lists the modules recorded in the build information of upstream's etcd binaries.
+/// Lists the modules recorded in the build information of upstream's etcd binaries, and of the
+/// programs in content layers.
 pub(super) fn modules(assembly: &Assembly<'_>) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
     let mut modules = BTreeSet::new();
     let lock = &assembly.request().lock;
-    if !lock
+    let is_upstream = lock
         .etcds()
-        .any(|etcd| matches!(etcd, EtcdLock::Release(_)))
-    {
-        return Ok(modules);
-    }
+        .any(|etcd| matches!(etcd, EtcdLock::Release(_)));
     for layer in assembly.disk_layers().into_values() {
-        if layer.label() != LayerName::ETCD.label() {
+        let is_content = layer.name.starts_with(ARTIFACT_LAYER_PREFIX)
+            || LayerName::PUBLIC_FILES.is_of_file(&layer.name);
+        if !(is_content || is_upstream && LayerName::ETCD.is_of_file(&layer.name)) {
             continue;
         }
-        let tree = squashfs::read(assembly.read(layer)?.body.bytes())
+        let tree = squashfs::read_with(assembly.read(layer)?.body.bytes(), &ReadLimits::GENEROUS)
             .map_err(|error| Failure::Other.error(error))?;
         for (_, entry) in tree.iter() {
             if let Kind::File(body) = &entry.kind
@@ -62,6 +63,8 @@ fn of_program(info: &BuildInfo) -> Vec<EmbeddedModule> {
         && let Some(api) = info.modules.get("go.etcd.io/etcd/api/v3")
     {
         modules.push(module(&info.main.path, &api.module.version));
+    } else if !["", UNVERSIONED].contains(&info.main.version.as_str()) {
+        modules.push(module(&info.main.path, &info.main.version));
     }
     modules
 }

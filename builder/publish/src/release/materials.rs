@@ -8,7 +8,7 @@ use imgbuild_base::{Arch, Digest, Kind, PackageOrigin, Tree};
 use imgbuild_debian::copyright;
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
-use imgbuild_engine::lock::{EtcdLock, Lock};
+use imgbuild_engine::lock::{ContentLock, EtcdLock, Lock};
 use imgbuild_golang::GoLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +34,20 @@ pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
                 materials.push(material);
             }
         }
+    }
+    for material in of_content(&lock.content) {
+        if !materials.contains(&material) {
+            materials.push(material);
+        }
+    }
+    materials
+}
+
+fn of_content(content: &ContentLock) -> Vec<Material> {
+    let mut materials = Vec::new();
+    for one in &content.downloads {
+        let version = one.version.as_deref();
+        materials.push(Material::download(&one.name, version, &one.url, one.sha256));
     }
     materials
 }

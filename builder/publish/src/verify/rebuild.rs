@@ -8,11 +8,14 @@ use super::secure_boot;
 use crate::release;
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{Manifest, ReleasePath};
+use imgbuild_base::{AnyError, Body};
+use imgbuild_engine::plan::ReleasedLayers;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::Times;
 use imgbuild_engine::project::request::Request;
+use imgbuild_formats::boot_partition::{ARTIFACT_LAYER_PREFIX, PUBLIC_FILES_LAYER};
 use imgbuild_media::description;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Rebuilds the release without secrets or a signature, and compares everything that does not
@@ -30,13 +33,19 @@ pub(super) fn check(
     copy(files, &manifest.lock.path, scratch.path())?;
     let project = Project::find(&recipe)?;
     let events = request.events.clone();
-    let mut build = Request::without_secrets(project, request.resources, events)?;
+    let mut build = Request::for_release(
+        project,
+        content_layers(files, manifest),
+        request.resources,
+        events,
+    )?;
     // A release's timestamp may differ from that of its lock.
     build.times = Times::at(manifest.epoch, &build.lock);
     let Some(packing) = manifest.images.first().map(|image| image.packing) else {
         problems.add("the release has no image that can be rebuilt");
         return Ok(());
     };
+    warn_of_local_layers(&build)?;
     let is_signed = build.project.recipe.image.secure_boot.is_own();
     let boot_keys = is_signed.then(|| secure_boot::recorded_keys(files, manifest));
     let again = release::release(&release::ReleaseRequest {
@@ -103,6 +112,45 @@ pub(super) fn check(
                 ));
             }
         }
+    }
+    Ok(())
+}
+
+/// Returns each node's content layers. Missing or modified ones have already been reported.
+fn content_layers(files: &ReleaseFiles, manifest: &Manifest) -> ReleasedLayers {
+    let mut layers = ReleasedLayers::new();
+    for image in manifest.images.iter().filter(|image| !image.secret) {
+        let paths = image.disk.boot.files.keys();
+        let own: BTreeMap<String, Body> = paths
+            .filter_map(|path| path.strip_prefix("layers/"))
+            .filter(|name| {
+                name.starts_with(ARTIFACT_LAYER_PREFIX) || name.starts_with(PUBLIC_FILES_LAYER)
+            })
+            .filter_map(|name| {
+                Some((
+                    name.to_owned(),
+                    Body::new(files.read(manifest.layer(name)?)?),
+                ))
+            })
+            .collect();
+        let nodes = image.nodes.iter().filter_map(|node| node.parse().ok());
+        layers.extend(nodes.map(|node| (node, own.clone())));
+    }
+    layers
+}
+
+fn warn_of_local_layers(build: &Request) -> Result<(), AnyError> {
+    let plan = build.plan()?;
+    let layers = plan.platforms.iter().flat_map(|platform| &platform.content);
+    let local: BTreeSet<&str> = layers
+        .filter(|layer| layer.is_local)
+        .map(|layer| layer.name.label())
+        .collect();
+    for label in local {
+        build.events.warn(format!(
+            "the layer with {label} was only repacked, not rebuilt: a release does not contain the files \
+             next to its recipe"
+        ));
     }
     Ok(())
 }

@@ -3,7 +3,9 @@
 //! declares the top level.
 
 pub(crate) mod access;
+pub(crate) mod artifact;
 pub(crate) mod cluster;
+pub(crate) mod download;
 pub(crate) mod etcd;
 pub(crate) mod file;
 pub(crate) mod firewall;
@@ -51,6 +53,7 @@ pub static RECIPE: Section = Section {
         &PACKAGE.spec,
         &REPOSITORY.spec,
         &USER.spec,
+        &DOWNLOAD.spec,
         &FILE.spec,
         &UNIT.spec,
         &NODE.spec,
@@ -182,6 +185,15 @@ pub(crate) static USER: TablesKey = TablesKey::new(
 )
 .never_of_nodes("a user has the same number on all nodes")
 .aka(&["users", "account", "accounts", "passwd"]);
+
+pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
+    "download",
+    &Many(&download::DOWNLOAD),
+    Depends("none"),
+    "Files and archives from the web.",
+)
+.never_of_nodes("its `nodes` selects the nodes that get it")
+.aka(&["downloads", "fetch", "archive"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

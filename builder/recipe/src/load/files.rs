@@ -1,13 +1,14 @@
 //! Reads `[[file]]` and `[[node.file]]`.
 
 use super::paths::not_hidden;
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::content;
 use crate::keys::file as keys;
 use crate::keys::texts::FilePath;
 use crate::resolved::{ContentSource, UserFile};
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
+use std::ops::Range;
 
 /// Directories that are symlinks into /usr (Debian's merged /usr). A file below one of them would
 /// shadow the link and everything under it.
@@ -158,6 +159,35 @@ pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Located<ContentSo
     }
 }
 
+/// Rejects a path at which a recipe cannot put files.
+pub(super) fn check_destination(
+    table: &Table<'_>,
+    key: &'static dyn KeyDeclaration,
+    path: &TreePath,
+    span: &Range<usize>,
+) -> Result<(), Reported> {
+    let report = |message: String, label: String, help: String| {
+        let wrong = mistake(span.clone(), message).label(label).help(help);
+        Err(table.checker().report(wrong))
+    };
+    let name = table.path(key);
+    if let Some(dir) = MERGED.iter().find(|dir| path.is_within(dir)) {
+        return report(
+            format!("`{name}`: /{dir} is a link to /usr/{dir}"),
+            "through a link".to_owned(),
+            format!("did you mean \"/usr/{path}\"?"),
+        );
+    }
+    if let Some((owned, instead)) = builders(path) {
+        return report(
+            format!("`{name}`: /{owned} is created by imgbuild"),
+            "not allowed in a recipe".to_owned(),
+            instead.to_owned(),
+        );
+    }
+    not_hidden(table, key, path, span).map(drop)
+}
+
 fn check_path(
     table: &Table<'_>,
     found: Located<FilePath>,
@@ -165,26 +195,8 @@ fn check_path(
 ) -> Result<Located<TreePath>, Reported> {
     let span = found.span.clone();
     let path = found.value.0;
-    let report = |message: String, label: String, help: String| {
-        let wrong = mistake(span.clone(), message).label(label).help(help);
-        Err(table.checker().report(wrong))
-    };
+    check_destination(table, &keys::PATH, &path, &span)?;
     let key = table.path(&keys::PATH);
-    if let Some(dir) = MERGED.iter().find(|dir| path.is_within(dir)) {
-        return report(
-            format!("`{key}`: /{dir} is a link to /usr/{dir}"),
-            "through a link".to_owned(),
-            format!("did you mean \"/usr/{path}\"?"),
-        );
-    }
-    if let Some((owned, instead)) = builders(&path) {
-        return report(
-            format!("`{key}`: /{owned} is created by imgbuild"),
-            "not allowed in a recipe".to_owned(),
-            instead.to_owned(),
-        );
-    }
-    not_hidden(table, &keys::PATH, &path, &span)?;
     if let Some(first) = seen.iter().find(|first| first.value == path) {
         return Err(table.checker().report(
             mistake(

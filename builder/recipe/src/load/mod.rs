@@ -5,10 +5,13 @@
 
 mod access;
 mod accounts;
+pub(crate) mod artifacts;
 mod base;
 mod config_txt;
 mod consistency;
+mod declaration;
 mod disabled_section;
+mod download;
 mod etcd;
 mod files;
 mod firewall;
@@ -201,6 +204,8 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .as_ref()
         .map_err(|&reported| reported)
         .and_then(|cluster| Ok((image_table?, cluster)));
+    // With an invalid `[image]`, any architecture serves to find the errors in these sections.
+    let artifacts = artifacts::read(&root, machine.1.unwrap_or(Arch::Amd64));
     let system = system::ClusterSystem::read(&root, image_read);
     let nodes = root.sections(&keys::NODE).and_then(|tables| {
         let shared = nodes::Inherited {
@@ -250,6 +255,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         nodes,
         warnings: Vec::new(),
     };
+    artifacts::assign(&artifacts?, &mut recipe.nodes)?;
     image::enlarge_default_disks(&root, &root.sections(&keys::NODE)?, &mut recipe);
     recipe.warnings = warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;

@@ -107,6 +107,7 @@ impl ClusterSystem {
             base: base?,
             config_txt: config_txt?,
             kernel: kernel?,
+            artifacts: Vec::new(),
             accounts: inherited(&self.accounts)?.clone(),
             files: over(inherited(&self.files)?, files?, |one, other| {
                 one.path == other.path

@@ -2,6 +2,7 @@
 
 use crate::lock::former_defaults::recorded;
 use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Recipe, RunMode, Suite};
+use crate::write::mask::without_credentials;
 use imgbuild_base::{Digest, Hasher};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -127,6 +128,15 @@ impl LockInputs {
         for repository in &recipe.repositories {
             let key = format!("repository.{}", repository.name);
             inputs.insert(key, repository.to_string());
+        }
+        for artifact in recipe.artifacts() {
+            let key = format!("{}.{}", artifact.source.kind(), artifact.name);
+            let value = without_credentials(&artifact.source.locked());
+            // Different nodes may use one name for different artifacts.
+            let values = inputs.entry(key).or_default();
+            if !values.split(", ").any(|known| known == value) {
+                values.extend([if values.is_empty() { "" } else { ", " }, &value]);
+            }
         }
         if image.secure_boot.is_own() {
             inputs.insert("image.secure_boot".to_owned(), "own".to_owned());

@@ -4,6 +4,7 @@
 //! point, so a file cannot produce a combination that is impossible to build.
 
 mod access;
+mod artifact;
 mod base;
 mod bundle;
 mod etcd;
@@ -23,6 +24,7 @@ mod updates;
 mod warning;
 
 pub use access::{Access, ConsoleAccess, Ssh};
+pub use artifact::{Artifact, ArtifactPlace, ArtifactSource, Download, Extraction, Placement};
 pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};
@@ -148,7 +150,10 @@ impl Recipe {
             let System {
                 base, files, units, ..
             } = &node.system;
-            base.named_packages().next().is_some() || !files.is_empty() || !units.is_empty()
+            !node.system.artifacts.is_empty()
+                || base.named_packages().next().is_some()
+                || !files.is_empty()
+                || !units.is_empty()
         };
         match self.image.kernel_modules {
             ModuleSet::All => true,
@@ -186,6 +191,17 @@ impl Recipe {
     pub fn warned(&self) -> Vec<String> {
         let names: Vec<_> = self.nodes.iter().map(|node| &node.name).collect();
         warning::messages(&self.warnings, &names)
+    }
+
+    /// Returns the distinct downloads, programs and container images, in node order.
+    pub fn artifacts(&self) -> Vec<&Artifact> {
+        let mut artifacts = Vec::new();
+        for artifact in self.nodes.iter().flat_map(|node| &node.system.artifacts) {
+            if !artifacts.contains(&artifact) {
+                artifacts.push(artifact);
+            }
+        }
+        artifacts
     }
 
     /// Returns the distinct base layers, in node order.

@@ -1,6 +1,7 @@
 //! Customizations of a node's operating system: packages, files, units and kernel settings.
 
 use super::BaseSpec;
+use super::artifact::Artifact;
 use crate::values::{
     AccountName, ConfigLine, DropInName, FileMode, KernelArg, ModuleName, PasswordHash, SourcePath,
     SshKey, SysctlName, SysctlValue, UnitName,
@@ -24,6 +25,9 @@ pub struct System {
     /// Users, with unique names and UIDs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<Account>,
+    /// Downloads, programs and container images.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub artifacts: Vec<Artifact>,
     /// Files, with unique paths.
     pub files: Vec<UserFile>,
     /// Unit changes, unique by unit name and drop-in name.

@@ -1,6 +1,6 @@
 //! Masks a recipe's secrets in output that may end up in terminals, logs and bug reports.
 
-use crate::resolved::Recipe;
+use crate::resolved::{ArtifactSource, Recipe};
 use crate::values::{DebconfQuestion, FileMode};
 use std::fmt::Display;
 use std::str::FromStr;
@@ -111,6 +111,11 @@ impl Recipe {
             mask_url(&mut upload.url);
         }
         for node in &mut self.nodes {
+            for artifact in &mut node.system.artifacts {
+                match &mut artifact.source {
+                    ArtifactSource::Download(download) => mask_url(&mut download.url),
+                }
+            }
             for (question, answer) in &mut node.system.base.debconf {
                 if question.asks_for_secret()
                     && let Ok(hidden) = HIDDEN.parse()

@@ -4,6 +4,7 @@
 //! are warnings.
 
 mod accounts;
+mod binaries;
 mod finding;
 mod halves;
 mod kernel;
@@ -13,6 +14,7 @@ mod pam;
 mod programs;
 mod readers;
 
+pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
 pub use own::NodeFiles;
 

@@ -65,6 +65,8 @@ fn disks_and_archives() -> Vec<(&'static str, Vec<u8>)> {
         ("deb/small", package),
         ("deb_data/mixed", data_tar()),
         ("package/small", stored),
+        ("archive/tar", data_tar()),
+        ("archive/zip", zip_of("m@v1/go.mod", b"module m\n")),
         ("etcd_archive/small", etcd_tar()),
         ("go_zip/small", zip_of("m@v1/go.mod", b"module m\n")),
     ]

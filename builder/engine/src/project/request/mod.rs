@@ -7,12 +7,13 @@ pub use published::PublicInputs;
 use crate::lock::{Lock, ScriptProblem, own_packages};
 use crate::output;
 use crate::output::names::{NameTemplate, OutputNames};
-use crate::plan::{Plan, PlanError, PlanInput};
+use crate::plan::{LocalContent, Plan, PlanError, PlanInput, ReleasedLayers};
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::base_url::BaseUrl;
 use crate::project::boot_keys;
 use crate::project::epoch::{self, Times};
 use crate::project::formats;
+use crate::project::local_content;
 use crate::project::secret::{SecretFile, SecretOptions};
 use crate::project::secret_record::SecretRecord;
 use crate::project::{Project, ProjectError};
@@ -98,6 +99,7 @@ pub struct Request {
     pub out: PathBuf,
     /// Local files referenced by the recipe.
     sources: RecipeFiles,
+    local: LocalContent,
     secret: SecretFile,
     /// Whether to accept a secret other than the one used for earlier builds.
     pub new_secret: bool,
@@ -140,6 +142,7 @@ impl Request {
         Ok(Self {
             times,
             sources,
+            local: local_content::read(&project)?,
             out,
             names: OutputNames::new(template.unwrap_or_default(), &project.recipe, &lock)?,
             secret: SecretFile::new(&options.secret, project.secret_path()),
@@ -156,9 +159,29 @@ impl Request {
     }
 
     /// Creates a request for images without a node layer, which needs neither the secret nor the
-    /// recipe's local files.
+    /// recipe's private files.
     pub fn without_secrets(
         project: Project,
+        resources: &ResourceOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        let local = local_content::read(&project)?;
+        Self::shared_parts(project, local, resources, events)
+    }
+
+    /// Creates a request that rebuilds a release. `layers` stand in for the recipe's local files.
+    pub fn for_release(
+        project: Project,
+        layers: ReleasedLayers,
+        resources: &ResourceOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        Self::shared_parts(project, LocalContent::released(layers), resources, events)
+    }
+
+    fn shared_parts(
+        project: Project,
+        local: LocalContent,
         resources: &ResourceOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
@@ -168,6 +191,7 @@ impl Request {
         Ok(Self {
             times: epoch::settle(&project.recipe, &lock, &events)?,
             sources: RecipeFiles::default(),
+            local,
             out: project.out_path(),
             names: OutputNames::new(NameTemplate::default(), &project.recipe, &lock)?,
             secret: SecretFile::new(&SecretOptions::default(), project.secret_path()),
@@ -201,6 +225,7 @@ impl Request {
             names: self.names.clone(),
             base_url: self.base_url.clone(),
             sources: self.sources.clone(),
+            local: self.local.clone(),
             out: scratch.join("out"),
             secret: self.secret.clone(),
             // The secret was already checked against the cluster when it was first read.
@@ -292,6 +317,7 @@ impl Request {
             nodes: &self.nodes(),
             formats: &self.formats,
             sources: &self.sources,
+            local: &self.local,
             owner: &self.project.root_owner(),
         })
     }

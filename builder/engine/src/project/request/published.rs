@@ -67,6 +67,7 @@ impl Request {
             nodes: &Vec::from_iter(&recipe.nodes),
             formats: &self.formats,
             sources: &self.sources,
+            local: &self.local,
             owner: &self.project.root_owner(),
         })?)
     }

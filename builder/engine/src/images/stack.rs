@@ -1,0 +1,268 @@
+//! The shared layers of a node as one tree, with the checks between them and against the node layer.
+
+use crate::images::node_layer::{self, NodeLayerError};
+use crate::project::Project;
+use crate::realise::StepError;
+use crate::steps::content_layer::{self, PartOrigin, PartOutline};
+use imgbuild_base::{Entry, Events, Kind, Tree, TreePath};
+use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers};
+use imgbuild_etcd::PROGRAMS;
+use imgbuild_recipe::resolved::{ArtifactPlace, Node};
+use imgbuild_recipe::values::ArtifactName;
+use imgbuild_recipe::{ArtifactMistake, NodeMistake};
+use imgbuild_system::check::{Binaries, BinaryProblem, Finding};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+/// The most problems that are reported for one artifact.
+const MOST_PROBLEMS: usize = 5;
+
+/// Returns the package that provides a missing file, if one is known.
+pub(crate) type PackageFinder<'a> = &'a dyn Fn(&Finding) -> Option<String>;
+
+/// The outlines of a base layer and its content layers.
+#[derive(Debug)]
+pub(crate) struct Stack {
+    base: Tree,
+    parts: Vec<PartOutline>,
+    /// The base and the artifacts. Public files are composed with the node layer instead, so that
+    /// they are checked like private ones.
+    outline: Tree,
+    pub(crate) below: LowerLayers,
+    events: Events,
+    /// Warnings that were printed, since most apply to several nodes.
+    warned: Mutex<BTreeSet<String>>,
+}
+
+impl Stack {
+    pub(crate) fn new(
+        base: Tree,
+        parts: Vec<PartOutline>,
+        events: &Events,
+    ) -> Result<Self, StepError> {
+        let mut outline = base.clone();
+        for part in parts
+            .iter()
+            .filter(|part| part.origin != PartOrigin::PublicFiles)
+        {
+            content_layer::add(&mut outline, &part.tree, &base);
+        }
+        Ok(Self {
+            below: LowerLayers::new(outline.clone())?,
+            base,
+            parts,
+            outline,
+            events: events.clone(),
+            warned: Mutex::default(),
+        })
+    }
+
+    /// Checks the content layers of `node` against each other and the base. They must work without
+    /// the node layer, because automatic updates do not change it.
+    pub(crate) fn check(
+        &self,
+        project: &Project,
+        node: &Node,
+        find_package: PackageFinder<'_>,
+    ) -> Result<(), StepError> {
+        if self.parts.is_empty() {
+            return Ok(());
+        }
+        let mut whole = self.outline.clone();
+        for part in &self.parts {
+            content_layer::add(&mut whole, &part.tree, &self.base);
+        }
+        let arch = project.recipe.image.arch;
+        let mut mistakes = Vec::new();
+        for (index, part) in self.parts.iter().enumerate() {
+            let mut found = self.collisions(node, part, &self.parts[..index]);
+            if found.is_empty() && part.origin != PartOrigin::Release {
+                found = self.errors(part.binaries.check(&whole, &self.base, arch), find_package);
+            }
+            found.truncate(MOST_PROBLEMS);
+            match &part.origin {
+                PartOrigin::Artifact(name) => {
+                    mistakes.extend(found.into_iter().map(|one| of_artifact(name, one)));
+                }
+                _ if found.is_empty() => {}
+                _ => return Err(in_files(project, node, found)),
+            }
+        }
+        if mistakes.is_empty() {
+            Ok(())
+        } else {
+            Err(project.underline_artifacts(mistakes))
+        }
+    }
+
+    /// Returns the paths of an artifact that already exist in the base, the etcd layer or `earlier`.
+    fn collisions(
+        &self,
+        node: &Node,
+        part: &PartOutline,
+        earlier: &[PartOutline],
+    ) -> Vec<NodeMistake> {
+        let PartOrigin::Artifact(_) = part.origin else {
+            return Vec::new();
+        };
+        let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
+        let collision = |(path, entry): (&TreePath, &Entry)| {
+            let other = |tree: &Tree| {
+                let other = &tree.get(path)?.kind;
+                let can_merge = *other == Kind::Directory && entry.kind == Kind::Directory;
+                (!can_merge).then(|| other.describe())
+            };
+            let is_etcd = PROGRAMS.contains(&path.name()) && path.parent().as_ref() == bin_dir;
+            let (kind, owner) = if is_etcd {
+                ("a file", "etcd's layer".to_owned())
+            } else if let Some(kind) = other(&self.base) {
+                (kind, "the base system or a package".to_owned())
+            } else {
+                let mut earlier = earlier.iter();
+                earlier.find_map(|part| Some((other(&part.tree)?, label(&part.origin))))?
+            };
+            Some(NodeMistake {
+                path: path.clone(),
+                problem: format!("{} is already {kind} in {owner}", path.absolute()),
+                instead: "choose a different path, such as one below /usr/local or /opt".to_owned(),
+            })
+        };
+        part.tree.iter().filter_map(collision).collect()
+    }
+
+    /// Prints the warnings among `problems`, and returns the errors.
+    fn errors(
+        &self,
+        problems: Vec<BinaryProblem>,
+        find_package: PackageFinder<'_>,
+    ) -> Vec<NodeMistake> {
+        let (warnings, errors): (Vec<_>, Vec<_>) =
+            problems.into_iter().partition(|it| it.is_warning);
+        let mistake = |problem: BinaryProblem| NodeMistake {
+            instead: match problem.missing.as_ref().and_then(find_package) {
+                Some(package) => format!("add \"{package}\" to `image.packages`"),
+                None => problem.instead,
+            },
+            path: problem.path,
+            problem: problem.problem,
+        };
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        for warning in warnings.into_iter().take(MOST_PROBLEMS).map(mistake) {
+            let text = format!("{}: {}", warning.problem, warning.instead);
+            if warned.insert(text.clone()) {
+                self.events.warn(text);
+            }
+        }
+        errors.into_iter().map(mistake).collect()
+    }
+
+    /// Composes the node layer on top of this stack, and checks it.
+    pub(crate) fn node_layer(
+        &self,
+        project: &Project,
+        composer: &Composer<'_>,
+        node: &Node,
+        find_package: PackageFinder<'_>,
+    ) -> Result<Tree, NodeLayerError> {
+        let composed = node_layer::compose(project, composer, node, &self.outline, &self.below);
+        if let Err(NodeLayerError::Compose(ComposeNodeError::Exists(path))) = &composed
+            && let Some(name) = self.artifact_at(path)
+        {
+            let found = NodeMistake {
+                path: path.clone(),
+                problem: format!("{} is already a file of {name}", path.absolute()),
+                instead: "choose a different path, or set `replace = true`".to_owned(),
+            };
+            return Err(in_files(project, node, vec![found]).into());
+        }
+        let mut tree = composed?;
+        self.check_hidden(project, node, &tree)?;
+        let binaries = Binaries::of(&tree);
+        if !binaries.is_empty() {
+            let mut whole = self.outline.clone();
+            content_layer::add(&mut whole, &tree, &self.base);
+            let problems = binaries.check(&whole, &self.base, project.recipe.image.arch);
+            let errors = self.errors(problems, find_package);
+            if !errors.is_empty() {
+                return Err(in_files(project, node, errors).into());
+            }
+        }
+        for part in self
+            .parts
+            .iter()
+            .filter(|part| part.origin == PartOrigin::PublicFiles)
+        {
+            remove_public(&mut tree, &part.tree);
+        }
+        Ok(tree)
+    }
+
+    fn artifact_at(&self, path: &TreePath) -> Option<&ArtifactName> {
+        self.parts.iter().find_map(|part| match &part.origin {
+            PartOrigin::Artifact(name) => part.tree.get(path).map(|_| name),
+            PartOrigin::PublicFiles | PartOrigin::Release => None,
+        })
+    }
+
+    /// Rejects files of artifacts that files generated for the node would hide.
+    fn check_hidden(&self, project: &Project, node: &Node, layer: &Tree) -> Result<(), StepError> {
+        let is_replaced = |path: &TreePath| {
+            let mut files = node.system.files.iter();
+            files.any(|file| file.replace && path.is_within(file.path.as_str()))
+        };
+        for (path, entry) in layer.iter() {
+            let is_directory = |entry: &Entry| entry.kind == Kind::Directory;
+            let can_merge = is_directory(entry) && self.outline.get(path).is_some_and(is_directory);
+            if let Some(name) = self
+                .artifact_at(path)
+                .filter(|_| !can_merge && !is_replaced(path))
+            {
+                let found = NodeMistake {
+                    path: path.clone(),
+                    problem: format!(
+                        "{} is also in the node layer of {}",
+                        path.absolute(),
+                        node.name
+                    ),
+                    instead: "choose a different path".to_owned(),
+                };
+                return Err(project.underline_artifacts(vec![of_artifact(name, found)]));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes the entries of the public layer from a node layer, except for directories that it needs.
+fn remove_public(layer: &mut Tree, public: &Tree) {
+    let paths: Vec<&TreePath> = public.iter().map(|(path, _)| path).collect();
+    for path in paths.into_iter().rev() {
+        if layer.below(path).next().is_none() {
+            layer.remove(path);
+        }
+    }
+}
+
+fn label(origin: &PartOrigin) -> String {
+    match origin {
+        PartOrigin::Artifact(name) => format!("the layer of {name}"),
+        PartOrigin::PublicFiles | PartOrigin::Release => "another layer".to_owned(),
+    }
+}
+
+fn of_artifact(name: &ArtifactName, found: NodeMistake) -> ArtifactMistake {
+    ArtifactMistake {
+        artifact: name.clone(),
+        place: ArtifactPlace::Path(found.path),
+        problem: found.problem,
+        instead: found.instead,
+    }
+}
+
+/// Underlines problems in the `[[file]]` sections that cause them.
+fn in_files(project: &Project, node: &Node, found: Vec<NodeMistake>) -> StepError {
+    match project.underline(&node.name, &found) {
+        Some(mistakes) => StepError::Recipe(mistakes),
+        None => StepError::Files(found),
+    }
+}

@@ -1,0 +1,171 @@
+//! Pins a recipe's downloads, programs and container images.
+
+use super::content::{ContentLock, LockedDownload};
+use super::update_policy::UpdatePolicy;
+use crate::project::Project;
+use crate::resources::Resources;
+use imgbuild_base::event::Unit;
+use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};
+use imgbuild_fetch::Location;
+use imgbuild_formats::archive::Limits;
+use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, Download};
+use imgbuild_recipe::values::ArtifactName;
+use imgbuild_recipe::{ArtifactMistake, without_credentials};
+use imgbuild_store::{ExpectedObject, VerifiedObject};
+use std::io;
+
+pub(super) struct ContentPinner<'a> {
+    pub(super) project: &'a Project,
+    pub(super) old: Option<&'a ContentLock>,
+    pub(super) update: &'a UpdatePolicy,
+    pub(super) resources: &'a Resources,
+    pub(super) events: &'a Events,
+}
+
+impl ContentPinner<'_> {
+    /// Keeps the old pins that still apply, and fetches everything else into the store.
+    pub(super) fn pin(&self) -> Result<ContentLock, AnyError> {
+        let mut lock = ContentLock::default();
+        for artifact in self.project.recipe.artifacts() {
+            let name = &artifact.name;
+            match &artifact.source {
+                ArtifactSource::Download(download) => {
+                    let pinned = self.download(name, download, &lock)?;
+                    lock.downloads.push(pinned);
+                }
+            }
+        }
+        lock.downloads.sort();
+        lock.downloads.dedup();
+        Ok(lock)
+    }
+
+    fn download(
+        &self,
+        name: &ArtifactName,
+        download: &Download,
+        new: &ContentLock,
+    ) -> Result<LockedDownload, AnyError> {
+        let url = without_credentials(download.url.as_str());
+        let is_same_url = |one: &&LockedDownload| one.url == url;
+        let old = self.old.and_then(|old| {
+            let own = old.download(name, &download.url);
+            own.or_else(|| old.downloads.iter().find(is_same_url))
+        });
+        let kept = old.filter(|_| !self.update.updates(name.as_str()));
+        let known = kept
+            .or_else(|| new.downloads.iter().find(is_same_url))
+            .filter(|known| download.sha256.is_none_or(|wanted| wanted == known.sha256));
+        let (sha256, size) = match known {
+            Some(known) => (known.sha256, known.size),
+            None => {
+                let file = self.fetch(name, download)?;
+                let (sha256, size) = (file.digest(), file.bytes().len() as u64);
+                self.report(name, &url, old.map(|old| old.sha256), (sha256, size));
+                (sha256, size)
+            }
+        };
+        Ok(LockedDownload {
+            name: name.to_string(),
+            version: download.version.as_ref().map(ToString::to_string),
+            url,
+            sha256,
+            size,
+        })
+    }
+
+    fn report(&self, name: &ArtifactName, url: &str, old: Option<Digest>, new: (Digest, u64)) {
+        let (sha256, size) = (new.0, ByteSize::bytes(new.1));
+        match old {
+            None => self
+                .events
+                .note(format!("pinned {name}: {url} ({size}), sha256 {sha256}")),
+            Some(old) if old == sha256 => {}
+            Some(old) => self.events.warn(format!(
+                "{url} has changed since it was pinned: its sha256 was {old} and is now {sha256}"
+            )),
+        }
+    }
+
+    /// Returns the file, after comparing it with the recipe's checksum if there is one.
+    fn fetch(&self, name: &ArtifactName, download: &Download) -> Result<VerifiedObject, AnyError> {
+        let mistake = |failure: Failure, place, problem, instead: &str| {
+            let found = ArtifactMistake {
+                artifact: name.clone(),
+                place,
+                problem,
+                instead: instead.to_owned(),
+            };
+            AnyError::from(self.project.underline_artifacts(vec![found])).as_failure(failure)
+        };
+        let (store, what) = (&self.resources.store, download.url.file_name());
+        let location = download.url.as_str().parse::<Location>().map_err(|_| {
+            let problem = "not a valid URL".to_owned();
+            mistake(
+                Failure::Recipe,
+                ArtifactPlace::Source,
+                problem,
+                "check its host and port",
+            )
+        })?;
+        let task = self
+            .events
+            .start(format!("pinning {name}"), None, Unit::Items);
+        let scratch = store.scratch()?;
+        let (limit, path) = (
+            Limits::default().size.get(),
+            scratch.path().join("download"),
+        );
+        let fetched =
+            match self
+                .resources
+                .fetcher
+                .get_unpinned_file(what, &[location], limit, &path)
+            {
+                Ok((file, _)) => file,
+                Err(error) if error.is_offline() => {
+                    // Online, the store is not consulted: a new URL with an old checksum must fail.
+                    if let Some(digest) = download.sha256
+                        && let Some(file) = store.read(&ExpectedObject {
+                            digest,
+                            len: None,
+                            what,
+                        })?
+                    {
+                        task.done();
+                        return Ok(file);
+                    }
+                    let error = Failure::Fetch.error(error);
+                    return Err(error.hint("omit --offline: a new download must be fetched once"));
+                }
+                Err(error) => {
+                    let instead =
+                        "check the address, and that this file exists for the image's architecture";
+                    let problem = with_causes(&error);
+                    return Err(mistake(
+                        Failure::Fetch,
+                        ArtifactPlace::Source,
+                        problem,
+                        instead,
+                    ));
+                }
+            };
+        // Without a checksum in the recipe, the file is trusted on first use.
+        let file = fetched.verify(|path| -> Result<VerifiedObject, AnyError> {
+            let mut writer = store.writer()?;
+            fs_err::File::open(path)
+                .and_then(|mut file| io::copy(&mut file, &mut writer))
+                .map_err(|error| Failure::Storage.error(error))?;
+            let found = writer.digest();
+            if download.sha256.is_some_and(|wanted| wanted != found) {
+                let problem = format!("{what} has the checksum {found}");
+                let instead = "compare it with the checksum that its maker publishes for this version \
+                               and architecture; the file was not used";
+                return Err(mistake(Failure::Verify, ArtifactPlace::Checksum, problem, instead));
+            }
+            Ok(writer.commit()?)
+        })?;
+        task.done();
+        Ok(file)
+    }
+}

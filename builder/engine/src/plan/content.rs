@@ -1,0 +1,168 @@
+//! Plans a node's content layers.
+//!
+//! Each artifact gets its own layer, so that a new version of one sends only that layer. Above the
+//! limit, artifacts share layers, which are chosen by name so that they rarely move.
+
+use super::error::PlanError;
+use super::input::PlanInput;
+use crate::graph::{StepGraph, StepHandle};
+use crate::steps::base_layer::WriteBaseLayer;
+use crate::steps::content_layer::{ContentPart, LayerSource, PartOrigin, WriteContentLayer};
+use crate::steps::download::{DownloadedFiles, FetchDownload};
+use crate::steps::layer::{LayerName, PlannedLayer};
+use crate::steps::released_layer::ReleasedLayer;
+use crate::steps::squash::Squash;
+use imgbuild_base::Digest;
+use imgbuild_recipe::resolved::{Artifact, ArtifactSource, Node};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The most layers for a node's artifacts. Each needs a loop device, and up to 90 of the 4096 bytes
+/// of overlayfs's mount options.
+const MAX_LAYERS: u8 = 24;
+/// The limit with `secure_boot = "own"`, where each layer also needs 88 of the 2048 bytes of the
+/// kernel's command line.
+const MAX_SIGNED_LAYERS: u8 = 10;
+/// Estimated cost of writing a layer, in bytes.
+const COST: u64 = 20 << 20;
+
+/// A content layer and the step that writes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContentLayer {
+    pub name: LayerName,
+    /// Whether it needs files next to the recipe, which a release does not contain.
+    pub is_local: bool,
+    pub(crate) step: StepHandle<WriteContentLayer>,
+}
+
+impl ContentLayer {
+    pub(super) fn planned(&self) -> PlannedLayer {
+        PlannedLayer::new(self.name.clone(), self.step.clone())
+    }
+}
+
+pub(super) fn layers(
+    graph: &mut StepGraph,
+    input: &PlanInput<'_>,
+    node: &Node,
+    base: &StepHandle<WriteBaseLayer>,
+    squash: Squash,
+) -> Result<Vec<ContentLayer>, PlanError> {
+    let limit = if squash.verity {
+        MAX_SIGNED_LAYERS
+    } else {
+        MAX_LAYERS
+    };
+    let mut layers = Vec::new();
+    for (name, artifacts) in groups(&node.system.artifacts, limit) {
+        let is_local = artifacts.iter().any(|artifact| artifact.source.is_local());
+        let parts = match released(input, node, &name).filter(|_| is_local) {
+            Some(part) => vec![part?],
+            None => parts(graph, input, artifacts)?,
+        };
+        layers.push((name, is_local, parts));
+    }
+    let plan = |(name, is_local, parts): (LayerName, bool, Vec<ContentPart>)| {
+        let base = base.clone();
+        let work = WriteContentLayer {
+            parts,
+            base,
+            squash,
+        };
+        let subject = unused_subject(graph, name.subject(), node);
+        ContentLayer {
+            step: graph.add(subject, COST, work),
+            name,
+            is_local,
+        }
+    };
+    Ok(layers.into_iter().map(plan).collect())
+}
+
+/// Appends the node's name if another node's layer already has this subject.
+fn unused_subject(graph: &StepGraph, subject: &str, node: &Node) -> String {
+    match graph.find(&format!("content-layer:{subject}")) {
+        Some(_) => format!("{subject}-{}", node.name),
+        None => subject.to_owned(),
+    }
+}
+
+/// Adds the steps that provide the files of `artifacts`.
+pub(super) fn parts<'a>(
+    graph: &mut StepGraph,
+    input: &PlanInput<'_>,
+    artifacts: impl IntoIterator<Item = &'a Artifact>,
+) -> Result<Vec<ContentPart>, PlanError> {
+    let part = |artifact: &Artifact| {
+        Ok(ContentPart {
+            origin: PartOrigin::Artifact(artifact.name.clone()),
+            source: source(graph, input, artifact)?,
+        })
+    };
+    artifacts.into_iter().map(part).collect()
+}
+
+fn source(
+    graph: &mut StepGraph,
+    input: &PlanInput<'_>,
+    artifact: &Artifact,
+) -> Result<Arc<dyn LayerSource>, PlanError> {
+    let name = &artifact.name;
+    match &artifact.source {
+        ArtifactSource::Download(download) => {
+            let locked = input.lock.content.download(name, &download.url);
+            let locked = locked.ok_or_else(|| PlanError::NotLocked(name.clone()))?;
+            let fetch = FetchDownload {
+                name: name.clone(),
+                url: download.url.clone(),
+                sha256: locked.sha256,
+                size: locked.size,
+            };
+            Ok(Arc::new(DownloadedFiles {
+                file: graph.add(download.url.file_name(), locked.size, fetch),
+                download: download.clone(),
+            }))
+        }
+    }
+}
+
+/// Returns the release's copy of a layer, if a release is being rebuilt.
+fn released(
+    input: &PlanInput<'_>,
+    node: &Node,
+    name: &LayerName,
+) -> Option<Result<ContentPart, PlanError>> {
+    let mut files = input
+        .local
+        .released
+        .as_ref()?
+        .get(&node.name)
+        .into_iter()
+        .flatten();
+    Some(match files.find(|(file, _)| name.is_of_file(file)) {
+        Some((_, layer)) => Ok(ContentPart {
+            origin: PartOrigin::Release,
+            source: Arc::new(ReleasedLayer(layer.clone())),
+        }),
+        None => Err(PlanError::NotReleased(name.label().to_owned())),
+    })
+}
+
+/// Distributes artifacts over at most `limit` layers.
+fn groups(artifacts: &[Artifact], limit: u8) -> Vec<(LayerName, Vec<&Artifact>)> {
+    let mut sorted: Vec<&Artifact> = artifacts.iter().collect();
+    sorted.sort_by_key(|artifact| &artifact.name);
+    let mut groups: BTreeMap<usize, Vec<&Artifact>> = BTreeMap::new();
+    for (index, artifact) in sorted.into_iter().enumerate() {
+        let group = if artifacts.len() <= usize::from(limit) {
+            index
+        } else {
+            usize::from(Digest::of(artifact.name.as_str().as_bytes()).as_bytes()[0] % limit)
+        };
+        groups.entry(group).or_default().push(artifact);
+    }
+    let named = groups
+        .into_values()
+        .map(|all| (LayerName::of_artifacts(&all), all));
+    named.collect()
+}

@@ -1,0 +1,21 @@
+//! The inputs of content layers that come from next to the recipe.
+
+use imgbuild_base::{Body, NodeName};
+use std::collections::BTreeMap;
+
+/// The layers of a release's images: by node, and then by file name.
+pub type ReleasedLayers = BTreeMap<NodeName, BTreeMap<String, Body>>;
+
+#[derive(Clone, Debug, Default)]
+pub struct LocalContent {
+    /// Set when a release is rebuilt. It has no local files, so its layers stand in for them.
+    pub(crate) released: Option<ReleasedLayers>,
+}
+
+impl LocalContent {
+    pub(crate) fn released(layers: ReleasedLayers) -> Self {
+        Self {
+            released: Some(layers),
+        }
+    }
+}

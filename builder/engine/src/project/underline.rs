@@ -1,0 +1,32 @@
+//! Locates problems with artifacts in the recipe.
+
+use super::Project;
+use crate::realise::StepError;
+use imgbuild_recipe::ArtifactMistake;
+
+impl Project {
+    /// Returns an error that underlines each problem in its artifact's section.
+    pub(crate) fn underline_artifacts(&self, mut found: Vec<ArtifactMistake>) -> StepError {
+        match self
+            .source
+            .underline_artifacts(self.recipe.image.arch, &found)
+        {
+            Some(mistakes) => StepError::Recipe(mistakes),
+            None => found
+                .pop()
+                .map_or(StepError::Files(Vec::new()), StepError::from),
+        }
+    }
+
+    /// Underlines the cause of a failed step, if it is a problem with an artifact.
+    pub(crate) fn underline_step(&self, error: StepError) -> StepError {
+        let mut cause = &error;
+        while let StepError::Doing { source, .. } = cause {
+            cause = source;
+        }
+        match cause {
+            StepError::Artifact(mistake) => self.underline_artifacts(vec![(**mistake).clone()]),
+            _ => error,
+        }
+    }
+}

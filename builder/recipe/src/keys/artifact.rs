@@ -1,0 +1,29 @@
+//! Keys that downloads, programs and container images have in common.
+
+use super::forms::HOST;
+use crate::checker::{Key, ListOf, Located, Optional};
+use crate::language::TextForm;
+use crate::values::ArtifactName;
+use imgbuild_base::NodeName;
+
+static NAME_FORM: TextForm = TextForm {
+    what: "name",
+    pattern: "^[a-z0-9_-]{1,32}$",
+    example: "coredns",
+    mend: |text| Some(ArtifactName::derived(text).to_string()),
+};
+
+pub(crate) static NAME: Key<ArtifactName, Optional> = Key::optional(
+    "name",
+    &NAME_FORM,
+    "the name of its first file",
+    "Its name in messages, in the name of its layer, in the SBOM and for `imgbuild lock --update`.",
+);
+
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
+    "nodes",
+    &ListOf(&HOST),
+    "every node",
+    "The nodes that get it.",
+)
+.aka(&["node", "hosts", "only"]);

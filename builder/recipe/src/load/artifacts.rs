@@ -1,0 +1,141 @@
+//! Reads the sections of all artifacts, and assigns them to their nodes.
+
+use super::declaration::Declaration;
+use super::download;
+use crate::checker::{Located, Reported, Table, TablesKey, mistake};
+use crate::error::{nearest, one_of};
+use crate::keys;
+use crate::keys::artifact::{NAME, NODES};
+use crate::resolved::{Artifact, Node};
+use crate::values::ArtifactName;
+use imgbuild_base::{Arch, NodeName};
+
+type Reader = fn(&Table<'_>, Arch) -> Result<Declaration, Reported>;
+
+static KINDS: &[(&TablesKey, Reader)] = &[(&keys::DOWNLOAD, download::read)];
+
+pub(crate) struct ArtifactSection<'a> {
+    table: Table<'a>,
+    pub(crate) name: Located<ArtifactName>,
+    /// `None` for all nodes.
+    nodes: Option<Located<Vec<Located<NodeName>>>>,
+    pub(crate) declaration: Declaration,
+}
+
+impl ArtifactSection<'_> {
+    fn is_for(&self, node: &NodeName) -> bool {
+        let nodes = self.nodes.as_ref();
+        nodes.is_none_or(|nodes| nodes.value.iter().any(|name| name.value == *node))
+    }
+}
+
+pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSection<'a>>, Reported> {
+    let mut sections = Vec::new();
+    for (key, reader) in KINDS {
+        match root.sections(key) {
+            Ok(tables) => {
+                sections.extend(
+                    tables
+                        .into_iter()
+                        .map(|table| read_one(table, *reader, arch)),
+                );
+            }
+            Err(reported) => sections.push(Err(reported)),
+        }
+    }
+    sections.into_iter().collect()
+}
+
+fn read_one(table: Table<'_>, reader: Reader, arch: Arch) -> Result<ArtifactSection<'_>, Reported> {
+    // A kind may use `name` for something else.
+    let has_name = table
+        .written_keys()
+        .any(|(key, _)| std::ptr::eq(key, &NAME.spec));
+    let name = if has_name {
+        table.given(&NAME)
+    } else {
+        Ok(None)
+    };
+    let nodes = table.given(&NODES);
+    let declaration = reader(&table, arch)?;
+    let default = || Located::by_default(declaration.default_name.clone(), table.span());
+    Ok(ArtifactSection {
+        name: name?.unwrap_or_else(default),
+        nodes: nodes?,
+        declaration,
+        table,
+    })
+}
+
+/// Adds each artifact to the nodes that get it.
+pub(super) fn assign(sections: &[ArtifactSection<'_>], nodes: &mut [Node]) -> Result<(), Reported> {
+    let mut checked = Ok(());
+    for (index, section) in sections.iter().enumerate() {
+        checked = checked.and(check_nodes(section, nodes)).and(check_name(
+            section,
+            &sections[..index],
+            nodes,
+        ));
+    }
+    for node in nodes {
+        let own = sections.iter().filter(|section| section.is_for(&node.name));
+        node.system.artifacts = own
+            .map(|section| Artifact {
+                name: section.name.value.clone(),
+                source: section.declaration.source.clone(),
+            })
+            .collect();
+    }
+    checked
+}
+
+fn check_nodes(section: &ArtifactSection<'_>, nodes: &[Node]) -> Result<(), Reported> {
+    let Some(wanted) = &section.nodes else {
+        return Ok(());
+    };
+    let (key, checker) = (section.table.path(&NODES), section.table.checker());
+    if wanted.value.is_empty() {
+        return Err(checker.report(
+            mistake(wanted.span.clone(), format!("`{key}` is empty"))
+                .label("no node would get it")
+                .help("remove it to select all nodes"),
+        ));
+    }
+    let names = || nodes.iter().map(|node| node.name.as_str());
+    let mut checked = Ok(());
+    for Located { value, span, .. } in &wanted.value {
+        if names().any(|name| name == value.as_str()) {
+            continue;
+        }
+        let help = match nearest(value.as_str(), names()) {
+            Some(name) => format!("did you mean \"{name}\"?"),
+            None => format!("use {}", one_of(names())),
+        };
+        let unknown = mistake(span.clone(), format!("`{key}`: there is no node {value}"));
+        checked = Err(checker.report(unknown.label("unknown node").help(help)));
+    }
+    checked
+}
+
+fn check_name(
+    section: &ArtifactSection<'_>,
+    earlier: &[ArtifactSection<'_>],
+    nodes: &[Node],
+) -> Result<(), Reported> {
+    let name = &section.name;
+    for first in earlier
+        .iter()
+        .filter(|first| first.name.value == name.value)
+    {
+        let has_both = |node: &&Node| first.is_for(&node.name) && section.is_for(&node.name);
+        if let Some(node) = nodes.iter().find(has_both) {
+            return Err(section.table.repeated(
+                format!("two sections for {} are named {}", node.name, name.value),
+                name.span.clone(),
+                first.name.span.clone(),
+                "set a different `name` in one of them",
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,95 @@
+//! Artifacts: software from outside Debian, which nodes get in shared layers.
+
+use crate::values::{ArtifactName, DownloadUrl, FileMode, UrlWord};
+use imgbuild_base::{Digest, TreePath};
+use serde::Serialize;
+
+/// A download, a program or a container image.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Artifact {
+    /// Unique among a node's artifacts.
+    pub name: ArtifactName,
+    #[serde(flatten)]
+    pub source: ArtifactSource,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ArtifactSource {
+    Download(Download),
+}
+
+impl ArtifactSource {
+    /// Returns a short word for the kind, as in the names of layers.
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Download(_) => "download",
+        }
+    }
+
+    /// Whether it is built from files next to the recipe, which a release does not contain.
+    pub const fn is_local(&self) -> bool {
+        match self {
+            Self::Download(_) => false,
+        }
+    }
+
+    /// Returns the settings that the lock depends on, as text. It may contain credentials.
+    pub(crate) fn locked(&self) -> String {
+        match self {
+            Self::Download(download) => {
+                let version = download.version.iter().map(|it| format!(" version {it}"));
+                let sha256 = download.sha256.iter().map(|it| format!(" sha256 {it}"));
+                let details: String = version.chain(sha256).collect();
+                format!("{}{details}", download.url)
+            }
+        }
+    }
+}
+
+/// A file from the web. All placeholders are filled in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Download {
+    pub url: DownloadUrl,
+    pub version: Option<UrlWord>,
+    /// The checksum that the recipe demands. The lock always has one.
+    pub sha256: Option<Digest>,
+    #[serde(flatten)]
+    pub placement: Placement,
+    /// The mode of all regular files. If `None`, programs get 0755 and other files 0644.
+    pub mode: Option<FileMode>,
+}
+
+/// The way from a downloaded file to a node's files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Placement {
+    /// The file itself.
+    Path(TreePath),
+    /// The content of a compressed file.
+    Decompress(TreePath),
+    /// Members of an archive. There is at least one.
+    Extract(Vec<Extraction>),
+}
+
+/// A file or directory in an archive, and its place on the node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Extraction {
+    /// `None` for the whole archive.
+    pub member: Option<TreePath>,
+    pub to: TreePath,
+    /// Whether `to` was written with a trailing slash, so that a file goes into it.
+    pub is_directory: bool,
+}
+
+/// The part of an artifact's section that an error concerns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ArtifactPlace {
+    /// The key that names the origin, such as `url`.
+    Source,
+    Checksum,
+    /// A member of an archive.
+    Member(TreePath),
+    /// The destination that is or contains this path on the node.
+    Path(TreePath),
+}
