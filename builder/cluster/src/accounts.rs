@@ -65,7 +65,7 @@ fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, 
     let exists = |path: &TreePath| -> Result<bool, ComposeNodeError> {
         // /bin and /sbin are symlinks into /usr.
         let merged = TreePath::new(&format!("usr/{path}"))?;
-        let is_brought = node.system.files.iter().any(|file| file.path == *path);
+        let is_brought = node.system.files.iter().any(|file| file.covers(path));
         Ok(is_brought || below.kind(path).is_some() || below.kind(&merged).is_some())
     };
     match &account.shell {

@@ -1,18 +1,21 @@
 use crate::config::JoinMode;
+use crate::contents::Contents;
 use crate::layer::LayerTree;
 use crate::layout::{self, CertificateHolder, IssueContext};
 use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
 use crate::pod::Pod;
+use crate::render::context::{Scope, SecretRef};
 use crate::{
     CLOCK_FLOOR, ComposeNodeError, Issuance, LowerLayers, Quorum, RecipeFiles, SystemIds, access,
     accounts, admin, clock, config, etcdctl, files, first_start, identity, kernel, network,
     overlay, reload, rights, snapshots, trust, unit, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, Tree};
+use imgbuild_base::{Digest, Epoch, Kind, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, PeerFilter, RunMode};
+use minijinja::Value;
 
 /// Builds the node layers and the admin bundle of a cluster.
 ///
@@ -64,6 +67,14 @@ pub struct ClusterSummary {
     pub authority_until: Epoch,
     /// Non-fatal warnings for the user, as full sentences.
     pub warnings: Vec<String>,
+}
+
+/// How the secrets in templates are rendered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Secrets {
+    Revealed,
+    /// As placeholders, so that an error about the rendered text is safe to show.
+    Masked,
 }
 
 /// A user's request for a client certificate.
@@ -182,6 +193,19 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// Returns [`ComposeNodeError`] if a path or name in the recipe cannot be used.
     pub fn node(&self, node: &Node, below: &LowerLayers) -> Result<Tree, ComposeNodeError> {
+        self.node_with(node, below, Secrets::Revealed)
+    }
+
+    /// Like [`Composer::node`], with a choice of how templates render secrets.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::node`]. With [`Secrets::Revealed`], the error may quote a secret.
+    pub fn node_with(
+        &self,
+        node: &Node,
+        below: &LowerLayers,
+        secrets: Secrets,
+    ) -> Result<Tree, ComposeNodeError> {
         files::check_named(self.recipe, node, below)?;
         clock::check_zone(node, below)?;
         let mut layer = LayerTree::new(self.issuance.from);
@@ -233,12 +257,38 @@ impl<'a> Composer<'a> {
         if let Some(wished) = &self.recipe.updates {
             updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
-        let (system, sources) = (&node.system, self.sources);
+        let reveal = |secret: &SecretRef| self.reveal(secret, Scope::Node(node));
+        let contents = match secrets {
+            Secrets::Revealed => self.masked(Scope::Node(node)).revealing(&reveal),
+            Secrets::Masked => self.masked(Scope::Node(node)),
+        };
+        let system = &node.system;
         kernel::add(&mut layer, &system.kernel)?;
-        units::add(&mut layer, &system.units, below, sources)?;
-        units::check_named(&mut layer, reload::units(self.recipe, node), below, sources)?;
-        files::add(&mut layer, node, below, sources)?;
+        units::add(&mut layer, &system.units, below, &contents)?;
+        units::check_named(
+            &mut layer,
+            reload::units(self.recipe, node),
+            below,
+            &contents,
+        )?;
+        files::add(&mut layer, node, below, &contents)?;
         Ok(layer.into_tree())
+    }
+
+    fn masked<'s>(&'s self, scope: Scope<'s>) -> Contents<'s> {
+        Contents::masked(self.sources, self.recipe, scope)
+    }
+
+    /// Derives a secret that a template uses.
+    fn reveal(&self, secret: &SecretRef, _scope: Scope<'_>) -> Result<Value, ComposeNodeError> {
+        match *secret {}
+    }
+
+    /// Whether any of the node's templates uses a secret.
+    pub fn uses_secrets(&self, node: &Node) -> bool {
+        let masked = self.masked(Scope::Node(node));
+        let mut all = node.system.contents().map(|content| masked.data(content));
+        all.any(|data| data.is_ok_and(|data| data.uses_secrets))
     }
 
     /// Returns the sysusers.d(5) lines for the accounts that the recipe creates on a node, through
@@ -250,10 +300,14 @@ impl<'a> Composer<'a> {
     pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeNodeError> {
         let mut lines = String::new();
         for file in &node.system.files {
-            if file.path.is_within("etc/sysusers.d") || file.path.is_within("usr/lib/sysusers.d") {
-                let content = self.sources.content(&file.content)?;
-                lines.push_str(&String::from_utf8_lossy(&content));
-                lines.push('\n');
+            for entry in self.masked(Scope::Node(node)).entries(file)? {
+                let mut dirs = ["etc/sysusers.d", "usr/lib/sysusers.d"].into_iter();
+                if let Kind::File(body) = &entry.kind
+                    && dirs.any(|dir| entry.path.is_within(dir))
+                {
+                    lines.push_str(&String::from_utf8_lossy(body.bytes()));
+                    lines.push('\n');
+                }
             }
         }
         let own = accounts::lines(node, below, &lines)?;
@@ -348,13 +402,26 @@ impl<'a> Composer<'a> {
         Ok(layer.into_tree())
     }
 
-    /// Builds the admin bundle, with its files at the root of the tree.
+    /// Builds the generated files of the admin bundle, at the root of the tree.
     ///
     /// # Errors
     /// Fails like [`Composer::node`].
     pub fn admin(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
+        Ok(layer.into_tree())
+    }
+
+    /// Builds the whole admin bundle, including the recipe's `[[admin.file]]` sections.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::node`].
+    pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
+        admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
+        let reveal = |secret: &SecretRef| self.reveal(secret, Scope::Admin);
+        let contents = self.masked(Scope::Admin).revealing(&reveal);
+        admin::add_files(&mut layer, self.recipe, &contents)?;
         Ok(layer.into_tree())
     }
 

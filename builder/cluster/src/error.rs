@@ -1,6 +1,7 @@
 use imgbuild_base::tree::Collision;
 use imgbuild_base::{Classified, ErrorClass, Failure, NodeName, PathError, TreePath};
 use imgbuild_pki::{IssueError, PrivateKeyError, ValidityError};
+use imgbuild_recipe::RecipeErrors;
 use imgbuild_recipe::content::ContentProblem;
 use imgbuild_recipe::values::{AccountName, SourcePath, TimeZone, UnitName};
 use imgbuild_systemd::EnableError;
@@ -84,6 +85,21 @@ pub enum ComposeNodeError {
     /// A file does not contain valid object storage credentials. Its contents are never shown.
     #[error("the file {0} next to the recipe must contain KEY:SECRET on one line")]
     Credentials(SourcePath),
+    /// An error in one of the recipe's templates.
+    #[error("{0}")]
+    Render(#[source] RecipeErrors),
+    #[error("/{0} comes from two [[file]] sections: remove it from one of them")]
+    FileTwice(TreePath),
+    #[error("the tree {tree}/ contains /{path}, which is created by imgbuild: {instead}")]
+    ManagedPath {
+        tree: SourcePath,
+        path: TreePath,
+        instead: &'static str,
+    },
+    #[error(
+        "{0} in the admin bundle is written by imgbuild: choose another path for the [[admin.file]]"
+    )]
+    AdminFileTaken(TreePath),
     /// A referenced file that the program reading it on the node would reject.
     #[error("{file}, which is /{path} on the node: {problem}")]
     FileContent {

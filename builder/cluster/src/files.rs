@@ -1,87 +1,72 @@
-//! Files from the recipe's `[[file]]` sections, and the contents of files that the recipe
-//! references.
+//! Adds the recipe's `[[file]]` sections to a node's layer.
 
 use crate::ComposeNodeError;
+use crate::contents::{Contents, FileEntry};
 use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
-use bytes::Bytes;
 use imgbuild_base::{Kind, TreePath};
-use imgbuild_recipe::Recipe;
-use imgbuild_recipe::content::{check, is_open_key};
-use imgbuild_recipe::resolved::{ContentSource, Node, UserFile};
-use imgbuild_recipe::values::SourcePath;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Contents of the files that the recipe references.
-#[derive(Clone, Debug, Default)]
-pub struct RecipeFiles(BTreeMap<SourcePath, Bytes>);
-
-impl RecipeFiles {
-    pub const fn new(read: BTreeMap<SourcePath, Bytes>) -> Self {
-        Self(read)
-    }
-
-    /// Returns the contents of the file at `path`, if it was read.
-    pub fn get(&self, path: &SourcePath) -> Option<&Bytes> {
-        self.0.get(path)
-    }
-
-    /// Returns the paths of the recipe's private keys that would be world-readable on their nodes.
-    pub fn open_keys(&self, recipe: &Recipe) -> BTreeSet<TreePath> {
-        recipe
-            .nodes
-            .iter()
-            .flat_map(|node| &node.system.files)
-            .filter(|file| {
-                let content = self.content(&file.content).unwrap_or_default();
-                is_open_key(&file.path, file.mode, &content)
-            })
-            .map(|file| file.path.clone())
-            .collect()
-    }
-
-    /// Resolves a section's content.
-    pub(crate) fn content(&self, content: &ContentSource) -> Result<Bytes, ComposeNodeError> {
-        match content {
-            ContentSource::Text(text) => Ok(Bytes::from(text.clone())),
-            ContentSource::Source(path) => self
-                .get(path)
-                .cloned()
-                .ok_or_else(|| ComposeNodeError::Source(path.clone())),
-        }
-    }
-}
+use imgbuild_recipe::content::check;
+use imgbuild_recipe::resolved::{FileContent, Node, UserFile};
+use imgbuild_recipe::{Recipe, managed_path};
+use std::collections::BTreeSet;
 
 /// Adds the recipe's files to a node's layer. Must run after all generated files have been added.
 pub(crate) fn add(
     layer: &mut LayerTree,
     node: &Node,
     below: &LowerLayers,
-    sources: &RecipeFiles,
+    contents: &Contents<'_>,
 ) -> Result<(), ComposeNodeError> {
-    for file in &node.system.files {
-        check_place(layer, node, file, below)?;
-        // A directory in this layer hides the owner and mode of the lower one, so copy them.
-        for dir in file.path.ancestors() {
-            if let Some(meta) = below.meta(&dir) {
-                layer.directory_as(dir, meta);
+    let mut files: Vec<&UserFile> = node.system.files.iter().collect();
+    // A tree sets the owner of its directories, so it precedes the files that are added to them.
+    files.sort_by_key(|file| &file.path);
+    let mut added = BTreeSet::new();
+    for file in files {
+        let owner = below.owner(file.user.as_str(), file.group.as_str())?;
+        for entry in contents.entries(file)? {
+            if entry.kind != Kind::Directory && !added.insert(entry.path.clone()) {
+                return Err(ComposeNodeError::FileTwice(entry.path));
+            }
+            check_place(layer, node, file, &entry, below)?;
+            check_content(file, &entry)?;
+            let FileEntry { path, kind, mode } = entry;
+            // A directory in this layer hides the owner and mode of the lower one, so copy them.
+            let itself = (kind == Kind::Directory).then(|| path.clone());
+            for dir in path.ancestors().chain(itself) {
+                if let Some(meta) = below.meta(&dir) {
+                    layer.directory_as(dir, meta);
+                }
+            }
+            match kind {
+                Kind::File(body) => {
+                    layer.file(path.as_str(), mode.bits(), owner, body.bytes().clone())?;
+                }
+                Kind::Symlink(target) => layer.link(path.as_str(), &target)?,
+                Kind::Directory if !layer.has(&path) => {
+                    layer.directory(path.as_str(), mode.bits(), owner)?;
+                }
+                Kind::Directory | Kind::CharDevice { .. } => {}
             }
         }
-        let owner = below.owner(file.user.as_str(), file.group.as_str())?;
-        let content = sources.content(&file.content)?;
-        // Inline text was already validated when the recipe was loaded.
-        if let Some(source) = file.content.source() {
-            check(&file.path, file.mode, &content).map_err(|problem| {
-                ComposeNodeError::FileContent {
-                    path: file.path.clone(),
-                    file: source.clone(),
-                    problem,
-                }
-            })?;
-        }
-        layer.file(file.path.as_str(), file.mode.bits(), owner, content)?;
     }
     Ok(())
+}
+
+fn check_content(file: &UserFile, entry: &FileEntry) -> Result<(), ComposeNodeError> {
+    let source = match &file.content {
+        FileContent::Data(content) => content.source(),
+        FileContent::Tree(tree) => Some(tree),
+        FileContent::Link(_) => None,
+    };
+    // Inline text was already validated when the recipe was loaded.
+    let (Some(source), Kind::File(body)) = (source, &entry.kind) else {
+        return Ok(());
+    };
+    check(&entry.path, entry.mode, body.bytes()).map_err(|problem| ComposeNodeError::FileContent {
+        path: entry.path.clone(),
+        file: source.clone(),
+        problem,
+    })
 }
 
 /// Rejects recipe-chosen paths for generated files that already exist in the system. A file in the
@@ -148,19 +133,35 @@ fn check_place(
     layer: &LayerTree,
     node: &Node,
     file: &UserFile,
+    entry: &FileEntry,
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
-    let path = &file.path;
+    let path = &entry.path;
+    if let (FileContent::Tree(tree), Some((_, instead))) = (&file.content, managed_path(path)) {
+        return Err(ComposeNodeError::ManagedPath {
+            tree: tree.clone(),
+            path: path.clone(),
+            instead,
+        });
+    }
+    let is_dir = entry.kind == Kind::Directory;
     let bin = node.programs().map(|(_, bin_dir)| bin_dir);
     let program = bin.is_some_and(|bin| path.parent().as_ref() == Some(bin))
         && matches!(path.name(), "etcd" | "etcdctl" | "etcdutl");
-    if program || layer.has(path) {
+    let is_taken = (layer.kind(path)).is_some_and(|kind| !is_dir || *kind != Kind::Directory);
+    if program || is_taken {
         return Err(ComposeNodeError::BuildersFile(path.clone()));
     }
     check_ancestors(path, below)?;
     match below.kind(path) {
         None => Ok(()),
+        Some(Kind::Directory) if is_dir => Ok(()),
         Some(Kind::Directory) => Err(ComposeNodeError::IsDirectory(path.clone())),
+        Some(other) if is_dir => Err(ComposeNodeError::Through(
+            file.path.clone(),
+            path.clone(),
+            other.describe(),
+        )),
         Some(_) if file.replace => Ok(()),
         Some(_) => Err(ComposeNodeError::Exists(path.clone())),
     }

@@ -13,7 +13,7 @@
 //! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it.
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
 //!   own additions come last: users, files ([`RecipeFiles`]), units and kernel settings. They are
-//!   validated against the [`LowerLayers`].
+//!   validated against the [`LowerLayers`]. [`Contents`] renders their templates.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
 //! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
 //!
@@ -28,6 +28,7 @@ mod before_restart;
 mod clock;
 mod composer;
 pub mod config;
+mod contents;
 mod data_dir;
 mod error;
 pub mod etcdctl;
@@ -46,8 +47,10 @@ pub mod pod;
 pub mod quorum;
 mod quote;
 mod reload;
+mod render;
 mod rights;
 mod snapshots;
+mod sources;
 mod template;
 pub mod trust;
 pub mod unit;
@@ -56,14 +59,18 @@ mod updates;
 
 pub use before_restart::BEFORE_RESTART;
 pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
-pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary, Composer};
+pub use composer::{
+    CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary, Composer, Secrets,
+};
+pub use contents::{Contents, Data, FileEntry};
 pub use data_dir::{directories, log_dir};
 pub use error::ComposeNodeError;
-pub use files::RecipeFiles;
 pub use issuance::{BootKeyGeneration, Exchange, HostKeyGenerations, Issuance, KeyGenerations};
 pub use layer::{Owner, SystemIds};
 pub use lower_layers::{LowerLayers, users};
 pub use network::{Passphrase, PassphraseError, Passphrases};
 pub use quorum::Quorum;
+pub use render::context::Scope;
 pub use rights::ETCD_USERS;
+pub use sources::{RecipeFiles, SourceEntry};
 pub use updates::{LOCK_TIME, PROGRAM as UPDATE_PROGRAM};

@@ -2,9 +2,9 @@
 //! `overlays/etcd/snapshot*`.
 
 use crate::ComposeNodeError;
-use crate::files::RecipeFiles;
 use crate::layer::{LayerTree, Owner, plain};
 use crate::quote;
+use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::resolved::{Node, Snapshots, Upload};
 use minijinja::context;

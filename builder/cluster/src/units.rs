@@ -2,8 +2,8 @@
 //! units.
 
 use crate::ComposeNodeError;
-use crate::files::RecipeFiles;
-use crate::layer::LayerTree;
+use crate::contents::Contents;
+use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::resolved::{ContentSource, Start, UnitAction, UnitChange};
@@ -19,12 +19,12 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     units: &[UnitChange],
     below: &LowerLayers,
-    sources: &RecipeFiles,
+    contents: &Contents<'_>,
 ) -> Result<(), ComposeNodeError> {
     let mut units_of = NodeUnits {
         layer,
         below,
-        sources,
+        contents,
     };
     for unit in units {
         if let UnitAction::Write {
@@ -39,9 +39,8 @@ pub(crate) fn add(
         match &unit.action {
             UnitAction::DropIn { name, content } => {
                 units_of.wanted(&unit.name)?;
-                let text = units_of.text(&unit.name, content, false)?;
                 let path = format!("{}/{}.d/{name}.conf", ADMIN_DIR, unit.name);
-                units_of.layer.text(&path, text)?;
+                units_of.add_text(&path, &unit.name, content, false)?;
             }
             UnitAction::Mask => {
                 units_of.wanted(&unit.name)?;
@@ -71,12 +70,12 @@ pub(crate) fn check_named<'a>(
     layer: &mut LayerTree,
     named: impl IntoIterator<Item = &'a UnitName>,
     below: &LowerLayers,
-    sources: &RecipeFiles,
+    contents: &Contents<'_>,
 ) -> Result<(), ComposeNodeError> {
     let units = NodeUnits {
         layer,
         below,
-        sources,
+        contents,
     };
     named.into_iter().try_for_each(|name| units.wanted(name))
 }
@@ -84,7 +83,7 @@ pub(crate) fn check_named<'a>(
 struct NodeUnits<'a> {
     layer: &'a mut LayerTree,
     below: &'a LowerLayers,
-    sources: &'a RecipeFiles,
+    contents: &'a Contents<'a>,
 }
 
 /// Unit files in the node's layer take precedence over those in the lower layers.
@@ -113,25 +112,36 @@ impl UnitFiles for NodeUnits<'_> {
 }
 
 impl NodeUnits<'_> {
-    fn text(
-        &self,
+    /// Checks the text of a unit or drop-in, and writes it to `path`.
+    fn add_text(
+        &mut self,
+        path: &str,
         name: &UnitName,
         from: &ContentSource,
         whole: bool,
-    ) -> Result<String, ComposeNodeError> {
-        let bytes = self.sources.content(from)?;
+    ) -> Result<(), ComposeNodeError> {
+        let data = self.contents.data(from)?;
         let wrong = |problem: String| ComposeNodeError::UnitText {
             unit: name.clone(),
             file: from.source().map(ToString::to_string),
             problem,
         };
-        let text = String::from_utf8(bytes.to_vec())
+        let text = String::from_utf8(data.bytes.to_vec())
             .map_err(|_| wrong("it is not UTF-8 text".to_owned()))?;
-        check(name, &text, whole).map_err(|why| {
-            let instead = why.instead.as_ref().map(|instead| format!("; {instead}"));
-            wrong(format!("{why}{}", instead.unwrap_or_default()))
-        })?;
-        Ok(text)
+        match (check(name, &text, whole), from) {
+            (Ok(()), _) => self
+                .layer
+                .file(path, data.default_mode().bits(), Owner::ROOT, text),
+            (Err(why), ContentSource::Template(file)) => Err(ComposeNodeError::FileContent {
+                path: TreePath::new(path)?,
+                file: file.clone(),
+                problem: why.into(),
+            }),
+            (Err(why), _) => {
+                let instead = why.instead.as_ref().map(|instead| format!("; {instead}"));
+                Err(wrong(format!("{why}{}", instead.unwrap_or_default())))
+            }
+        }
     }
 
     fn write(
@@ -143,8 +153,7 @@ impl NodeUnits<'_> {
         if find(self, name.as_str())?.is_some_and(|there| has_own_file(&there, name)) && !replace {
             return Err(ComposeNodeError::UnitExists(name.clone()));
         }
-        let text = self.text(name, content, true)?;
-        self.layer.text(&format!("{}/{name}", ADMIN_DIR), text)
+        self.add_text(&format!("{ADMIN_DIR}/{name}"), name, content, true)
     }
 
     /// Checks that the unit exists.

@@ -64,7 +64,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     }
     let assembly = Assembly::realise(request, plan, request.boot_keys(&secret)?)?;
     let images = formats::write(&assembly, &composer, &secret, &mut out)?;
-    let admin = composer.admin()?;
+    let admin = composer.admin_bundle()?;
     let admin = out.put_tree(ADMIN, &admin)?;
     write_enrolment(&assembly, &out)?;
     summary::write(&assembly, secret.fingerprint(), &mut out)?;
@@ -120,7 +120,7 @@ pub const ADMIN: &str = "admin";
 /// Writes the admin bundle to the output directory. Returns the paths of new or changed files,
 /// since other machines may hold copies of them.
 pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<String>, AnyError> {
-    let admin = request.composer(secret)?.admin()?;
+    let admin = request.composer(secret)?.admin_bundle()?;
     if !request.out.exists() {
         make_private_dir(&request.out)?;
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);

@@ -94,6 +94,8 @@ impl Diagnostic for Mistake {
 /// last. Any of miette's report handlers can render it; the errors are its related diagnostics.
 #[derive(Debug)]
 pub struct RecipeErrors {
+    /// The kind of file: "recipe" or "template".
+    noun: &'static str,
     source: Arc<NamedSource<String>>,
     mistakes: Vec<Mistake>,
 }
@@ -125,8 +127,33 @@ impl RecipeErrors {
         }
         let recipe = sources.into_iter().next().map(|(_, source)| source);
         Self {
+            noun: "recipe",
             source: recipe.unwrap_or_else(|| Arc::new(NamedSource::new("", String::new()))),
             mistakes,
+        }
+    }
+
+    /// Creates an error at `span` in the template called `name`.
+    pub fn in_template(
+        name: &str,
+        text: &str,
+        span: Range<usize>,
+        [message, label, help]: [&str; 3],
+    ) -> Self {
+        let escaped = |text: &str| Untrusted(text).lines();
+        let name = Untrusted(name).to_string();
+        Self {
+            noun: "template",
+            source: Arc::new(NamedSource::new(name, visible_in_place(text))),
+            mistakes: vec![Mistake {
+                message: escaped(message),
+                span,
+                label: escaped(label),
+                help: Some(escaped(help)),
+                also: None,
+                elsewhere: None,
+                file: None,
+            }],
         }
     }
 
@@ -144,7 +171,7 @@ impl RecipeErrors {
 impl fmt::Display for RecipeErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.mistakes.len() {
-            1 => write!(f, "the recipe {} has an error", self.file_name()),
+            1 => write!(f, "the {} {} has an error", self.noun, self.file_name()),
             many => write!(f, "the recipe {} has {many} errors", self.file_name()),
         }
     }
@@ -207,10 +234,7 @@ fn localize_spans(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<Stri
 }
 
 /// Returns the candidate closest to `word`, if any is close enough.
-pub(crate) fn nearest<'a>(
-    word: &str,
-    candidates: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_ascii_lowercase();
     let most = 1 + word.chars().count() / 4;
     candidates

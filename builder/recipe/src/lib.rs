@@ -52,14 +52,14 @@ pub mod values;
 mod write;
 
 pub use artifact_mistake::ArtifactMistake;
-pub use error::{Mistake, RecipeErrors, RelatedLocation};
+pub use error::{Mistake, RecipeErrors, RelatedLocation, nearest};
 pub use extend::source_files::SourceLocation;
 pub use find::relations::bases;
 pub use find::source::{RecipeOrigin, RecipeSource};
 pub use find::{FindRecipeError, ambiguity_warning, builtin, find, foreign, list, same_cluster};
 pub use keys::RECIPE;
 pub use language::schema::{reference, schema};
-pub use load::{LoadedRecipe, load};
+pub use load::{LoadedRecipe, load, managed_path};
 pub use lock::defaults::LockedDefaults;
 pub use lock::inputs::{InputDifference, LockInputs};
 pub use node_mistake::NodeMistake;

@@ -35,6 +35,7 @@ impl RecipeSource {
             Ok::<_, Reported>(
                 own.into_iter()
                     .chain(root.sections(shared)?)
+                    .filter(|table| applies_to(table, name))
                     .collect::<Vec<_>>(),
             )
         };
@@ -44,7 +45,8 @@ impl RecipeSource {
             let place = files
                 .iter()
                 .find_map(|table| file_at(table, &one.path))
-                .or_else(|| units.iter().find_map(|table| unit_at(table, &one.path)));
+                .or_else(|| units.iter().find_map(|table| unit_at(table, &one.path)))
+                .or_else(|| files.iter().find_map(|table| tree_at(table, &one.path)));
             let Some((span, key)) = place else { continue };
             let message = format!("`{key}`: {}", one.problem);
             let wrong = mistake(span, message).label("would not work on the node");
@@ -66,7 +68,23 @@ fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<La
 fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
     let is_it = own.value.0 == *path;
-    is_it.then(|| written(table, &[&file::CONTENT, &file::SOURCE, &file::PATH]))?
+    is_it.then(|| {
+        written(
+            table,
+            &[&file::CONTENT, &file::SOURCE, &file::TEMPLATE, &file::PATH],
+        )
+    })?
+}
+
+fn tree_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
+    let own = table.get(&file::PATH).ok()?;
+    let is_inside = path.is_within(own.value.0.as_str());
+    is_inside.then(|| written(table, &[&file::SOURCE]))?
+}
+
+fn applies_to(table: &Table<'_>, node: &NodeName) -> bool {
+    let nodes = table.given(&file::NODES).ok().flatten();
+    nodes.is_none_or(|nodes| nodes.value.iter().any(|name| name.value == *node))
 }
 
 fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
@@ -81,7 +99,12 @@ fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
         .strip_prefix(imgbuild_systemd::ADMIN_DIR)?
         .strip_prefix('/')?
         == own;
-    is_it.then(|| written(table, &[&unit::CONTENT, &unit::SOURCE, &unit::NAME]))?
+    is_it.then(|| {
+        written(
+            table,
+            &[&unit::CONTENT, &unit::SOURCE, &file::TEMPLATE, &unit::NAME],
+        )
+    })?
 }
 
 #[cfg(test)]

@@ -51,6 +51,7 @@ mod secured_disks;
 mod security;
 mod sizes;
 mod store;
+mod templates;
 mod terminals;
 mod tour;
 mod typed;

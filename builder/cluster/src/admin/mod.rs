@@ -9,6 +9,7 @@ mod kubeadm;
 pub use copies::{ClientCopies, copies};
 
 use crate::config;
+use crate::contents::Contents;
 use crate::layer::{LayerTree, Owner};
 use crate::layout::{CertificateHolder, IssueContext};
 use crate::template::{Template, overlay};
@@ -85,6 +86,22 @@ pub(crate) fn add(
     } else {
         Ok(())
     }
+}
+
+/// Adds the recipe's `[[admin.file]]` sections. Must run after [`add`].
+pub(crate) fn add_files(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    contents: &Contents<'_>,
+) -> Result<(), ComposeNodeError> {
+    for file in &recipe.admin_files {
+        if layer.has(&file.path) {
+            return Err(ComposeNodeError::AdminFileTaken(file.path.clone()));
+        }
+        let data = contents.data(&file.content)?;
+        layer.file(file.path.as_str(), 0o600, Owner::ROOT, data.bytes)?;
+    }
+    Ok(())
 }
 
 /// Returns the table rows for files that are copied to other machines.

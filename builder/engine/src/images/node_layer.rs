@@ -3,8 +3,8 @@
 use crate::images::layout::LayerFile;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Failure, Tree, TreePath};
-use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers};
+use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Failure, NodeName, Tree, TreePath};
+use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers, Secrets};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
 use imgbuild_pki::BootKeys;
@@ -26,6 +26,11 @@ pub(crate) enum NodeLayerError {
     Recipe(#[source] RecipeErrors),
     #[error("the accounts of /etc/sysusers.d: {0}")]
     Accounts(String),
+    #[error(
+        "a file or unit of {0} is invalid once its secrets are filled in; the details are not \
+         shown, because they could contain a secret"
+    )]
+    RejectedSecret(NodeName),
     #[error(transparent)]
     Check(#[from] CheckError),
     /// The node's clock would start outside the validity period of its certificates.
@@ -41,6 +46,9 @@ impl Classified for NodeLayerError {
             Self::Steps(error) => error.class(),
             Self::Compose(error) => error.class(),
             Self::Check(_) | Self::Recipe(_) | Self::Accounts(_) => Failure::Recipe.into(),
+            Self::RejectedSecret(_) => Failure::Recipe.hint(
+                "check that each secret fits its place, for example that it is a single line",
+            ),
             Self::Clock(_) | Self::Squashfs(_) => Failure::Other.into(),
         }
     }
@@ -55,19 +63,40 @@ pub(crate) fn compose(
     outline: &Tree,
     below: &LowerLayers,
 ) -> Result<Tree, NodeLayerError> {
+    let attempt = |secrets| compose_with(project, composer, node, outline, below, secrets);
+    attempt(Secrets::Revealed).map_err(|error| match error {
+        // These do not quote the rendered text.
+        NodeLayerError::Compose(ComposeNodeError::Render(_)) | NodeLayerError::Clock(_) => error,
+        _ if composer.uses_secrets(node) => attempt(Secrets::Masked)
+            .err()
+            .unwrap_or_else(|| NodeLayerError::RejectedSecret(node.name.clone())),
+        _ => error,
+    })
+}
+
+fn compose_with(
+    project: &Project,
+    composer: &Composer<'_>,
+    node: &Node,
+    outline: &Tree,
+    below: &LowerLayers,
+    secrets: Secrets,
+) -> Result<Tree, NodeLayerError> {
     let composed = |below: &LowerLayers| {
-        composer.node(node, below).map_err(|error| match &error {
-            ComposeNodeError::FileContent { path, problem, .. } => {
-                let found = NodeMistake {
-                    path: path.clone(),
-                    problem: error.to_string(),
-                    instead: problem.instead.clone(),
-                };
-                let mistakes = project.underline(&node.name, &[found]);
-                mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
-            }
-            _ => NodeLayerError::Compose(error),
-        })
+        composer
+            .node_with(node, below, secrets)
+            .map_err(|error| match &error {
+                ComposeNodeError::FileContent { path, problem, .. } => {
+                    let found = NodeMistake {
+                        path: path.clone(),
+                        problem: error.to_string(),
+                        instead: problem.instead.clone(),
+                    };
+                    let mistakes = project.underline(&node.name, &[found]);
+                    mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
+                }
+                _ => NodeLayerError::Compose(error),
+            })
     };
     let accounts = composer.accounts(node, below)?;
     let tree = if accounts.trim().is_empty() {

@@ -21,6 +21,7 @@
 //! build without disks fetches no packages except etcd's.
 
 mod content;
+mod digests;
 mod error;
 mod input;
 mod local;

@@ -1,6 +1,7 @@
 //! Turns a recipe and its lock into steps.
 
 use super::content::{self, ContentLayer};
+use super::digests::public_digests;
 use super::error::PlanError;
 use super::input::PlanInput;
 use super::programs::{self, MAX_COST};
@@ -18,7 +19,7 @@ use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
-use imgbuild_base::{Digest, PackageOrigin, Pocket};
+use imgbuild_base::{PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
@@ -350,25 +351,7 @@ impl<'a> Planner<'a> {
     /// files that it references. Files that are not world-readable on the node are omitted, because
     /// a digest could be used to confirm a guess of their content.
     pub(super) fn node_layer(&mut self, node: &Node) -> Result<Input, PlanError> {
-        let files = node
-            .system
-            .files
-            .iter()
-            .filter(|file| file.mode.is_public())
-            .map(|file| &file.content);
-        let units = node
-            .system
-            .units
-            .iter()
-            .filter_map(|unit| unit.action.content());
-        let read: BTreeMap<String, String> = files
-            .chain(units)
-            .filter_map(|content| {
-                let path = content.source()?;
-                let digest = Digest::of(self.input.sources.get(path)?);
-                Some((path.to_string(), digest.to_string()))
-            })
-            .collect();
+        let read = public_digests(self.input.sources, self.input.recipe, node);
         let describe = |source| PlanError::Describe {
             node: node.name.clone(),
             source,

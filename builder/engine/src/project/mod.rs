@@ -11,11 +11,12 @@ pub mod passphrase;
 pub mod request;
 pub mod secret;
 pub mod secret_record;
+mod source_tree;
 mod underline;
 
 use crate::lock::{Lock, LockError};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};
-use imgbuild_cluster::RecipeFiles;
+use imgbuild_cluster::{ComposeNodeError, RecipeFiles, SourceEntry};
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
     EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockInputs, LockedDefaults,
@@ -57,6 +58,8 @@ pub enum ProjectError {
     NoDirectory { name: String, path: SourcePath },
     #[error("unpacking the files of a built-in recipe")]
     Unpack(#[source] io::Error),
+    #[error(transparent)]
+    Template(ComposeNodeError),
     #[error("reading {path}, which the recipe names")]
     Source {
         /// The path as written in the recipe.
@@ -72,6 +75,7 @@ impl Classified for ProjectError {
             Self::Mistakes(error) => error.class(),
             Self::Lock(error) => error.class(),
             Self::Source { source, .. } => source.class(),
+            Self::Template(error) => error.class(),
             Self::Edit(error) => error.class(),
             Self::OwnVersion { .. } => Failure::Recipe
                 .hint("edit the recipe, then run `imgbuild lock NAME` and `imgbuild deploy NAME`"),
@@ -310,7 +314,7 @@ impl Project {
         }
     }
 
-    /// Reads the local files referenced by the recipe.
+    /// Reads the local files referenced by the recipe, and checks its templates.
     pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
         let nodes = self.recipe.nodes.iter();
         let uploads = self
@@ -321,6 +325,12 @@ impl Project {
         let named: BTreeSet<&SourcePath> = nodes
             .flat_map(|node| node.system.sources())
             .chain(uploads.map(|upload| &upload.credentials))
+            .chain(
+                self.recipe
+                    .admin_files
+                    .iter()
+                    .filter_map(|file| file.content.source()),
+            )
             .collect();
         let mut read = BTreeMap::new();
         for path in named {
@@ -351,7 +361,29 @@ impl Project {
                 Err(source) => return Err(ProjectError::Source { path, source }),
             };
         }
-        Ok(RecipeFiles::new(read))
+        let sources = RecipeFiles::new(read).with_trees(self.trees()?);
+        sources
+            .check_templates(&self.recipe)
+            .map_err(ProjectError::Template)?;
+        Ok(sources)
+    }
+
+    /// Reads the local directories referenced by the recipe.
+    fn trees(&self) -> Result<BTreeMap<SourcePath, Vec<SourceEntry>>, ProjectError> {
+        let nodes = self.recipe.nodes.iter();
+        let named: BTreeSet<&SourcePath> = nodes.flat_map(|node| node.system.trees()).collect();
+        let read = |path: &SourcePath| {
+            let path = path.clone();
+            let Some(dir) = self.source_dir() else {
+                let name = self.name().to_owned();
+                return Err(ProjectError::NoDirectory { name, path });
+            };
+            match source_tree::read(&path.below(dir), dir) {
+                Ok(entries) => Ok((path, entries)),
+                Err(source) => Err(ProjectError::Source { path, source }),
+            }
+        };
+        named.into_iter().map(read).collect()
     }
 
     /// Returns the default path of the cluster secret: next to the recipe, or in the working
@@ -407,6 +439,11 @@ fn read_source(path: &Path) -> Result<Vec<u8>, AnyError> {
             .hint("`source` accepts files up to 64 MiB; put larger ones into a Debian package")
     };
     let about = fs_err::metadata(path).map_err(unreadable)?;
+    if about.is_dir() {
+        return Err(Failure::Recipe
+            .error(format!("{} is a directory", path.display()))
+            .hint("to copy a directory, end the `source` of its [[file]] with a slash"));
+    }
     if !about.is_file() {
         return Err(unfit("not a regular file"));
     }

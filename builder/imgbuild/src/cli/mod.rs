@@ -24,6 +24,7 @@ mod reproduce;
 mod request;
 mod run;
 mod secret;
+mod show_file;
 mod signing;
 mod ssh_keys;
 mod stage;
@@ -127,7 +128,10 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         }
         CliCommand::Init(args) => init::init(terminal, &args),
         CliCommand::Recipes => program::recipes(terminal),
-        CliCommand::Show { name, build } => explain::show(terminal, &global, &name, &build),
+        CliCommand::Show { name, file, build } => match file {
+            Some(path) => show_file::show(terminal, &name, &path, &build.node),
+            None => explain::show(terminal, &global, &name, &build),
+        },
         CliCommand::Why { name, step, build } => {
             explain::why(terminal, &request(terminal, &global, &name, &build)?, &step)
         }

@@ -37,6 +37,19 @@ pub(crate) struct Show {
     pub(crate) unlocked: Option<String>,
 }
 
+/// One of the recipe's files or units, as it is on a node or in the admin bundle.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct ShownFile {
+    pub(crate) path: String,
+    /// The node; null for a file in the admin bundle.
+    pub(crate) node: Option<String>,
+    /// The permissions, in octal digits.
+    pub(crate) mode: String,
+    /// The text, with placeholders instead of secrets. For a link, `-> ` and its target; for a
+    /// directory in a tree, one line for each entry below it.
+    pub(crate) text: String,
+}
+
 /// The sections of a recipe. See the recipe reference for their contents.
 #[derive(JsonSchema)]
 #[expect(
@@ -56,6 +69,10 @@ struct ShownRecipe {
     snapshots: Option<serde_json::Map<String, serde_json::Value>>,
     /// Automatic updates; null if there are none.
     updates: Option<serde_json::Map<String, serde_json::Value>>,
+    /// The cluster's variables for templates; absent if there are none.
+    vars: Option<serde_json::Map<String, serde_json::Value>>,
+    /// Additional files in the admin bundle; absent if there are none.
+    admin_files: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
     /// The subnet of the nodes' addresses.
     subnet: String,
     /// The nodes, each with all its settings.

@@ -57,6 +57,8 @@ pub(crate) enum Message {
     Recipes(Vec<program::Recipe>),
     /// `imgbuild show`: a recipe with all defaults filled in, and what a build would do.
     Show(Box<explain::Show>),
+    /// `imgbuild show --file`: one of the recipe's files.
+    File(explain::ShownFile),
     /// `imgbuild why`: the inputs of a step.
     Why(explain::Why),
     /// `imgbuild graph`: all steps, by name.

@@ -8,7 +8,7 @@ mod found;
 mod key;
 mod table;
 
-pub(crate) use forms::{Between, Flag, ListOf, OneOf, Pair};
+pub(crate) use forms::{AnyValues, Between, Flag, ListOf, OneOf, Pair};
 pub(crate) use found::{Located, OptionalValue, own_or};
 pub(crate) use key::{
     At, Key, KeyDeclaration, Many, One, Optional, OptionsKey, Required, TableKey, TablesKey,

@@ -337,6 +337,7 @@ impl<'a> Table<'a> {
             | Shape::Flag
             | Shape::List(_)
             | Shape::Map(_)
+            | Shape::Vars
             | Shape::EtcdOptions(_) => key.doc.to_owned(),
         };
         let message = format!("`{}` is missing", self.path_of(key));

@@ -1,38 +1,51 @@
 //! Keys of `[[file]]` and `[[node.file]]`.
 
 use super::forms::{
-    ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, MODE as MODE_FORM, SOURCE as SOURCE_FORM,
+    ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
+    SOURCE as SOURCE_FORM,
 };
-use crate::checker::{Flag, Key, Optional, Required};
-use crate::keys::texts::FilePath;
-use crate::language::{KeySpec, Section};
-use crate::values::{AccountName, FileMode, FileText, SourcePath};
+use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
+use crate::keys::texts::{FileOrTree, FilePath};
+use crate::language::Section;
+use crate::values::{AccountName, FileMode, FileText, LinkTarget, SourcePath};
+use imgbuild_base::NodeName;
 
 pub(crate) static FILE: Section = Section {
     name: "file",
-    doc: "A file on all nodes, from either `content` or `source`. It is part of the node's layer, so \
-          every reboot restores it. /var, /run, /tmp and /boot \
+    doc: "A file, a tree of files or a link, from one of `content`, `source`, `template` and `link`. \
+          It is part of the node's layer, so every reboot restores it. /var, /run, /tmp and /boot \
           cannot contain such files, because other file systems are mounted there.",
     overrides: None,
-    own: KEYS,
+    own: &[
+        &PATH.spec,
+        &CONTENT.spec,
+        &SOURCE.spec,
+        &TEMPLATE.spec,
+        &LINK.spec,
+        &MODE.spec,
+        &USER.spec,
+        &GROUP.spec,
+        &REPLACE.spec,
+        &NODES.spec,
+    ],
 };
 
 pub(crate) static NODE_FILE: Section = Section {
     name: "node.file",
     doc: "A file on this node. It replaces the cluster's file at the same path.",
     overrides: None,
-    own: KEYS,
+    own: &[
+        &PATH.spec,
+        &CONTENT.spec,
+        &SOURCE.spec,
+        &TEMPLATE.spec,
+        &LINK.spec,
+        &MODE.spec,
+        &USER.spec,
+        &GROUP.spec,
+        &REPLACE.spec,
+    ],
 };
-
-const KEYS: &[&KeySpec] = &[
-    &PATH.spec,
-    &CONTENT.spec,
-    &SOURCE.spec,
-    &MODE.spec,
-    &USER.spec,
-    &GROUP.spec,
-    &REPLACE.spec,
-];
 
 pub(crate) static PATH: Key<FilePath, Required> = Key::required(
     "path",
@@ -45,21 +58,46 @@ pub(crate) static CONTENT: Key<FileText, Optional> =
     Key::optional("content", &CONTENT_FORM, "none", "Its content.")
         .aka(&["text", "contents", "data"]);
 
-pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
+pub(crate) static SOURCE: Key<FileOrTree, Optional> = Key::optional(
     "source",
     &SOURCE_FORM,
     "none",
-    "The file to copy, relative to the recipe's directory, at most 64 MiB. It is read in every \
-     build. Not available in built-in recipes.",
+    "The file to copy, relative to the recipe's directory, at most 64 MiB. With a trailing slash, \
+     a directory with its links and executable bits. It is read in every build.",
 )
-.aka(&["src", "from", "file"]);
+.aka(&["src", "from", "file", "tree", "directory"]);
+
+pub(crate) static TEMPLATE: Key<SourcePath, Optional> = Key::optional(
+    "template",
+    &SOURCE_FORM,
+    "none",
+    "The Jinja template to render, relative to the recipe's directory.",
+)
+.aka(&["jinja", "j2", "tmpl"]);
+
+pub(crate) static LINK: Key<LinkTarget, Optional> = Key::optional(
+    "link",
+    &LINK_FORM,
+    "none",
+    "Create a symbolic link to this path.",
+)
+.aka(&["symlink", "link_to"]);
+
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
+    "nodes",
+    &ListOf(&HOST),
+    "all nodes",
+    "The nodes that get it.",
+)
+.aka(&["node", "hosts", "only"]);
 
 pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     "mode",
     &MODE_FORM,
     "\"0644\"",
     "Its permissions, in octal digits. Where this is left out, files in /etc/sudoers.d get 0440, which \
-     sudo's own checks ask for.",
+     sudo's own checks ask for, and templates that use a secret get 0600. In a tree, directories \
+     and executable files can also be executed by the users who can read them.",
 )
 .aka(&["permissions", "chmod"]);
 

@@ -298,6 +298,12 @@ pub(super) static SOURCE: TextForm = TextForm {
     example: "files/motd",
     mend: suggest::source,
 };
+pub(super) static LINK: TextForm = TextForm {
+    what: "path on the node",
+    pattern: "^[^\\u0000-\\u001f\\u007f]+$",
+    example: "/usr/bin/busybox",
+    mend: suggest::nothing,
+};
 pub(super) static DEB: TextForm = TextForm {
     what: "path of a .deb file, relative to the recipe",
     pattern: "^[^/\\u0000-\\u001f\\u007f][^\\u0000-\\u001f\\u007f]*\\.deb$",

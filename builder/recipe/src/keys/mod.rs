@@ -3,6 +3,7 @@
 //! declares the top level.
 
 pub(crate) mod access;
+pub(crate) mod admin;
 pub(crate) mod artifact;
 pub(crate) mod cluster;
 pub(crate) mod download;
@@ -25,10 +26,10 @@ pub(crate) mod updates;
 pub(crate) mod user;
 pub(crate) mod words;
 
-use crate::checker::{Key, ListOf, Located, Many, One, Optional, TableKey, TablesKey};
+use crate::checker::{AnyValues, Key, ListOf, Located, Many, One, Optional, TableKey, TablesKey};
 use crate::language::DefaultSpec::{self, Depends, Mistake};
 use crate::language::Section;
-use crate::values::SourcePath;
+use crate::values::{SourcePath, Vars};
 
 pub(crate) use forms::is_host_path;
 
@@ -54,8 +55,10 @@ pub static RECIPE: Section = Section {
         &REPOSITORY.spec,
         &USER.spec,
         &DOWNLOAD.spec,
+        &VARS.spec,
         &FILE.spec,
         &UNIT.spec,
+        &ADMIN.spec,
         &NODE.spec,
     ],
 };
@@ -194,6 +197,21 @@ pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
 )
 .never_of_nodes("its `nodes` selects the nodes that get it")
 .aka(&["downloads", "fetch", "archive"]);
+
+pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
+    "vars",
+    &AnyValues,
+    "none",
+    "Variables of any type, which templates use as `vars.NAME`.",
+)
+.aka(&["var", "variables", "values"]);
+
+pub(crate) static ADMIN: TableKey = TableKey::new(
+    "admin",
+    &One(&admin::ADMIN),
+    Depends("none"),
+    "Additions to the admin bundle.",
+);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

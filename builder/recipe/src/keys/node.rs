@@ -12,11 +12,11 @@ use super::package::NODE_PACKAGE;
 use super::pki::NODE_PKI;
 use super::unit::NODE_UNIT;
 use crate::checker::{
-    Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
+    AnyValues, Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
 };
 use crate::keys::texts::Ip;
 use crate::language::{DefaultSpec, Section};
-use crate::values::{CheckCommand, PackageName, San, SourcePath};
+use crate::values::{CheckCommand, PackageName, San, SourcePath, Vars};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static NODE: Section = Section {
@@ -41,6 +41,7 @@ pub(crate) static NODE: Section = Section {
         &ACCESS.spec,
         &KERNEL.spec,
         &PACKAGE.spec,
+        &VARS.spec,
         &FILE.spec,
         &UNIT.spec,
     ],
@@ -175,6 +176,14 @@ pub(crate) static PACKAGE: TablesKey = TablesKey::new(
     "Settings of single packages on this node.",
 )
 .aka(&["deb"]);
+
+pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
+    "vars",
+    &AnyValues,
+    "as in `[vars]`",
+    "This node's variables for templates, where they differ. Tables are merged key by key.",
+)
+.aka(&["var", "variables", "values"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

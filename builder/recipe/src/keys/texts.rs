@@ -1,7 +1,7 @@
 //! String newtypes used only for parsing. Other code uses the plain inner types.
 
 use crate::resolved::DiskSize;
-use crate::values::{ValueError, ip_address, is_mapped, wrong};
+use crate::values::{SourcePath, ValueError, ip_address, is_mapped, wrong};
 use imgbuild_base::{SizeError, TreePath};
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
@@ -114,6 +114,40 @@ impl FromStr for FilePath {
                     "an absolute path of a file, without blanks and quotes",
                 )
             })
+    }
+}
+
+/// A file next to the recipe or, with a trailing slash, a directory.
+#[derive(Clone, Debug)]
+pub(crate) enum FileOrTree {
+    File(SourcePath),
+    Tree(SourcePath),
+}
+
+impl FromStr for FileOrTree {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        if text.ends_with('/') {
+            text.parse().map(Self::Tree)
+        } else {
+            text.parse().map(Self::File)
+        }
+    }
+}
+
+/// The path of a file inside the admin bundle.
+#[derive(Clone, Debug)]
+pub(crate) struct BundlePath(pub(crate) TreePath);
+
+impl FromStr for BundlePath {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        let path = format!("/{text}").parse::<AbsolutePath>().ok();
+        path.filter(|path| path.0.as_str() == text)
+            .map(|path| Self(path.0))
+            .ok_or_else(|| wrong(text, "a relative path inside the admin bundle"))
     }
 }
 

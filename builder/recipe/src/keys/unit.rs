@@ -1,19 +1,31 @@
 //! Keys of `[[unit]]` and `[[node.unit]]`.
 
+use super::file::{NODES, TEMPLATE};
 use super::forms::{
     CONTENT as CONTENT_FORM, DROP_IN as DROP_IN_FORM, SOURCE as SOURCE_FORM, UNIT as UNIT_FORM,
 };
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
-use crate::language::{KeySpec, Section};
+use crate::language::Section;
 use crate::values::{DropInName, FileText, SourcePath, UnitName};
 
 pub(crate) static UNIT: Section = Section {
     name: "unit",
-    doc: "A systemd unit on all nodes. `content` or `source` creates the unit; together with \
+    doc: "A systemd unit. `content`, `source` or `template` creates the unit; together with \
           `drop_in`, it extends an existing unit. `mask` masks an existing unit. `enable` alone \
           enables or disables a package's unit.",
     overrides: None,
-    own: KEYS,
+    own: &[
+        &NAME.spec,
+        &CONTENT.spec,
+        &SOURCE.spec,
+        &TEMPLATE.spec,
+        &DROP_IN.spec,
+        &ENABLE.spec,
+        &WANTED_BY.spec,
+        &MASK.spec,
+        &REPLACE.spec,
+        &NODES.spec,
+    ],
 };
 
 pub(crate) static NODE_UNIT: Section = Section {
@@ -21,19 +33,18 @@ pub(crate) static NODE_UNIT: Section = Section {
     doc: "A systemd unit on this node. It replaces the cluster's section with the same name and \
           drop-in.",
     overrides: None,
-    own: KEYS,
+    own: &[
+        &NAME.spec,
+        &CONTENT.spec,
+        &SOURCE.spec,
+        &TEMPLATE.spec,
+        &DROP_IN.spec,
+        &ENABLE.spec,
+        &WANTED_BY.spec,
+        &MASK.spec,
+        &REPLACE.spec,
+    ],
 };
-
-const KEYS: &[&KeySpec] = &[
-    &NAME.spec,
-    &CONTENT.spec,
-    &SOURCE.spec,
-    &DROP_IN.spec,
-    &ENABLE.spec,
-    &WANTED_BY.spec,
-    &MASK.spec,
-    &REPLACE.spec,
-];
 
 pub(crate) static NAME: Key<UnitName, Required> = Key::required(
     "name",

@@ -191,6 +191,8 @@ pub enum Shape {
     EtcdOptions(&'static EtcdOptions),
     /// A section with user-defined keys, where dotted keys need no quotes.
     Pairs(&'static Pairs),
+    /// A section with user-defined keys and values of any type.
+    Vars,
 }
 
 /// A section with user-defined keys.

@@ -119,6 +119,10 @@ fn shape_schema(shape: &Shape, needs: Needs) -> Value {
             "additionalProperties": false,
         }),
         Shape::EtcdOptions(options) => options_schema(options),
+        Shape::Vars => json!({
+            "type": "object",
+            "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
+        }),
         // Allow tables too, because an unquoted dotted name parses as one.
         Shape::Pairs(pairs) => json!({
             "type": "object",
@@ -326,7 +330,9 @@ fn shape_words(shape: &Shape) -> String {
             .collect::<Vec<_>>()
             .join(", "),
         Shape::List(item) => format!("array of {}", shape_words(item)),
-        Shape::Table(_) | Shape::Map(_) | Shape::EtcdOptions(_) => "section".to_owned(),
+        Shape::Table(_) | Shape::Map(_) | Shape::EtcdOptions(_) | Shape::Vars => {
+            "section".to_owned()
+        }
         Shape::Tables(_) => "sections".to_owned(),
         Shape::Pairs(pairs) => format!("section, a {} each", pairs.what),
     }

@@ -1,13 +1,14 @@
 //! Reads `[[file]]` and `[[node.file]]`.
 
 use super::paths::not_hidden;
+use super::selection::Selection;
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::content;
 use crate::keys::file as keys;
-use crate::keys::texts::FilePath;
-use crate::resolved::{ContentSource, UserFile};
-use crate::values::FileMode;
-use imgbuild_base::TreePath;
+use crate::keys::texts::{FileOrTree, FilePath};
+use crate::keys::unit;
+use crate::resolved::{ContentSource, FileContent, UserFile};
+use imgbuild_base::{NodeName, TreePath};
 use std::ops::Range;
 
 /// Directories that are symlinks into /usr (Debian's merged /usr). A file below one of them would
@@ -45,23 +46,33 @@ const OWNED: [(&str, &str); 14] = [
 ];
 
 /// Returns the managed path that equals or contains `path`, with its hint.
-pub(super) fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
+pub fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
     OWNED
         .iter()
         .find(|(owned, _)| path.is_within(owned))
         .copied()
 }
 
-/// Reads the file sections, rejecting duplicate paths.
-pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UserFile>, Reported> {
-    let mut seen: Vec<Located<TreePath>> = Vec::new();
+/// Reads the file sections, rejecting paths that a node would get twice.
+pub(super) fn read(
+    tables: &[Table<'_>],
+    known: Option<&[NodeName]>,
+) -> Result<Vec<(UserFile, Selection)>, Reported> {
+    let mut seen: Vec<(Located<TreePath>, Selection)> = Vec::new();
     let mut files = Vec::new();
     for table in tables {
+        let nodes = Selection::read(table, &keys::NODES, known);
+        let rivals: Vec<Located<TreePath>> = seen
+            .iter()
+            .filter(|(_, other)| nodes.as_ref().is_ok_and(|nodes| nodes.overlaps(other)))
+            .map(|(path, _)| path.clone())
+            .collect();
         let path = table
             .get(&keys::PATH)
-            .and_then(|found| check_path(table, found, &seen));
-        files.push(read_one(table, path.as_ref()));
-        seen.extend(path);
+            .and_then(|found| check_path(table, found, &rivals));
+        let file = read_one(table, path.as_ref());
+        files.push(file.and_then(|file| Ok((file, nodes.clone()?))));
+        seen.extend(path.ok().zip(nodes.ok()));
     }
     files.into_iter().collect()
 }
@@ -70,93 +81,120 @@ fn read_one(
     table: &Table<'_>,
     path: Result<&Located<TreePath>, &Reported>,
 ) -> Result<UserFile, Reported> {
-    let content = read_content(table).and_then(|content| {
-        content.ok_or_else(|| {
-            table.checker().report(
-                mistake(
-                    table.span(),
-                    format!("`{}` is missing", table.path(&keys::CONTENT)),
-                )
-                .label("the file has no content")
-                .help(
-                    "add `content = \"...\"`, or `source = \"FILE\"` for a file next to the \
-                     recipe",
-                ),
-            )
-        })
-    });
-    let mode = table.get(&keys::MODE);
+    let content = read_file_content(table);
+    let mode = table.given(&keys::MODE);
     let user = table.get(&keys::USER);
     let group = table.get(&keys::GROUP);
     let replace = table.get(&keys::REPLACE);
     let path = path.map_err(|&reported| reported);
-    let (path, content, mut mode) = (path?, content?, mode?);
-    if !mode.written && path.value.is_within("etc/sudoers.d") {
-        mode.value = FileMode::SUDOERS;
-    }
-    check_content(table, path, mode.value, &content)?;
-    Ok(UserFile {
+    let (path, content) = (path?, content?);
+    let file = UserFile {
         path: path.value.clone(),
         content: content.value,
-        mode: mode.value,
+        mode: mode?.map(|mode| mode.value),
         user: user?.value,
         group: group?.value,
         replace: replace?.value,
-    })
+    };
+    check_content(table, &file, &path.span, &content.span)?;
+    Ok(file)
 }
 
-/// Checks inline content. Content from a source file is checked at build time.
+/// Checks inline content. Content from a source file or a template is checked at build time.
 fn check_content(
     table: &Table<'_>,
-    path: &Located<TreePath>,
-    mode: FileMode,
-    found: &Located<ContentSource>,
+    file: &UserFile,
+    path_span: &Range<usize>,
+    content_span: &Range<usize>,
 ) -> Result<(), Reported> {
-    let ContentSource::Text(text) = &found.value else {
+    let Some(ContentSource::Text(text)) = file.content.data() else {
         return Ok(());
     };
-    content::check(&path.value, mode, text.as_bytes()).map_err(|why| {
+    content::check(&file.path, file.mode(), text.as_bytes()).map_err(|why| {
         // A problem without a line number concerns the name or the permissions.
         let (span, key) = match why.line {
-            Some(_) => (&found.span, table.path(&keys::CONTENT)),
-            None => (&path.span, table.path(&keys::PATH)),
+            Some(_) => (content_span, table.path(&keys::CONTENT)),
+            None => (path_span, table.path(&keys::PATH)),
         };
-        let message = format!("`{key}`: {}: {why}", path.value.absolute());
+        let message = format!("`{key}`: {}: {why}", file.path.absolute());
         let wrong = mistake(span.clone(), message).label("would not work on the node");
         table.checker().report(wrong.help(why.instead))
     })
 }
 
-/// Reads `content` or `source`, which are mutually exclusive.
+fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported> {
+    let (link, source) = (table.given(&keys::LINK), table.given(&keys::SOURCE));
+    let data = read_content(table);
+    at_most_one(
+        table,
+        &[&keys::CONTENT, &keys::SOURCE, &keys::TEMPLATE, &keys::LINK],
+    )?;
+    if let Some(link) = link? {
+        check_link(table)?;
+        return Ok(Located::written(FileContent::Link(link.value), link.span));
+    }
+    if let Some(source) = source? {
+        let content = match source.value {
+            FileOrTree::File(path) => FileContent::Data(ContentSource::Source(path)),
+            FileOrTree::Tree(path) => FileContent::Tree(path),
+        };
+        return Ok(Located::written(content, source.span));
+    }
+    let data = data?.ok_or_else(|| missing_content(table))?;
+    Ok(Located::written(FileContent::Data(data.value), data.span))
+}
+
+/// Rejects the keys that would have no effect on a symbolic link.
+fn check_link(table: &Table<'_>) -> Result<(), Reported> {
+    let unused: [&'static dyn KeyDeclaration; 3] = [&keys::MODE, &keys::USER, &keys::GROUP];
+    unused.into_iter().try_for_each(|key| {
+        let Some(span) = table.written_at(key) else {
+            return Ok(());
+        };
+        let message = format!("`{}` cannot be set for a link", table.path(key));
+        let help = "remove it: the permissions of the link's target apply";
+        let error = mistake(span, message).label("has no effect");
+        Err(table.checker().report(error.help(help)))
+    })
+}
+
+pub(super) fn missing_content(table: &Table<'_>) -> Reported {
+    let message = format!("`{}` is missing", table.path(&keys::CONTENT));
+    table.checker().report(
+        mistake(table.span(), message)
+            .label("the file has no content")
+            .help("add `content = \"...\"`, or `source = \"FILE\"` for a file next to the recipe"),
+    )
+}
+
+/// Reads `content`, `source` or `template`, which are mutually exclusive.
 pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Located<ContentSource>>, Reported> {
     let text = table.given(&keys::CONTENT);
-    let source = table.given(&keys::SOURCE);
-    match (text?, source?) {
-        (Some(text), Some(source)) => {
-            let message = format!(
-                "`{}` and `{}` cannot be combined",
-                table.path(&keys::CONTENT),
-                table.path(&keys::SOURCE)
-            );
-            Err(table.checker().report(
-                mistake(source.span, message)
-                    .label("content set again")
-                    .also(text.span, "the content")
-                    .help("leave one of them out"),
-            ))
-        }
-        (Some(text), None) => Ok(Some(Located {
-            value: ContentSource::Text(text.value.into_string()),
-            span: text.span,
-            written: true,
-        })),
-        (None, Some(source)) => Ok(Some(Located {
-            value: ContentSource::Source(source.value),
-            span: source.span,
-            written: true,
-        })),
-        (None, None) => Ok(None),
-    }
+    let source = table.given(&unit::SOURCE);
+    let template = table.given(&keys::TEMPLATE);
+    at_most_one(table, &[&keys::CONTENT, &keys::SOURCE, &keys::TEMPLATE])?;
+    let (content, span) = match (text?, source?, template?) {
+        (Some(text), ..) => (ContentSource::Text(text.value.into_string()), text.span),
+        (_, Some(path), _) => (ContentSource::Source(path.value), path.span),
+        (.., Some(path)) => (ContentSource::Template(path.value), path.span),
+        (None, None, None) => return Ok(None),
+    };
+    Ok(Some(Located::written(content, span)))
+}
+
+fn at_most_one(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Result<(), Reported> {
+    let mut written = keys
+        .iter()
+        .filter_map(|key| Some((table.path(*key), table.written_at(*key)?)));
+    let (Some((first, first_span)), Some((second, span))) = (written.next(), written.next()) else {
+        return Ok(());
+    };
+    Err(table.checker().report(
+        mistake(span, format!("`{first}` and `{second}` cannot be combined"))
+            .label("content set again")
+            .also(first_span, "the content")
+            .help("leave one of them out"),
+    ))
 }
 
 /// Rejects a path at which a recipe cannot put files.

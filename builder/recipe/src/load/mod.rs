@@ -5,6 +5,7 @@
 
 mod access;
 mod accounts;
+mod admin;
 pub(crate) mod artifacts;
 mod base;
 mod config_txt;
@@ -25,12 +26,15 @@ mod paths;
 mod pki;
 mod repositories;
 mod rights;
+mod selection;
 mod snapshots;
 mod system;
 mod tuning;
 mod units;
 mod updates;
 mod without_etcd;
+
+pub use files::builders as managed_path;
 
 use crate::checker::{Checker, Reported, Table};
 use crate::error::RecipeErrors;
@@ -200,6 +204,9 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .map_err(|&reported| reported)
         .and_then(updates::before_restart);
     let updates = updates.and_then(|table| updates::read(&table));
+    let admin_files = root
+        .section(&keys::ADMIN)
+        .and_then(|table| admin::read(&table));
     let image_read = image
         .as_ref()
         .map_err(|&reported| reported)
@@ -251,6 +258,8 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         snapshots: snapshots?,
         updates: updates?.0,
         repositories: system.repositories()?.to_vec(),
+        vars: system.vars()?.clone(),
+        admin_files: admin_files?,
         subnet: subnet?,
         nodes,
         warnings: Vec::new(),

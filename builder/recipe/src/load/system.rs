@@ -2,6 +2,7 @@
 //! overrides.
 
 use super::image::ClusterImage;
+use super::selection::{self, Selection};
 use super::{access, accounts, base, config_txt, files, kernel, repositories, units};
 use crate::checker::{Reported, Table};
 use crate::keys as all;
@@ -9,7 +10,7 @@ use crate::keys::node as keys;
 use crate::resolved::{
     Access, Account, BaseSpec, Board, KernelSettings, Repository, Ssh, System, UnitChange, UserFile,
 };
-use crate::values::ConfigLine;
+use crate::values::{ConfigLine, Vars};
 
 /// Settings that all nodes inherit. Invalid ones are `Err`.
 pub(super) struct ClusterSystem {
@@ -18,8 +19,9 @@ pub(super) struct ClusterSystem {
     config_txt: Result<Vec<ConfigLine>, Reported>,
     kernel: Result<KernelSettings, Reported>,
     accounts: Result<Vec<Account>, Reported>,
-    files: Result<Vec<UserFile>, Reported>,
-    units: Result<Vec<UnitChange>, Reported>,
+    files: Result<Vec<(UserFile, Selection)>, Reported>,
+    units: Result<Vec<(UnitChange, Selection)>, Reported>,
+    vars: Result<Vars, Reported>,
     access: Result<Access, Reported>,
 }
 
@@ -43,6 +45,7 @@ impl ClusterSystem {
         });
         let config_txt =
             image.and_then(|(table, cluster)| config_txt::read(table, cluster.image.board));
+        let known = selection::node_names(root);
         Self {
             repositories,
             base,
@@ -55,10 +58,13 @@ impl ClusterSystem {
                 .and_then(|tables| accounts::read(&tables)),
             files: root
                 .sections(&all::FILE)
-                .and_then(|tables| files::read(&tables)),
+                .and_then(|tables| files::read(&tables, known.as_deref())),
             units: root
                 .sections(&all::UNIT)
-                .and_then(|tables| units::read(&tables)),
+                .and_then(|tables| units::read(&tables, known.as_deref())),
+            vars: root
+                .given(&all::VARS)
+                .map(|vars| vars.map(|vars| vars.value).unwrap_or_default()),
             access: root
                 .section(&all::ACCESS)
                 .and_then(|table| access::read(&table)),
@@ -68,6 +74,10 @@ impl ClusterSystem {
     /// Returns the third-party package repositories.
     pub(super) fn repositories(&self) -> Result<&[Repository], Reported> {
         inherited(&self.repositories).map(Vec::as_slice)
+    }
+
+    pub(super) fn vars(&self) -> Result<&Vars, Reported> {
+        inherited(&self.vars)
     }
 
     /// Applies a node's overrides to the cluster's settings.
@@ -95,24 +105,34 @@ impl ClusterSystem {
             .and_then(|own| kernel::read_node(&own, inherited(&self.kernel)));
         let files = table
             .sections(&keys::FILE)
-            .and_then(|own| files::read(&own));
+            .and_then(|own| files::read(&own, None));
         let units = table
             .sections(&keys::UNIT)
-            .and_then(|own| units::read(&own));
+            .and_then(|own| units::read(&own, None));
+        let vars = table.given(&keys::VARS);
         let access = table
             .section(&keys::ACCESS)
             .and_then(|own| access::read_node(&own, inherited(&self.access)));
 
+        let name = table.get(&keys::NAME)?.value;
+        let (files, units) = (
+            selection::of_node(&files?, &name),
+            selection::of_node(&units?, &name),
+        );
+        let shared_files = selection::of_node(inherited(&self.files)?, &name);
+        let shared_units = selection::of_node(inherited(&self.units)?, &name);
         let system = System {
             base: base?,
             config_txt: config_txt?,
             kernel: kernel?,
             artifacts: Vec::new(),
             accounts: inherited(&self.accounts)?.clone(),
-            files: over(inherited(&self.files)?, files?, |one, other| {
-                one.path == other.path
-            }),
-            units: over(inherited(&self.units)?, units?, units::same),
+            files: over(&shared_files, files, |one, other| one.path == other.path),
+            units: over(&shared_units, units, units::same),
+            vars: vars?
+                .map(|own| own.value)
+                .unwrap_or_default()
+                .over(self.vars()?),
         };
         let mut access = access?;
         // ssh keys need an ssh server.

@@ -1,10 +1,13 @@
 //! Reads `[[unit]]` and `[[node.unit]]`.
 
 use super::files::read_content;
+use super::selection::Selection;
 use crate::checker::{Located, Reported, Table, mistake};
+use crate::keys::file::NODES;
 use crate::keys::unit as keys;
 use crate::resolved::{ContentSource, Start, UnitAction, UnitChange};
 use crate::values::{DropInName, UnitName};
+use imgbuild_base::NodeName;
 use imgbuild_systemd::{Install, UnitFile, check};
 use std::ops::Range;
 
@@ -33,13 +36,20 @@ fn drop_in(unit: &UnitChange) -> Option<&DropInName> {
 }
 
 /// Reads the unit sections, rejecting duplicates.
-pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UnitChange>, Reported> {
-    let mut seen: Vec<(UnitChange, Range<usize>)> = Vec::new();
+pub(super) fn read(
+    tables: &[Table<'_>],
+    known: Option<&[NodeName]>,
+) -> Result<Vec<(UnitChange, Selection)>, Reported> {
+    let mut seen: Vec<(UnitChange, Selection, Range<usize>)> = Vec::new();
     let read: Vec<Result<(), Reported>> = tables
         .iter()
         .map(|table| {
-            let (unit, span) = read_one(table)?;
-            if let Some((_, first)) = seen.iter().find(|(first, _)| same(first, &unit)) {
+            let nodes = Selection::read(table, &NODES, known);
+            let ((unit, span), nodes) = (read_one(table)?, nodes?);
+            let first = seen
+                .iter()
+                .find(|(first, its, _)| same(first, &unit) && its.overlaps(&nodes));
+            if let Some((.., first)) = first {
                 let what = match drop_in(&unit) {
                     Some(name) => format!("two drop-ins {name} of {}", unit.name),
                     None => format!("two units {}", unit.name),
@@ -52,12 +62,15 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<UnitChange>, Reported> {
                         .help("leave one of them out"),
                 ));
             }
-            seen.push((unit, span));
+            seen.push((unit, nodes, span));
             Ok(())
         })
         .collect();
     read.into_iter().collect::<Result<Vec<()>, Reported>>()?;
-    Ok(seen.into_iter().map(|(unit, _)| unit).collect())
+    Ok(seen
+        .into_iter()
+        .map(|(unit, nodes, _)| (unit, nodes))
+        .collect())
 }
 
 /// The unresolved keys of one section.

@@ -8,6 +8,7 @@ mod artifact;
 mod base;
 mod bundle;
 mod etcd;
+mod file;
 mod firewall;
 mod image;
 mod network;
@@ -31,6 +32,7 @@ pub use bundle::{BondMode, BundleKind, InterfaceBundle};
 pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
+pub use file::{AdminFile, ContentSource, FileContent, UserFile};
 pub use firewall::Firewall;
 pub use image::{
     ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
@@ -53,13 +55,11 @@ pub use rights::{
     API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, Permission, ROOT, Role,
 };
 pub use snapshots::{Period, Snapshots, Upload};
-pub use system::{
-    Account, ContentSource, KernelSettings, Start, System, UnitAction, UnitChange, UserFile,
-};
+pub use system::{Account, KernelSettings, Start, System, UnitAction, UnitChange};
 pub use updates::{BeforeRestart, UpdateSettings};
 pub use warning::{Warning, majority};
 
-use crate::values::ClusterToken;
+use crate::values::{ClusterToken, Vars};
 use imgbuild_base::ClusterName;
 use ipnet::IpNet;
 use serde::Serialize;
@@ -81,6 +81,12 @@ pub struct Recipe {
     /// Third-party apt repositories.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repositories: Vec<Repository>,
+    /// The cluster's variables for templates.
+    #[serde(skip_serializing_if = "Vars::is_empty")]
+    pub vars: Vars,
+    /// Additional files in the admin bundle, with unique paths.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub admin_files: Vec<AdminFile>,
     /// The subnet that contains all node addresses.
     pub subnet: IpNet,
     /// The nodes in source order. There is at least one, and their names, host names and addresses

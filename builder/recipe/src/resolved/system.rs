@@ -1,14 +1,13 @@
 //! Customizations of a node's operating system: packages, files, units and kernel settings.
 
-use super::BaseSpec;
 use super::artifact::Artifact;
+use super::{BaseSpec, ContentSource, FileContent, UserFile};
 use crate::values::{
-    AccountName, ConfigLine, DropInName, FileMode, KernelArg, ModuleName, PasswordHash, SourcePath,
-    SshKey, SysctlName, SysctlValue, UnitName,
+    AccountName, ConfigLine, DropInName, KernelArg, ModuleName, PasswordHash, SourcePath, SshKey,
+    SysctlName, SysctlValue, UnitName, Vars,
 };
-use imgbuild_base::{Digest, TreePath};
-use serde::ser::SerializeStruct as _;
-use serde::{Serialize, Serializer};
+use imgbuild_base::TreePath;
+use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// Customizations of a node's operating system, merged from the cluster's and the node's settings.
@@ -32,14 +31,31 @@ pub struct System {
     pub files: Vec<UserFile>,
     /// Unit changes, unique by unit name and drop-in name.
     pub units: Vec<UnitChange>,
+    /// Variables for templates.
+    #[serde(skip_serializing_if = "Vars::is_empty")]
+    pub vars: Vars,
 }
 
 impl System {
-    /// Returns the source files next to the recipe that provide content for files and units.
-    pub fn sources(&self) -> impl Iterator<Item = &SourcePath> {
-        let files = self.files.iter().map(|file| &file.content);
+    /// Returns the content of the units and single files.
+    pub fn contents(&self) -> impl Iterator<Item = &ContentSource> {
+        let files = self.files.iter().filter_map(|file| file.content.data());
         let units = self.units.iter().filter_map(|unit| unit.action.content());
-        files.chain(units).filter_map(ContentSource::source)
+        files.chain(units)
+    }
+
+    /// Returns the files next to the recipe, including templates, that provide content for files
+    /// and units.
+    pub fn sources(&self) -> impl Iterator<Item = &SourcePath> {
+        self.contents().filter_map(ContentSource::source)
+    }
+
+    /// Returns the directories next to the recipe that are copied to the node.
+    pub fn trees(&self) -> impl Iterator<Item = &SourcePath> {
+        self.files.iter().filter_map(|file| match &file.content {
+            FileContent::Tree(path) => Some(path),
+            FileContent::Data(_) | FileContent::Link(_) => None,
+        })
     }
 
     /// Returns the paths at which to look for device tree overlays that Debian does not ship.
@@ -81,68 +97,6 @@ pub struct KernelSettings {
     /// Modules that are never loaded.
     pub blacklist: Vec<ModuleName>,
     pub sysctl: BTreeMap<SysctlName, SysctlValue>,
-}
-
-/// A user-supplied file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UserFile {
-    /// The path on the node.
-    pub path: TreePath,
-    pub content: ContentSource,
-    pub mode: FileMode,
-    pub user: AccountName,
-    pub group: AccountName,
-    /// Whether it replaces a file from a package.
-    pub replace: bool,
-}
-
-impl Serialize for UserFile {
-    /// Serializes inline text as its digest. The text of a file that is not world-readable is
-    /// hidden entirely, because a digest could confirm a guess.
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut fields = to.serialize_struct("File", 6)?;
-        fields.serialize_field("path", &self.path.absolute())?;
-        match &self.content {
-            ContentSource::Text(_) if !self.mode.is_public() => {
-                fields.serialize_field("content", "hidden")?;
-            }
-            content => fields.serialize_field("content", content)?,
-        }
-        fields.serialize_field("mode", &self.mode)?;
-        fields.serialize_field("user", &self.user)?;
-        fields.serialize_field("group", &self.group)?;
-        fields.serialize_field("replace", &self.replace)?;
-        fields.end()
-    }
-}
-
-/// The source of a file's content.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ContentSource {
-    Text(String),
-    /// A file next to the recipe, read at build time.
-    Source(SourcePath),
-}
-
-impl ContentSource {
-    /// Returns the source file, unless the content is inline.
-    pub fn source(&self) -> Option<&SourcePath> {
-        match self {
-            Self::Source(path) => Some(path),
-            Self::Text(_) => None,
-        }
-    }
-}
-
-impl Serialize for ContentSource {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Text(text) => {
-                to.collect_str(&format_args!("sha256 {}", Digest::of(text.as_bytes())))
-            }
-            Self::Source(path) => to.collect_str(&format_args!("file {path}")),
-        }
-    }
 }
 
 /// A change to a systemd unit.

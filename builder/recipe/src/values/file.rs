@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-serialize_as_text!(FileMode, AccountName, SourcePath);
+serialize_as_text!(FileMode, AccountName, SourcePath, LinkTarget);
 
 /// Inline file content. The only control characters allowed are tabs and line breaks; other content
 /// must come from a file next to the recipe.
@@ -43,6 +43,14 @@ pub struct FileMode(u16);
 impl FileMode {
     /// The mode that visudo(8) expects.
     pub(crate) const SUDOERS: Self = Self(0o440);
+    pub const DEFAULT: Self = Self(0o644);
+    /// The default for a file that contains a secret.
+    pub const PRIVATE: Self = Self(0o600);
+
+    /// Adds the permission to execute for each class of users that can read.
+    pub const fn executable(self) -> Self {
+        Self(self.0 | (self.0 & 0o444) >> 2)
+    }
 
     /// Returns the permission bits, at most 0o7777.
     pub const fn bits(self) -> u16 {
@@ -154,6 +162,21 @@ impl FromStr for SourcePath {
                 "a file next to the recipe: expected a path relative to the recipe's directory",
             )),
         }
+    }
+}
+
+/// The target of a symbolic link: an absolute path on the node, or one relative to the link.
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+pub struct LinkTarget(String);
+
+impl FromStr for LinkTarget {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        if text.is_empty() || text.len() >= 4096 || text.contains(char::is_control) {
+            return Err(wrong(text, "the target of a link: expected a path"));
+        }
+        Ok(Self(text.to_owned()))
     }
 }
 

@@ -21,6 +21,7 @@ mod timezone;
 mod unit;
 mod update;
 mod variable;
+mod vars;
 mod web;
 mod wifi;
 
@@ -32,7 +33,7 @@ pub use debian::{KernelPackage, MirrorUrl};
 pub use download::{ArtifactName, DownloadUrl, UrlWord};
 pub(crate) use download::{Checksum, MemberName};
 pub use etcd::{AutoCompaction, ClusterToken};
-pub use file::{AccountName, DebPath, FileMode, FileText, SourcePath};
+pub use file::{AccountName, DebPath, FileMode, FileText, LinkTarget, SourcePath};
 pub use imgbuild_base::{EtcdVersion, PackageName};
 pub use imgbuild_systemd::UnitName;
 pub use kernel::{KernelArg, ModuleName, SysctlName, SysctlValue};
@@ -47,6 +48,8 @@ pub use timezone::TimeZone;
 pub use unit::DropInName;
 pub use update::{CheckCommand, DirectoryUrl, Region, ReleaseKey, UpdateWindow};
 pub use variable::{VariableName, VariableValue};
+pub(crate) use vars::{HIDDEN, suggests_secret};
+pub use vars::{Var, Vars};
 pub use wifi::{Country, EnvName, HostPath, Ssid};
 
 /// A string that is not a valid value of the expected type.

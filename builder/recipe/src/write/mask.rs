@@ -1,12 +1,10 @@
 //! Masks a recipe's secrets in output that may end up in terminals, logs and bug reports.
 
 use crate::resolved::{ArtifactSource, Recipe};
-use crate::values::{DebconfQuestion, FileMode};
+use crate::values::{DebconfQuestion, FileMode, HIDDEN, suggests_secret};
 use std::fmt::Display;
 use std::str::FromStr;
-use toml_edit::{DocumentMut, Item, Table, Value};
-
-const HIDDEN: &str = "<hidden>";
+use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 
 /// Removes `user:password@` from every HTTP(S) URL in `text`. A bare user name is removed too,
 /// since it is often a token.
@@ -36,13 +34,8 @@ fn replace_credentials(text: &str, with: &str) -> String {
 impl DebconfQuestion {
     /// Whether the name suggests that the answer is a password.
     pub fn asks_for_secret(&self) -> bool {
-        let name = self.as_str().to_ascii_lowercase();
-        let question = name
-            .split_once('/')
-            .map_or(&*name, |(_, question)| question);
-        ["passw", "-pass", "adminpw", "secret", "token"]
-            .iter()
-            .any(|word| question.contains(word))
+        let name = self.as_str();
+        suggests_secret(name.split_once('/').map_or(name, |(_, question)| question))
     }
 }
 
@@ -66,6 +59,7 @@ fn mask_section(table: &mut Table, section: &str) {
     for (key, item) in table.iter_mut() {
         let key = key.get();
         match item {
+            Item::Table(inner) if key == "vars" => mask_vars(inner, false),
             Item::Table(inner) => mask_section(inner, key),
             Item::ArrayOfTables(all) => all.iter_mut().for_each(|inner| mask_section(inner, key)),
             Item::Value(value) => {
@@ -77,9 +71,7 @@ fn mask_section(table: &mut Table, section: &str) {
                     _ => key.ends_with("password_hash"),
                 };
                 if is_secret {
-                    let decor = value.decor().clone();
-                    *value = Value::from(HIDDEN);
-                    *value.decor_mut() = decor;
+                    hide(value);
                 }
             }
             Item::None => {}
@@ -87,11 +79,40 @@ fn mask_section(table: &mut Table, section: &str) {
     }
 }
 
+fn hide(value: &mut Value) {
+    let decor = value.decor().clone();
+    *value = Value::from(HIDDEN);
+    *value.decor_mut() = decor;
+}
+
+/// Hides the strings below names that suggest a password. `is_secret` is set below such a name.
+fn mask_vars(table: &mut dyn TableLike, is_secret: bool) {
+    for (name, item) in table.iter_mut() {
+        let is_secret = is_secret || suggests_secret(name.get());
+        match item {
+            Item::Table(inner) => mask_vars(inner, is_secret),
+            Item::Value(value) => mask_var(value, is_secret),
+            Item::ArrayOfTables(_) | Item::None => {}
+        }
+    }
+}
+
+fn mask_var(value: &mut Value, is_secret: bool) {
+    match value {
+        Value::String(_) if is_secret => hide(value),
+        Value::Array(all) => all.iter_mut().for_each(|one| mask_var(one, is_secret)),
+        Value::InlineTable(inner) => mask_vars(inner, is_secret),
+        _ => {}
+    }
+}
+
 fn is_private_file(file: &Table) -> bool {
     let text = |key| file.get(key).and_then(Item::as_str);
     let is_restricted = match text("mode") {
         Some(mode) => !mode.parse().is_ok_and(FileMode::is_public),
-        None => text("path").is_some_and(|path| path.starts_with("/etc/sudoers.d/")),
+        // Files in the admin bundle have relative paths.
+        None => text("path")
+            .is_some_and(|path| path.starts_with("/etc/sudoers.d/") || !path.starts_with('/')),
     };
     is_restricted || text("content").is_some_and(|content| content.contains("PRIVATE KEY"))
 }

@@ -51,6 +51,12 @@ impl RecipePrinter<'_> {
                     self.keys(inner, &path, entries);
                     self.sections(inner, &header, &path, entries);
                 }
+                (Shape::Vars, Some(Value::Table(entries))) => {
+                    self.text.push_str(&format!("\n[{header}]\n"));
+                    for (name, value) in entries {
+                        self.value(&path, &dotted("", name), value);
+                    }
+                }
                 (Shape::Tables(inner), Some(Value::Array(all))) => {
                     for (index, entries) in all.iter().filter_map(Value::as_table).enumerate() {
                         let path = format!("{path}[{index}]");
@@ -68,7 +74,10 @@ impl RecipePrinter<'_> {
     /// Prints the keys of a section, excluding subsections.
     fn keys(&mut self, section: &'static Section, path: &str, table: &Table) {
         for key in section.keys() {
-            let is_section = matches!(key.shape(), Shape::Table(_) | Shape::Tables(_));
+            let is_section = matches!(
+                key.shape(),
+                Shape::Table(_) | Shape::Tables(_) | Shape::Vars
+            );
             if let (false, Some(value)) = (is_section, table.get(key.spec.name)) {
                 self.value(path, key.spec.name, value);
             }

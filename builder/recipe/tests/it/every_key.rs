@@ -35,7 +35,7 @@ fn right(shape: &Shape) -> Value {
         Shape::Tables(section) => Value::Array(vec![Value::Table(required(section))]),
         Shape::Map(map) => one(map.names.example, map.values.example.into()),
         Shape::EtcdOptions(_) => one("pre-vote", true.into()),
-        Shape::Pairs(_) => Value::Table(Table::new()),
+        Shape::Pairs(_) | Shape::Vars => Value::Table(Table::new()),
     }
 }
 
@@ -100,6 +100,7 @@ fn wrong(shape: &Shape) -> Vec<Value> {
             }
             all
         }
+        Shape::Vars => vec![7.into(), one("no such name", 1.into())],
         Shape::Pairs(_) => vec![
             7.into(),
             "x".into(),

@@ -20,4 +20,5 @@ mod public;
 mod recipes;
 mod shipped;
 mod system;
+mod templates;
 mod without_etcd;

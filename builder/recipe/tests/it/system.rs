@@ -171,7 +171,7 @@ fn node_files_and_units_merge_over_the_cluster() {
             .iter()
             .map(|file| {
                 let owner = format!("{}:{}", file.user, file.group);
-                format!("{} {} {owner} {}", file.path, file.mode, file.replace)
+                format!("{} {} {owner} {}", file.path, file.mode(), file.replace)
             })
             .collect()
     };
@@ -189,7 +189,9 @@ fn node_files_and_units_merge_over_the_cluster() {
             "etc/motd 0644 root:root false"
         ]
     );
-    assert!(matches!(&a.system.files[0].content, ContentSource::Text(text) if text == "Hello.\n"));
+    assert!(
+        matches!(a.system.files[0].content.data(), Some(ContentSource::Text(text)) if text == "Hello.\n")
+    );
     let sources: Vec<String> = b.system.sources().map(ToString::to_string).collect();
     assert_eq!(sources, ["motd", "units/backup.timer"]);
 

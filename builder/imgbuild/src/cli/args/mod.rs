@@ -152,6 +152,10 @@ pub(crate) enum CliCommand {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
+        /// Print one of the recipe's files instead, rendered for --node and with secrets masked:
+        /// a path on the node, a unit's name, or admin/PATH.
+        #[arg(long, value_name = "PATH")]
+        file: Option<String>,
         #[command(flatten)]
         build: BuildArgs,
     },

@@ -2,8 +2,10 @@
 
 mod map;
 mod pairs;
+mod vars;
 
 pub(crate) use pairs::Pair;
+pub(crate) use vars::AnyValues;
 
 use super::key::{At, Form};
 use super::{Located, Reported, mistake};

@@ -25,13 +25,13 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 _ if of_same_stem == Some(stem) => false,
                 Some(ContentSource::Text(text)) => !text.contains(name),
                 // The content of a source file is not known until build time.
-                Some(ContentSource::Source(_)) => false,
+                Some(ContentSource::Source(_) | ContentSource::Template(_)) => false,
                 None => true,
             }
         };
-        let is_called = system.files.iter().any(|file| match &file.content {
-            ContentSource::Text(text) => text.contains(stem),
-            ContentSource::Source(_) => true,
+        let is_called = system.files.iter().any(|file| match file.content.data() {
+            Some(ContentSource::Text(text)) => text.contains(stem),
+            _ => true,
         });
         let is_idle = !own.name.is_template() && !is_called && system.units.iter().all(is_silent);
         if is_idle && !has_explicit_enable(at, name) {

@@ -6,6 +6,7 @@ use crate::checker::mistake;
 use crate::error::one_of;
 use crate::etcd_options::OptionValue;
 use crate::resolved::Warning;
+use imgbuild_base::TreePath;
 use std::collections::BTreeMap;
 
 const TOKEN: &str = "auth-token";
@@ -38,8 +39,9 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         }
     }
     for (option, path) in files {
-        let there = at.node.system.files.iter();
-        if !there.into_iter().any(|file| file.path.absolute() == path) {
+        let files = &at.node.system.files;
+        let is_brought = |path: TreePath| files.iter().any(|file| file.covers(&path));
+        if !(path.starts_with('/') && TreePath::new(&path).is_ok_and(is_brought)) {
             warnings.push(Warning::MissingFile {
                 node: at.node.name.clone(),
                 option,

@@ -1,0 +1,165 @@
+//! Produces the content of the recipe's files and units: renders templates and expands trees.
+
+use crate::render::context::{self, Scope, SecretRef};
+use crate::render::{Reveal, render};
+use crate::{ComposeNodeError, RecipeFiles};
+use bytes::Bytes;
+use imgbuild_base::{Body, Kind, TreePath};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::content::is_open_key;
+use imgbuild_recipe::resolved::{ContentSource, FileContent, UserFile};
+use imgbuild_recipe::values::{FileMode, SourcePath};
+use std::collections::BTreeSet;
+
+/// The recipe's files, as they are for one destination.
+#[derive(Clone, Copy)]
+pub struct Contents<'a> {
+    sources: &'a RecipeFiles,
+    recipe: &'a Recipe,
+    scope: Scope<'a>,
+    reveal: Option<Reveal<'a, SecretRef>>,
+}
+
+/// The content of a regular file or a unit.
+pub struct Data {
+    pub bytes: Bytes,
+    pub uses_secrets: bool,
+}
+
+impl Data {
+    /// Returns the mode of a file with this content, if the recipe sets none.
+    pub const fn default_mode(&self) -> FileMode {
+        if self.uses_secrets {
+            FileMode::PRIVATE
+        } else {
+            FileMode::DEFAULT
+        }
+    }
+}
+
+/// A file, directory or link that a `[[file]]` creates.
+pub struct FileEntry {
+    pub path: TreePath,
+    pub kind: Kind,
+    pub mode: FileMode,
+}
+
+impl<'a> Contents<'a> {
+    /// Renders templates with placeholders instead of secrets.
+    pub const fn masked(sources: &'a RecipeFiles, recipe: &'a Recipe, scope: Scope<'a>) -> Self {
+        Self {
+            sources,
+            recipe,
+            scope,
+            reveal: None,
+        }
+    }
+
+    pub(crate) const fn revealing(self, reveal: Reveal<'a, SecretRef>) -> Self {
+        Self {
+            reveal: Some(reveal),
+            ..self
+        }
+    }
+
+    /// Resolves a section's content.
+    ///
+    /// # Errors
+    /// Fails if its file was not read, or is a template with an error.
+    pub fn data(&self, content: &ContentSource) -> Result<Data, ComposeNodeError> {
+        let read = |path: &SourcePath| {
+            let bytes = self.sources.get(path).cloned();
+            bytes.ok_or_else(|| ComposeNodeError::Source(path.clone()))
+        };
+        let (bytes, uses_secrets) = match content {
+            ContentSource::Text(text) => (text.clone().into(), false),
+            ContentSource::Source(path) => (read(path)?, false),
+            ContentSource::Template(path) => {
+                let context = context::of(self.recipe, self.scope);
+                let rendered = render(&path.to_string(), &read(path)?, &context, self.reveal)?;
+                (rendered.text.into(), rendered.uses_secrets)
+            }
+        };
+        Ok(Data {
+            bytes,
+            uses_secrets,
+        })
+    }
+
+    /// Returns everything that `file` creates, with parents before their entries.
+    ///
+    /// # Errors
+    /// Fails like [`Contents::data`].
+    pub fn entries(&self, file: &UserFile) -> Result<Vec<FileEntry>, ComposeNodeError> {
+        let (kind, mode) = match &file.content {
+            FileContent::Tree(source) => return self.tree(file, source),
+            FileContent::Link(target) => (Kind::Symlink(target.to_string()), file.mode()),
+            FileContent::Data(content) => {
+                let data = self.data(content)?;
+                let mode = match file.mode {
+                    None if file.mode() == FileMode::DEFAULT => data.default_mode(),
+                    _ => file.mode(),
+                };
+                (Kind::File(Body::new(data.bytes)), mode)
+            }
+        };
+        let path = file.path.clone();
+        Ok(vec![FileEntry { path, kind, mode }])
+    }
+
+    fn tree(
+        &self,
+        file: &UserFile,
+        source: &SourcePath,
+    ) -> Result<Vec<FileEntry>, ComposeNodeError> {
+        let entries = self.sources.tree(source);
+        let entries = entries.ok_or_else(|| ComposeNodeError::Source(source.clone()))?;
+        let mut placed = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let path = match &entry.path {
+                Some(inner) => file.path.join(inner.as_str())?,
+                None => file.path.clone(),
+            };
+            let mut mode = file.mode_at(&path);
+            if entry.is_executable {
+                mode = mode.executable();
+            }
+            let kind = entry.kind.clone();
+            placed.push(FileEntry { path, kind, mode });
+        }
+        Ok(placed)
+    }
+}
+
+impl RecipeFiles {
+    /// Renders every template for every node, so that errors are found before a build starts.
+    ///
+    /// # Errors
+    /// Returns the first error in a template.
+    pub fn check_templates(&self, recipe: &Recipe) -> Result<(), ComposeNodeError> {
+        let of_nodes = recipe.nodes.iter().flat_map(|node| {
+            let contents = node.system.contents();
+            contents.map(move |content| (Scope::Node(node), content))
+        });
+        let of_admin = (recipe.admin_files.iter()).map(|file| (Scope::Admin, &file.content));
+        for (scope, content) in of_nodes.chain(of_admin) {
+            Contents::masked(self, recipe, scope).data(content)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the paths of the recipe's private keys that would be world-readable on their nodes.
+    pub fn open_keys(&self, recipe: &Recipe) -> BTreeSet<TreePath> {
+        let entries = recipe.nodes.iter().flat_map(|node| {
+            let contents = Contents::masked(self, recipe, Scope::Node(node));
+            let files = node.system.files.iter();
+            files.flat_map(move |file| contents.entries(file).unwrap_or_default())
+        });
+        entries
+            .filter(|entry| {
+                matches!(&entry.kind, Kind::File(body) if is_open_key(&entry.path, entry.mode, body.bytes()))
+            })
+            .map(|entry| entry.path)
+            .collect()
+    }
+}

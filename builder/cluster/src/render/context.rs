@@ -1,0 +1,157 @@
+//! The variables of templates, named as the recipe's keys.
+
+use super::items;
+use crate::config;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Addressing, Node};
+use imgbuild_recipe::values::{Var, Vars};
+use minijinja::Value;
+use std::net::IpAddr;
+
+type Item = items::Item<SecretRef>;
+
+/// Identifies a value that is derived from the cluster's secret.
+pub(crate) enum SecretRef {}
+
+/// The destination of a rendered file, which decides what its template may use.
+#[derive(Clone, Copy, Debug)]
+pub enum Scope<'a> {
+    Node(&'a Node),
+    /// The admin bundle.
+    Admin,
+    /// A layer that nodes share and that releases publish.
+    Public,
+}
+
+pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>) -> Item {
+    let (own, own_vars) = match scope {
+        Scope::Node(own) => (node(recipe, own), &own.system.vars),
+        Scope::Admin => {
+            let hint = "the admin bundle belongs to no node: use `nodes[0]`, or loop over `nodes`";
+            (Item::Refused(hint.to_owned()), &recipe.vars)
+        }
+        Scope::Public => return public(recipe),
+    };
+    let cluster = Item::map([
+        ("name", Item::text(&recipe.cluster.name)),
+        ("subnet", Item::text(recipe.subnet)),
+        ("prefix_length", Item::value(recipe.subnet.prefix_len())),
+    ]);
+    let nodes = recipe.nodes.iter().map(|one| node(recipe, one));
+    let members = recipe.members().map(|member| node(recipe, member.node));
+    Item::map([
+        ("cluster", cluster),
+        ("node", own),
+        ("nodes", Item::List(nodes.collect())),
+        ("members", Item::List(members.collect())),
+        ("etcd", etcd(recipe, scope)),
+        ("pki", pki(recipe, scope)),
+        ("secret", secrets(recipe, scope)),
+        ("vars", vars(own_vars)),
+    ])
+}
+
+/// Returns the values that are the same on all nodes and reveal nothing about them.
+fn public(recipe: &Recipe) -> Item {
+    let refused = || {
+        let hint = "a public file is released and shared by all nodes, so it cannot contain a \
+                    secret or a node's value: remove `public = true`";
+        Item::Refused(hint.to_owned())
+    };
+    let of_nodes = || recipe.nodes.iter().map(|node| &node.system.vars);
+    let vars = of_nodes().flat_map(Vars::iter).map(|(name, value)| {
+        let is_shared = of_nodes().all(|vars| vars.get(name) == recipe.vars.get(name));
+        (
+            name.to_owned(),
+            if is_shared { var(value) } else { refused() },
+        )
+    });
+    let cluster = Item::map([
+        ("name", Item::text(&recipe.cluster.name)),
+        ("subnet", refused()),
+        ("prefix_length", refused()),
+    ]);
+    let private = ["node", "nodes", "members", "etcd", "pki", "secret"];
+    let shared = [
+        ("cluster", cluster),
+        ("vars", Item::OpenMap(vars.collect())),
+    ];
+    Item::map(
+        private
+            .map(|name| (name, refused()))
+            .into_iter()
+            .chain(shared),
+    )
+}
+
+fn node(recipe: &Recipe, node: &Node) -> Item {
+    let index = recipe.nodes.iter().position(|one| one.name == node.name);
+    let bits = |address: IpAddr| match address {
+        IpAddr::V4(address) => address.to_bits().into(),
+        IpAddr::V6(address) => address.to_bits(),
+    };
+    let host_number: u128 = bits(node.address) & bits(recipe.subnet.hostmask());
+    let gateway = match node.network.addressing {
+        Addressing::Static { gateway } => gateway,
+        Addressing::Dhcp => None,
+    };
+    let member = node.member();
+    let client_url = member.and_then(|member| config::client_urls(member).next());
+    let peer_url = member.and_then(|member| config::peer_urls(member).next());
+    Item::map([
+        ("name", Item::text(&node.name)),
+        ("hostname", Item::text(&node.hostname)),
+        ("address", Item::text(node.address)),
+        ("index", index.map_or(Item::Absent, Item::value)),
+        ("host_number", Item::value(host_number)),
+        ("member", Item::value(member.is_some())),
+        ("arch", Item::text(recipe.image.arch.debian())),
+        ("interface", Item::text(&node.network.interface)),
+        ("gateway", Item::optional(gateway)),
+        ("dns", Item::texts(&node.network.dns)),
+        ("domain", Item::optional(node.network.domain.as_ref())),
+        ("client_url", Item::optional(client_url)),
+        ("peer_url", Item::optional(peer_url)),
+        ("vars", vars(&node.system.vars)),
+    ])
+}
+
+fn etcd(recipe: &Recipe, scope: Scope<'_>) -> Item {
+    if recipe.members().next().is_none() {
+        return Item::Refused("the recipe sets `cluster.etcd = false`".to_owned());
+    }
+    let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
+    let hosts = (endpoints.iter()).map(|url| url.trim_start_matches("https://"));
+    let ca = match scope {
+        Scope::Node(node) => format!("/{}/{}", node.pki.layout.dir(), node.pki.files.ca),
+        Scope::Admin | Scope::Public => "ca.crt".to_owned(),
+    };
+    Item::map([
+        ("endpoints", Item::texts(&endpoints)),
+        ("hosts", Item::texts(hosts)),
+        ("ca", Item::text(ca)),
+    ])
+}
+
+fn pki(_recipe: &Recipe, _scope: Scope<'_>) -> Item {
+    Item::Map([].into())
+}
+
+fn secrets(_recipe: &Recipe, _scope: Scope<'_>) -> Item {
+    Item::Map([].into())
+}
+
+fn vars(vars: &Vars) -> Item {
+    let entries = vars
+        .iter()
+        .map(|(name, value)| (name.to_owned(), var(value)));
+    Item::OpenMap(entries.collect())
+}
+
+fn var(value: &Var) -> Item {
+    match value {
+        Var::List(items) => Item::List(items.iter().map(var).collect()),
+        Var::Table(entries) => vars(entries),
+        scalar => Item::Value(Value::from_serialize(scalar)),
+    }
+}

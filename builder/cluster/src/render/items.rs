@@ -1,0 +1,198 @@
+//! The tree of values that a template can read, and its conversion to minijinja's values.
+
+use super::session::{Miss, MissReason, Session, placeholder};
+use minijinja::value::{Enumerator, Object};
+use minijinja::{Error, ErrorKind, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A value in a template's context. `S` identifies a secret.
+pub(crate) enum Item<S> {
+    Value(Value),
+    List(Vec<Self>),
+    /// A map with fixed names: any other name is an error.
+    Map(BTreeMap<String, Self>),
+    /// A map with user-defined names: any other name is undefined.
+    OpenMap(BTreeMap<String, Self>),
+    /// A known name without a value, which `default` and `is defined` can handle.
+    Absent,
+    /// A name that cannot be used here, with a hint.
+    Refused(String),
+    /// A value that is derived only if the template reads it.
+    Secret(S),
+}
+
+fn dotted(parent: &str, name: &str) -> String {
+    match parent {
+        "" => name.to_owned(),
+        _ => format!("{parent}.{name}"),
+    }
+}
+
+impl<S> Item<S> {
+    pub(crate) fn value(value: impl Into<Value>) -> Self {
+        Self::Value(value.into())
+    }
+
+    pub(crate) fn text(value: impl ToString) -> Self {
+        Self::value(value.to_string())
+    }
+
+    pub(crate) fn optional(value: Option<impl ToString>) -> Self {
+        value.map_or(Self::Absent, Self::text)
+    }
+
+    pub(crate) fn texts(values: impl IntoIterator<Item = impl ToString>) -> Self {
+        Self::List(values.into_iter().map(Self::text).collect())
+    }
+
+    pub(crate) fn map(entries: impl IntoIterator<Item = (impl Into<String>, Self)>) -> Self {
+        let entries = entries.into_iter().map(|(name, item)| (name.into(), item));
+        Self::Map(entries.collect())
+    }
+
+    /// Returns the secrets in this map and the maps in it, with their dotted paths.
+    pub(super) fn secrets(&self) -> Vec<(String, &S)> {
+        let mut found = Vec::new();
+        let mut pending = vec![(String::new(), self)];
+        while let Some((path, item)) = pending.pop() {
+            match item {
+                Self::Secret(secret) => found.push((path, secret)),
+                Self::Map(entries) | Self::OpenMap(entries) => {
+                    pending
+                        .extend((entries.iter()).map(|(name, item)| (dotted(&path, name), item)));
+                }
+                Self::List(items) => pending.extend(
+                    (items.iter().enumerate()).map(|(at, item)| (format!("{path}[{at}]"), item)),
+                ),
+                Self::Value(_) | Self::Absent | Self::Refused(_) => {}
+            }
+        }
+        found
+    }
+
+    /// Converts the context. Secrets that are not among the `revealed` become placeholders.
+    pub(super) fn to_value(
+        &self,
+        session: &Arc<Session>,
+        revealed: &BTreeMap<String, Value>,
+    ) -> Value {
+        self.slot(String::new(), session, revealed)
+            .into_value(session)
+    }
+
+    fn slot(
+        &self,
+        path: String,
+        session: &Arc<Session>,
+        revealed: &BTreeMap<String, Value>,
+    ) -> Slot {
+        match self {
+            Self::Value(value) => Slot::Value(value.clone()),
+            Self::List(items) => {
+                let slots = (items.iter().enumerate())
+                    .map(|(at, item)| item.slot(format!("{path}[{at}]"), session, revealed));
+                Slot::Value(slots.map(|slot| slot.into_value(session)).collect())
+            }
+            Self::Map(entries) | Self::OpenMap(entries) => {
+                let slots = entries.iter().map(|(name, item)| {
+                    let slot = item.slot(dotted(&path, name), session, revealed);
+                    (name.clone(), slot)
+                });
+                Slot::Value(Value::from_object(WatchedMap {
+                    slots: slots.collect(),
+                    is_open: matches!(self, Self::OpenMap(_)),
+                    path,
+                    session: Arc::clone(session),
+                }))
+            }
+            Self::Absent => Slot::Absent,
+            Self::Refused(hint) => Slot::Refused(hint.clone()),
+            Self::Secret(_) => match revealed.get(&path) {
+                Some(value) => Slot::Value(value.clone()),
+                None => Slot::Masked(path),
+            },
+        }
+    }
+}
+
+#[derive(Clone)]
+enum Slot {
+    Value(Value),
+    Absent,
+    Refused(String),
+    /// A secret, by its dotted path.
+    Masked(String),
+}
+
+impl Slot {
+    fn into_value(self, session: &Session) -> Value {
+        match self {
+            Self::Value(value) => value,
+            Self::Absent | Self::Refused(_) => Value::UNDEFINED,
+            Self::Masked(path) => {
+                session.record_masked(&path);
+                placeholder(&path).into()
+            }
+        }
+    }
+}
+
+/// A map that reports its lookups to the session.
+struct WatchedMap {
+    path: String,
+    slots: BTreeMap<String, Slot>,
+    is_open: bool,
+    session: Arc<Session>,
+}
+
+impl std::fmt::Debug for WatchedMap {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.path)
+    }
+}
+
+impl WatchedMap {
+    fn slot(&self, name: &str) -> Option<&Slot> {
+        // A hyphen cannot follow a dot in Jinja, so an underscore stands for it.
+        let hyphenated = || {
+            let mut slots = self.slots.iter().filter(|_| !self.is_open);
+            slots.find_map(|(own, slot)| (own.replace('-', "_") == name).then_some(slot))
+        };
+        self.slots.get(name).or_else(hyphenated)
+    }
+}
+
+impl Object for WatchedMap {
+    fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
+        let name = key.as_str()?;
+        let is_root = self.path.is_empty();
+        let (reason, is_error) = match self.slot(name) {
+            Some(Slot::Absent) => (MissReason::Absent, false),
+            Some(Slot::Refused(hint)) => (MissReason::Refused(hint.clone()), true),
+            Some(slot) => return Some(slot.clone().into_value(&self.session)),
+            None if is_root && self.session.is_local(name) => return None,
+            None => {
+                let known = self.slots.keys().cloned().collect();
+                (MissReason::Unknown(known), !self.is_open)
+            }
+        };
+        let miss = Miss {
+            parent: self.path.clone(),
+            name: name.to_owned(),
+            reason,
+        };
+        // Defining a macro looks up every name in it, even those that are defined later.
+        if is_error && !is_root {
+            self.session.record_fatal_miss(miss);
+        } else {
+            self.session.record_miss(miss);
+        }
+        is_error.then(|| Error::from(ErrorKind::UndefinedError).into())
+    }
+
+    fn enumerate(self: &Arc<Self>) -> Enumerator {
+        let present = (self.slots.iter()).filter(|(_, slot)| !matches!(slot, Slot::Absent));
+        Enumerator::Values(present.map(|(name, _)| name.as_str().into()).collect())
+    }
+}

@@ -1,0 +1,109 @@
+//! Records what a template reads while it is rendered.
+
+use super::limits::Budget;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Names that Jinja provides, at least in some places.
+const BUILT_IN: [&str; 5] = ["range", "dict", "namespace", "loop", "caller"];
+/// The number of failed lookups kept for explaining an error.
+const RECENT: usize = 16;
+
+/// A lookup that found no value.
+#[derive(Clone, Debug)]
+pub(super) struct Miss {
+    /// The dotted path of the map that was searched; empty for a top-level name.
+    pub(super) parent: String,
+    pub(super) name: String,
+    pub(super) reason: MissReason,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum MissReason {
+    /// Contains the names that do exist.
+    Unknown(Vec<String>),
+    Absent,
+    Refused(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Session {
+    pub(super) budget: Budget,
+    /// The variables and macros of the template, which may be looked up before they are set.
+    locals: BTreeSet<String>,
+    log: Mutex<Log>,
+}
+
+#[derive(Debug, Default)]
+struct Log {
+    masked: BTreeSet<String>,
+    fatal: Option<Miss>,
+    recent: VecDeque<Miss>,
+}
+
+/// Returns the text that stands for the secret at the dotted `path`.
+pub(super) fn placeholder(path: &str) -> String {
+    format!("<hidden:{path}>")
+}
+
+impl Session {
+    pub(super) fn new(source: &str) -> Self {
+        let words = source
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .filter(|word| !word.is_empty());
+        let locals = (words.clone().zip(words.skip(1)))
+            .filter(|(keyword, _)| matches!(*keyword, "set" | "macro"))
+            .map(|(_, name)| name.to_owned());
+        Self {
+            budget: Budget::default(),
+            locals: locals.collect(),
+            log: Mutex::default(),
+        }
+    }
+
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether `name` belongs to Jinja or to the template, rather than to the context.
+    pub(super) fn is_local(&self, name: &str) -> bool {
+        BUILT_IN.contains(&name) || self.locals.contains(name)
+    }
+
+    pub(super) fn record_masked(&self, path: &str) {
+        self.log().masked.insert(path.to_owned());
+    }
+
+    /// Returns the paths of the secrets that were read as placeholders.
+    pub(super) fn masked(&self) -> BTreeSet<String> {
+        self.log().masked.clone()
+    }
+
+    /// Returns a placeholder that occurs in `text`.
+    pub(super) fn placeholder_in(&self, text: &str) -> Option<String> {
+        let log = self.log();
+        let mut placeholders = log.masked.iter().map(|path| placeholder(path));
+        placeholders.find(|placeholder| text.contains(placeholder))
+    }
+
+    /// Records a lookup that the template may recover from, for example with `default`.
+    pub(super) fn record_miss(&self, miss: Miss) {
+        let mut log = self.log();
+        log.recent.push_front(miss);
+        log.recent.truncate(RECENT);
+    }
+
+    /// Records a lookup that is an error even if a filter such as `selectattr` ignores it.
+    pub(super) fn record_fatal_miss(&self, miss: Miss) {
+        self.log().fatal.get_or_insert(miss);
+    }
+
+    pub(super) fn fatal_miss(&self) -> Option<Miss> {
+        self.log().fatal.clone()
+    }
+
+    /// Returns the latest misses, newest first.
+    pub(super) fn recent_misses(&self) -> Vec<Miss> {
+        self.log().recent.iter().cloned().collect()
+    }
+}

@@ -1,0 +1,125 @@
+//! Reads a directory that the recipe copies to nodes.
+//!
+//! Only names, contents, link targets and the owner's executable bit are read, which is what Git
+//! records. Links are kept as they are, and never followed.
+
+use imgbuild_base::{AnyError, Body, Failure, Kind, TreePath};
+use imgbuild_cluster::SourceEntry;
+use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+/// The total size of a tree's files, in bytes. A node layer is built in memory.
+const MAX_SIZE: u64 = 64 << 20;
+const MAX_ENTRIES: usize = 10_000;
+const MAX_DEPTH: usize = 32;
+
+fn unreadable(error: io::Error) -> AnyError {
+    Failure::Recipe.error(error)
+}
+
+fn unfit(path: &Path, problem: &str) -> AnyError {
+    Failure::Recipe.error(format!("{} {problem}", path.display())).hint(
+        "a tree can have 10,000 files, directories and links, on 32 levels, and 64 MiB in total",
+    )
+}
+
+/// Reads the tree at `root`, with parents before their entries. `recipe` is the recipe's directory.
+pub(super) fn read(root: &Path, recipe: &Path) -> Result<Vec<SourceEntry>, AnyError> {
+    let canonical = |path: &Path| fs_err::canonicalize(path).map_err(unreadable);
+    if canonical(&recipe.join("."))?.starts_with(canonical(root)?) {
+        let problem = format!(
+            "{} contains the recipe, and thus its secret",
+            root.display()
+        );
+        let hint = "move the files into a directory next to the recipe";
+        return Err(Failure::Recipe.error(problem).hint(hint));
+    }
+    let mut reader = Reader {
+        root,
+        entries: Vec::new(),
+        space: MAX_SIZE,
+    };
+    let metadata = fs_err::metadata(root).map_err(unreadable)?;
+    reader.add(root, None, &metadata)?;
+    Ok(reader.entries)
+}
+
+struct Reader<'a> {
+    root: &'a Path,
+    entries: Vec<SourceEntry>,
+    /// The number of bytes that may still be read.
+    space: u64,
+}
+
+impl Reader<'_> {
+    fn add(
+        &mut self,
+        file: &Path,
+        path: Option<TreePath>,
+        metadata: &std::fs::Metadata,
+    ) -> Result<(), AnyError> {
+        if self.entries.len() > MAX_ENTRIES {
+            return Err(unfit(self.root, "has too many entries"));
+        }
+        if path.iter().flat_map(TreePath::components).count() > MAX_DEPTH {
+            return Err(unfit(file, "is nested too deeply"));
+        }
+        let kind = if metadata.is_dir() {
+            Kind::Directory
+        } else if metadata.is_file() {
+            Kind::File(self.body(file)?)
+        } else if metadata.is_symlink() {
+            let target = fs_err::read_link(file).map_err(unreadable)?;
+            let target = target.into_os_string().into_string();
+            Kind::Symlink(target.map_err(|_| unfit(file, "links to a path that is not UTF-8"))?)
+        } else {
+            return Err(unfit(file, "is not a file, a directory or a link"));
+        };
+        // Released versions read `source = "file/"` as that file, without its executable bit.
+        let has_bit = path.is_some() && metadata.permissions().mode() & 0o100 != 0;
+        self.entries.push(SourceEntry {
+            path: path.clone(),
+            kind,
+            is_executable: metadata.is_dir() || (metadata.is_file() && has_bit),
+        });
+        if metadata.is_dir() {
+            self.add_children(file, path.as_ref())?;
+        }
+        Ok(())
+    }
+
+    fn add_children(&mut self, dir: &Path, parent: Option<&TreePath>) -> Result<(), AnyError> {
+        let children: io::Result<Vec<_>> = fs_err::read_dir(dir).and_then(Iterator::collect);
+        let mut children = children.map_err(unreadable)?;
+        children.sort_by_key(fs_err::DirEntry::file_name);
+        // Git's own files differ between clones.
+        for child in children.iter().filter(|child| child.file_name() != ".git") {
+            let name = child.file_name().into_string().ok();
+            let path = name
+                .filter(|name| !name.contains(char::is_control))
+                .and_then(|name| match parent {
+                    Some(parent) => parent.join(&name).ok(),
+                    None => TreePath::new(&name).ok(),
+                })
+                .ok_or_else(|| unfit(&child.path(), "has a name that is not printable UTF-8"))?;
+            self.add(
+                &child.path(),
+                Some(path),
+                &child.metadata().map_err(unreadable)?,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn body(&mut self, file: &Path) -> Result<Body, AnyError> {
+        let mut bytes = Vec::new();
+        let mut limited = fs_err::File::open(file)
+            .map_err(unreadable)?
+            .take(self.space + 1);
+        limited.read_to_end(&mut bytes).map_err(unreadable)?;
+        let space = limited.limit().checked_sub(1);
+        self.space = space.ok_or_else(|| unfit(self.root, "is larger than 64 MiB"))?;
+        Ok(Body::new(bytes))
+    }
+}

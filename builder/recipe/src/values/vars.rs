@@ -1,0 +1,75 @@
+//! User-defined variables for templates.
+
+use serde::{Serialize, Serializer};
+use std::collections::BTreeMap;
+
+/// Replaces a secret in the output of `imgbuild show`.
+pub(crate) const HIDDEN: &str = "<hidden>";
+
+/// Variables by name. Serializing them hides the strings that look like passwords.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Vars(BTreeMap<String, Var>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
+pub enum Var {
+    Text(String),
+    Flag(bool),
+    Integer(i64),
+    Float(serde_json::Number),
+    List(Vec<Var>),
+    Table(Vars),
+}
+
+impl Vars {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Var> {
+        self.0.get(name)
+    }
+
+    /// Returns the variables, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Var)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value))
+    }
+
+    /// Adds the `inherited` variables that are not set here. As with `extends`, tables are merged
+    /// key by key, and arrays are not.
+    pub(crate) fn over(mut self, inherited: &Self) -> Self {
+        for (name, inherited) in &inherited.0 {
+            let value = match (self.0.remove(name), inherited) {
+                (Some(Var::Table(own)), Var::Table(inherited)) => Var::Table(own.over(inherited)),
+                (Some(own), _) => own,
+                (None, _) => inherited.clone(),
+            };
+            self.0.insert(name.clone(), value);
+        }
+        self
+    }
+}
+
+impl FromIterator<(String, Var)> for Vars {
+    fn from_iter<I: IntoIterator<Item = (String, Var)>>(vars: I) -> Self {
+        Self(vars.into_iter().collect())
+    }
+}
+
+impl Serialize for Vars {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let hidden = Var::Text(HIDDEN.to_owned());
+        to.collect_map(self.iter().map(|(name, value)| match value {
+            Var::Text(_) | Var::List(_) | Var::Table(_) if suggests_secret(name) => (name, &hidden),
+            _ => (name, value),
+        }))
+    }
+}
+
+/// Whether a setting of this name probably holds a password.
+pub(crate) fn suggests_secret(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ["passw", "-pass", "adminpw", "secret", "token"]
+        .iter()
+        .any(|word| name.contains(word))
+}
