@@ -41,7 +41,7 @@ mod world;
 
 pub use command::{Command, CommandFn, CommandStatus, Invocation, Launcher, Presence, Registry};
 pub use error::{InterpretError, LimitReached, RefusalReason, Script, ScriptLine, Uninterpretable};
-pub use files::{FileError, FileSystem, Follow, ResolvedPath, StandardDevice};
+pub use files::{Credentials, FileError, FileSystem, Follow, ResolvedPath, StandardDevice};
 pub use limits::{Budget, ScriptLimits};
 pub use process::{Process, Variable, Variables};
 pub use shell::{Call, Interpreter, ScriptOutcome};

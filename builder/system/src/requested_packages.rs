@@ -18,11 +18,13 @@ const LOCALES: [&str; 2] = ["locales", "locales-all"];
 pub(crate) struct RequestedPackages<'a> {
     packages: &'a BTreeSet<String>,
     paths: BTreeSet<TreePath>,
+    /// The paths of all other packages.
+    base_paths: BTreeSet<&'a TreePath>,
 }
 
 impl<'a> RequestedPackages<'a> {
     /// Collects the paths of the named `packages` from `all`.
-    pub(crate) fn of(all: &[UnpackedDeb], packages: &'a BTreeSet<String>) -> Self {
+    pub(crate) fn of(all: &'a [UnpackedDeb], packages: &'a BTreeSet<String>) -> Self {
         let translated = LOCALES.iter().any(|name| packages.contains(*name));
         let is_named = |deb: &&UnpackedDeb| packages.contains(deb.name());
         let paths = all
@@ -32,7 +34,12 @@ impl<'a> RequestedPackages<'a> {
             .filter(|path| translated || !path.is_within(TRANSLATIONS))
             .cloned()
             .collect();
-        Self { packages, paths }
+        let others = all.iter().filter(|deb| !is_named(deb));
+        Self {
+            packages,
+            paths,
+            base_paths: others.flat_map(UnpackedDeb::paths).collect(),
+        }
     }
 
     /// Whether `package` is in the requested set.
@@ -43,6 +50,11 @@ impl<'a> RequestedPackages<'a> {
     /// Whether a requested package ships `path`.
     pub(crate) fn ships(&self, path: &TreePath) -> bool {
         self.paths.contains(path)
+    }
+
+    /// Whether only the base needs `path`. False for files that scripts create.
+    pub(crate) fn is_of_base(&self, path: &TreePath) -> bool {
+        self.base_paths.contains(path) && !self.ships(path)
     }
 
     /// Whether a requested package ships `path`, or `path` is a script-created symlink to a file

@@ -41,7 +41,8 @@ impl Step for ComposeBase {
     const KIND: Kind = Kind {
         name: "compose",
         // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
-        version: 2,
+        // 3: scripts know their user, and the units that they create stay enabled.
+        version: 3,
         doing: (
             "composing the base system",
             "composing the base system for {}",

@@ -1,6 +1,7 @@
 //! File helpers shared by the Debian commands. Failures, such as a directory in place of a file,
 //! are ignored because the real tools also continue in that case.
 
+use crate::files::change_owner;
 use crate::{FileSystem, Follow, decode, encode};
 use imgbuild_base::Kind;
 
@@ -78,11 +79,14 @@ fn make_parents(files: &mut FileSystem, path: &str) {
     }
 }
 
-/// Changes the owner or group, following symlinks.
+/// Changes the owner or group as chown(2) does, following symlinks.
 pub(crate) fn set_owner(files: &mut FileSystem, path: &str, uid: Option<u32>, gid: Option<u32>) {
+    if uid.is_none() && gid.is_none() {
+        return;
+    }
+    let is_directory = files.is_directory(path);
     let _ = files.change(path, Follow::Yes, |meta| {
-        meta.uid = uid.unwrap_or(meta.uid);
-        meta.gid = gid.unwrap_or(meta.gid);
+        change_owner(meta, is_directory, uid, gid);
     });
 }
 

@@ -1,7 +1,7 @@
 //! Defers work to the node when it needs a compiled program or its result must be unique to each
 //! node. The program runs before every start of the service that reads its output.
 
-use super::{access, account_files};
+use super::access;
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation, Presence, Registry};
 
 /// A deferred program, the service that needs its output, and the command to run on the node.
@@ -18,24 +18,17 @@ struct Deferred {
 const DATABASE: &str = "/bin/sh -c 'test -d /var/lib/mysql/mysql || mariadb-install-db --rpm \
     --cross-bootstrap --user=mysql --disable-log-bin --skip-test-db'";
 
-/// The service that generates a self-signed certificate for other services to use.
-const CERTIFICATE: &str = "/etc/systemd/system/ssl-cert-snakeoil.service";
-const CERTIFICATE_UNIT: &str = "[Unit]
-Description=Self-signed certificate of this machine
-Before=apache2.service dovecot.service exim4.service nginx.service postfix.service
-
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/usr/sbin/make-ssl-cert generate-default-snakeoil --force-overwrite
-";
+/// Compiles the lookup tables that main.cf names, which an administrator does with postmap(1).
+const MAIL_TABLES: &str = "/bin/sh -c 'newaliases; \
+    for table in $$(postconf -nxh | grep -oE \"(btree|cdb|hash|lmdb):/etc/[^ ,]+\" | grep -v aliases); \
+    do test ! -f $${table#*:} || postmap $$table; done'";
 
 const DEFERRED: [Deferred; 5] = [
     Deferred {
         program: "newaliases",
         unit: "postfix.service",
         needs: "/etc/postfix/main.cf",
-        command: "/usr/bin/newaliases",
+        command: MAIL_TABLES,
         makes: &[],
     },
     Deferred {
@@ -72,7 +65,6 @@ pub(super) fn register(registry: &mut Registry) {
     for deferred in &DEFERRED {
         registry.add(deferred.program, Presence::InTree, defer);
     }
-    registry.add("make-ssl-cert", Presence::InTree, make_certificate);
 }
 
 /// Random secrets that scripts generate, as (file, service that reads it, generating command).
@@ -122,28 +114,8 @@ fn defer(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }
 
-fn make_empty(files: &mut FileSystem, made: &[(&str, u16)]) {
+pub(super) fn make_empty(files: &mut FileSystem, made: &[(&str, u16)]) {
     for (path, mode) in made {
         access::put(files, path, "", *mode);
     }
-}
-
-/// Implements `make-ssl-cert generate-default-snakeoil`.
-fn make_certificate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    if call.arguments.first().map(String::as_str) != Some("generate-default-snakeoil") {
-        return Err(call.impossible("certificates are created on the node"));
-    }
-    let made = [
-        ("/etc/ssl/certs/ssl-cert-snakeoil.pem", 0o644),
-        ("/etc/ssl/private/ssl-cert-snakeoil.key", 0o640),
-    ];
-    make_empty(&mut call.world.files, &made);
-    let accounts = account_files::read(call)?;
-    let group = accounts.named_group("ssl-cert").map(|group| group.gid);
-    let files = &mut call.world.files;
-    access::set_owner(files, made[1].0, None, group);
-    access::put(files, CERTIFICATE, CERTIFICATE_UNIT, 0o644);
-    let wanted = "/etc/systemd/system/multi-user.target.wants/ssl-cert-snakeoil.service";
-    access::put_link(files, wanted, CERTIFICATE);
-    Ok(CommandStatus::SUCCESS)
 }

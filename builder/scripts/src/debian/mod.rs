@@ -25,6 +25,7 @@ mod pam_auth_update;
 mod postconf;
 mod query;
 mod services;
+mod setup_units;
 mod shadow;
 pub(crate) mod statoverride;
 mod stubs;
@@ -47,7 +48,7 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
     ("dpkg-realpath", stubs::dpkg_realpath),
     ("iconv", stubs::iconv),
     ("runuser", other_user::su),
-    ("setpriv", stubs::setpriv),
+    ("setpriv", other_user::setpriv),
     ("su", other_user::su),
     ("deb-systemd-helper", systemd_helper::deb_systemd_helper),
     ("deb-systemd-invoke", services::not_started),
@@ -71,7 +72,9 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
 ];
 
 /// Commands that are available only if their package is installed.
-const OTHERS: [(&str, CommandFn); 43] = [
+const OTHERS: [(&str, CommandFn); 45] = [
+    ("pg_conftool", stubs::pg_conftool),
+    ("sudo", other_user::sudo),
     ("lsb_release", stubs::lsb_release),
     ("dbus-uuidgen", stubs::dbus_uuidgen),
     ("python3.13", stubs::python),
@@ -127,6 +130,7 @@ pub fn register(registry: &mut Registry) {
     }
     debconf_commands::register(registry);
     first_start::register(registry);
+    setup_units::register(registry);
     no_ops::register(registry);
 }
 

@@ -124,7 +124,8 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         return Err(call.unknown_argument(&format!("-{unknown}")));
     }
     let accounts = account_files::read(call)?;
-    let found = user(&accounts, name.unwrap_or("0"));
+    let current = call.world.files.user.uid.to_string();
+    let found = user(&accounts, name.unwrap_or(&current));
     // Scripts run as root even before base-passwd has created `/etc/passwd`.
     let (login, uid, gid) = match (found, name) {
         (Some(user), _) => (user.name.clone(), user.uid, user.gid),

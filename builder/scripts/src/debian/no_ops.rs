@@ -3,7 +3,8 @@
 use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry};
 
 /// The no-op commands and the reason that each is skipped.
-const NO_OPS: [(&str, SkipReason); 93] = [
+const NO_OPS: [(&str, SkipReason); 94] = [
+    ("pam_getenv", SkipReason::Nobody),
     ("apparmor_parser", SkipReason::RunningKernel),
     ("aa-enabled", SkipReason::RunningKernel),
     ("aa-status", SkipReason::RunningKernel),

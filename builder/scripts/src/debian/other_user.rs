@@ -1,10 +1,8 @@
-//! su(1) and runuser(1), which run a command as a different user. That user owns any files that the
-//! command creates.
+//! su(1), runuser(1), sudo(8) and setpriv(1), which run a command as a different user.
 
-use super::{access, account_files};
-use crate::{CommandStatus, InterpretError, Invocation};
-use imgbuild_base::TreePath;
-use std::collections::BTreeSet;
+use super::account_files;
+use super::options::{CallArguments, flag, value};
+use crate::{CommandStatus, Credentials, InterpretError, Invocation};
 
 /// A command and the user to run it as.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,27 +42,117 @@ impl UserCommand {
 }
 
 pub(super) fn su(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let Some(UserCommand { user, words }) = UserCommand::read(call.arguments) else {
+    let Some(command) = UserCommand::read(call.arguments) else {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
     };
-    let accounts = account_files::read(call)?;
-    let Some((uid, gid)) = accounts.user(&user).map(|user| (user.uid, user.gid)) else {
-        call.complain(format_args!("user {user} does not exist"))?;
-        return Ok(CommandStatus::FAILURE);
-    };
-    let before: BTreeSet<TreePath> = paths(call).collect();
-    let status = call.launch(&words)?;
-    let made: Vec<TreePath> = paths(call).filter(|path| !before.contains(path)).collect();
-    call.charge(made.len())?;
-    for path in made {
-        let path = path.absolute();
-        access::set_owner(&mut call.world.files, &path, Some(uid), Some(gid));
-    }
-    Ok(status)
+    run_as(call, &command)
 }
 
-fn paths<'a>(call: &'a mut Invocation<'_>) -> impl Iterator<Item = TreePath> + 'a {
-    call.world.files.tree().iter().map(|(path, _)| path.clone())
+/// Implements `sudo [-u USER] COMMAND`.
+pub(super) fn sudo(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let mut user = "root";
+    let mut words = call.arguments;
+    loop {
+        words = match words {
+            [option, name, rest @ ..] if option == "-u" || option == "--user" => {
+                user = name;
+                rest
+            }
+            [option, rest @ ..] if matches!(option.as_str(), "-E" | "-H" | "-n" | "--") => rest,
+            [option, ..] if option.starts_with('-') => return Err(call.unknown_argument(option)),
+            _ => break,
+        };
+    }
+    // `env` handles the assignments that may precede the command.
+    let words = [&["env".to_owned()], words].concat();
+    let user = user.to_owned();
+    run_as(call, &UserCommand { user, words })
+}
+
+/// Implements `setpriv OPTIONS -- COMMAND`. Only the user and the group make a difference here.
+pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    let Some(at) = call.arguments.iter().position(|word| word == "--") else {
+        return Err(call.unknown_argument(&call.arguments.join(" ")));
+    };
+    let known = [
+        value("reuid", None),
+        value("regid", None),
+        value("groups", None),
+        value("inh-caps", None),
+        value("ambient-caps", None),
+        value("bounding-set", None),
+        flag("clear-groups", None),
+        flag("init-groups", None),
+        flag("keep-groups", None),
+        flag("no-new-privs", None),
+        flag("reset-env", None),
+    ];
+    let options = CallArguments::parse(&call.arguments[..at], &known)
+        .map_err(|unknown| call.unknown_argument(&unknown))?;
+    let accounts = account_files::read(call)?;
+    let current = call.world.files.user.clone();
+    let uid = options.value("reuid").map_or(Some(current.uid), |name| {
+        name.parse().ok().or_else(|| Some(accounts.user(name)?.uid))
+    });
+    let gid = options.value("regid").map_or(Some(current.gid), |name| {
+        let named = || Some(accounts.named_group(name)?.gid);
+        name.parse().ok().or_else(named)
+    });
+    let (Some(uid), Some(gid)) = (uid, gid) else {
+        call.complain("no such user or group")?;
+        return Ok(CommandStatus::FAILURE);
+    };
+    let words = &call.arguments[at + 1..];
+    launch(
+        call,
+        Credentials {
+            uid,
+            gid,
+            ..current
+        },
+        &[],
+        words,
+    )
+}
+
+fn run_as(
+    call: &mut Invocation<'_>,
+    command: &UserCommand,
+) -> Result<CommandStatus, InterpretError> {
+    let name = &command.user;
+    let accounts = account_files::read(call)?;
+    let Some(user) = accounts.user(name) else {
+        call.complain(format_args!("user {name} does not exist"))?;
+        return Ok(CommandStatus::FAILURE);
+    };
+    let groups = accounts.groups().iter();
+    let credentials = Credentials {
+        uid: user.uid,
+        gid: user.gid,
+        groups: groups
+            .filter(|group| group.members.contains(name))
+            .map(|group| group.gid)
+            .collect(),
+    };
+    let environment = [("HOME", &user.home), ("USER", name), ("LOGNAME", name)];
+    launch(call, credentials, &environment, &command.words)
+}
+
+fn launch(
+    call: &mut Invocation<'_>,
+    user: Credentials,
+    environment: &[(&str, &String)],
+    words: &[String],
+) -> Result<CommandStatus, InterpretError> {
+    let mut process = call.process.child();
+    for &(name, value) in environment {
+        process.variables.set(name, value);
+        process.variables.export(name);
+    }
+    let caller = std::mem::replace(&mut call.world.files.user, user);
+    let status = call.launcher.launch(call.world, &mut process, words);
+    call.world.files.user = caller;
+    status
 }
 
 #[cfg(test)]

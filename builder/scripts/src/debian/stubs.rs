@@ -56,13 +56,15 @@ pub(super) fn python(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     }
 }
 
-/// Implements setpriv(1) by running the command after `--`. Privileges make no difference here.
-pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let Some(at) = call.arguments.iter().position(|word| word == "--") else {
-        return Err(call.unknown_argument(&call.arguments.join(" ")));
-    };
-    let words = call.arguments[at + 1..].to_vec();
-    call.launch(&words)
+/// Stubs `pg_conftool FILE show NAME`, which reports the setting as unset. The recipe's files are
+/// not part of the installation, so the node reads the setting again before it acts on it.
+pub(super) fn pg_conftool(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    match call.arguments {
+        [_, show, .., name] if show == "show" && name == "create_main_cluster" => {
+            Ok(CommandStatus::FAILURE)
+        }
+        _ => Err(call.impossible("PostgreSQL's clusters exist only on the node")),
+    }
 }
 
 /// Implements iconv(1) for UTF-8 to UTF-8 only, which leaves the input unchanged.

@@ -346,3 +346,36 @@ fn setcap_sets_file_capabilities() {
         assert_eq!(ping.meta.capabilities, expected, "{script}");
     }
 }
+
+#[test]
+fn commands_run_with_the_credentials_of_another_user() {
+    let mut world = world(&[("srv/root-only", "")], &["adduser", "sudo"]);
+    let script = "set -e\n\
+        adduser --system --group --no-create-home --home /srv/app app\n\
+        mkdir /srv/app\nchmod 600 /srv/root-only\n\
+        su -s /bin/sh app -c 'test -O /srv/app && test -G /srv/app' || chown app:app /srv/app\n\
+        runuser -u app -- test -r /srv/root-only || echo unreadable\n\
+        sudo -u app sh -c 'whoami; id -un; touch $HOME/a; test -O $HOME/a -a -w $HOME'\n\
+        setpriv --reuid app --regid adm --clear-groups -- mkdir /srv/app/b\n\
+        touch /srv/app/c\n\
+        stat -c %U:%G /srv/app /srv/app/a /srv/app/b /srv/app/c\n";
+    let expected = "unreadable\napp\napp\napp:app\napp:app\napp:adm\nroot:root\n";
+    assert_eq!(run(&mut world, script), (0, expected.to_owned()));
+}
+
+#[test]
+fn setgid_directory_passes_on_its_group() {
+    let mut world = world(&[], &[]);
+    let script = "install -d -m 2750 -g adm /log\nmkdir /log/a\n: >/log/b\ncp /etc/group /log/c\n\
+        stat -c '%G %a' /log/a /log/b /log/c\n";
+    assert_eq!(run(&mut world, script).1, "adm 2755\nadm 644\nadm 644\n");
+}
+
+#[test]
+fn changing_the_owner_clears_the_setuid_bit() {
+    let mut world = world(&[], &["tool"]);
+    super::access::set_mode(&mut world.files, "/usr/bin/tool", 0o6755);
+    super::access::set_owner(&mut world.files, "/usr/bin/tool", None, Some(4));
+    let entry = world.files.stat("/usr/bin/tool", Follow::No).unwrap();
+    assert_eq!((entry.meta.mode, entry.meta.gid), (0o755, 4));
+}

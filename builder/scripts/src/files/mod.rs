@@ -3,18 +3,25 @@
 //! Paths are absolute, and errors match those that the kernel returns to root. Hard links are not
 //! modelled, so `link` creates a copy.
 
+mod credentials;
 mod error;
 mod resolve;
 
+pub use credentials::Credentials;
+pub(crate) use credentials::change_owner;
 pub use error::FileError;
 pub use resolve::{Follow, ResolvedPath, StandardDevice};
 
 use bytes::Bytes;
 use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
 
+const SETGID: u16 = 0o2000;
+
 /// A file tree with syscall-like operations.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
+    /// The user that the running command acts as, and the owner of new entries.
+    pub user: Credentials,
     tree: Tree,
     root: Entry,
     now: Epoch,
@@ -32,6 +39,7 @@ impl FileSystem {
             kind: Kind::Directory,
         };
         Self {
+            user: Credentials::default(),
             tree,
             root,
             now,
@@ -167,7 +175,7 @@ impl FileSystem {
             ResolvedPath::Missing(_) if path.ends_with('/') => Err(FileError::IsDirectory),
             ResolvedPath::Device(device) => device.write().map(|()| None),
             ResolvedPath::Missing(path) => {
-                let meta = Meta::root(mode, self.now);
+                let meta = self.new_meta(&path, mode);
                 self.tree.put_file(path.clone(), meta, Bytes::new());
                 Ok(Some(path))
             }
@@ -229,8 +237,29 @@ impl FileSystem {
     /// Creates a directory.
     pub fn make_directory(&mut self, path: &str, mode: u16) -> Result<(), FileError> {
         let path = self.vacancy(path)?;
-        self.tree.put_dir(path, Meta::root(mode, self.now));
+        let inherited = self.inherited_group(&path).map_or(0, |_| SETGID);
+        let meta = self.new_meta(&path, mode | inherited);
+        self.tree.put_dir(path, meta);
         Ok(())
+    }
+
+    /// Creates an entry that belongs to the current user. `path` must not exist.
+    pub fn create_own(&mut self, path: &str, mode: u16, kind: Kind) -> Result<(), FileError> {
+        let path = self.vacancy(path)?;
+        let meta = self.new_meta(&path, mode);
+        self.tree.put(path, Entry { meta, kind });
+        Ok(())
+    }
+
+    fn new_meta(&self, path: &TreePath, mode: u16) -> Meta {
+        let gid = self.inherited_group(path).unwrap_or(self.user.gid);
+        Meta::root(mode, self.now).owned_by(self.user.uid, gid)
+    }
+
+    /// Returns the group of the parent directory, if that has the setgid bit.
+    fn inherited_group(&self, path: &TreePath) -> Option<u32> {
+        let parent = self.tree.get(&path.parent()?)?.meta;
+        (parent.mode & SETGID != 0).then_some(parent.gid)
     }
 
     /// Creates a symlink to `target`.
@@ -241,9 +270,7 @@ impl FileSystem {
         if path.ends_with('/') && self.stat(path, Follow::No).is_err() {
             return Err(FileError::NotFound);
         }
-        let path = self.vacancy(path)?;
-        self.tree.put_link(path, target, self.now);
-        Ok(())
+        self.create_own(path, 0o777, Kind::Symlink(target.to_owned()))
     }
 
     /// Creates an arbitrary entry, such as a copied file or a device. `path` must not exist.

@@ -208,9 +208,7 @@ impl Copying<'_> {
                     Kind::Symlink(_) => 0o777,
                     _ => mode,
                 };
-                let meta = Meta::root(mode, call.world.now);
-                let kind = entry.kind.clone();
-                files.create(target, Entry { meta, kind })?;
+                files.create_own(target, mode, entry.kind.clone())?;
             }
         }
         if self.preserve {
@@ -341,10 +339,11 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         call.complain(format!("invalid user: '{owner}'"))?;
         return Ok(CommandStatus::FAILURE);
     };
+    let group = group.filter(|_| options.has("g"));
     let finish = |meta: &mut Meta| {
         meta.mode = mode;
-        meta.uid = user.unwrap_or(0);
-        meta.gid = group.unwrap_or(0);
+        meta.uid = user.unwrap_or(meta.uid);
+        meta.gid = group.unwrap_or(meta.gid);
     };
     if is_directory {
         for operand in &options.operands {

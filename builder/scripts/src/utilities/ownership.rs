@@ -3,6 +3,7 @@
 use super::accounts;
 use super::mode::ModeChange;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
+use crate::files::change_owner;
 use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::{Kind, Meta};
 
@@ -172,13 +173,7 @@ fn set_owner(
         Follow::Yes
     };
     change_all(call, options, follow, |meta, is_directory| {
-        meta.uid = user.unwrap_or(meta.uid);
-        meta.gid = group.unwrap_or(meta.gid);
-        if !is_directory {
-            let kept = if meta.mode & 0o010 == 0 { 0o2000 } else { 0 };
-            meta.mode &= 0o1777 | kept;
-            meta.capabilities = None;
-        }
+        change_owner(meta, is_directory, user, group);
     })
 }
 

@@ -89,7 +89,9 @@ pub(super) fn mountpoint(call: &mut Invocation<'_>) -> Result<CommandStatus, Int
 }
 
 pub(super) fn whoami(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    call.print("root\n")?;
+    let uid = call.world.files.user.uid;
+    let name = accounts::user_name(call.world, uid).unwrap_or_else(|| "root".to_owned());
+    call.print(&format!("{name}\n"))?;
     Ok(CommandStatus::SUCCESS)
 }
 

@@ -194,6 +194,8 @@ impl TestEvaluator<'_> {
         let Some(entry) = self.entry(operand, follow) else {
             return false;
         };
+        let user = &self.world.files.user;
+        let permissions = user.permissions(entry.meta);
         match operator {
             "-c" => matches!(entry.kind, Kind::CharDevice { .. }),
             "-d" => matches!(entry.kind, Kind::Directory),
@@ -207,13 +209,18 @@ impl TestEvaluator<'_> {
             "-g" => entry.meta.mode & 0o2000 != 0,
             "-k" => entry.meta.mode & 0o1000 != 0,
             "-u" => entry.meta.mode & 0o4000 != 0,
-            "-G" => entry.meta.gid == 0,
-            "-O" => entry.meta.uid == 0,
-            // Root can execute any file with an execute bit and can enter any directory.
-            "-x" => matches!(entry.kind, Kind::Directory) || entry.meta.mode & 0o111 != 0,
+            "-G" => entry.meta.gid == user.gid,
+            "-O" => entry.meta.uid == user.uid,
+            // Root can read and write any file, execute any file with an execute bit, and enter any
+            // directory.
+            "-r" => permissions.is_none_or(|bits| bits & 4 != 0),
+            "-w" => permissions.is_none_or(|bits| bits & 2 != 0),
+            "-x" => match permissions {
+                Some(bits) => bits & 1 != 0,
+                None => matches!(entry.kind, Kind::Directory) || entry.meta.mode & 0o111 != 0,
+            },
             // Trees never contain block devices, FIFOs or sockets.
             "-b" | "-p" | "-S" => false,
-            // Root can read and write any file.
             _ => true,
         }
     }

@@ -3,6 +3,7 @@
 mod error;
 mod kernel;
 mod layout;
+mod python;
 mod request;
 mod services;
 mod state;
@@ -104,6 +105,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     if request.board == Board::RaspberryPi {
         put_own(&mut tree, overlays.raspberry_pi(epoch), &named);
     }
+    python::add_cache(&mut tree, overlays, request.features, epoch)?;
     users::mend_shells(&mut tree);
     services::set_up(&mut tree, overlays, &named, epoch)?;
     services.retain(|unit| !units::is_masked(&tree, unit));

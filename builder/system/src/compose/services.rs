@@ -17,7 +17,8 @@ pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mu
     let is_unneeded = |path: &TreePath| {
         let unit = resolve(tree, path.as_str());
         let is_unit = |unit: &TreePath| UNIT_DIRS.iter().any(|dir| unit.is_within(dir));
-        path.is_within(ADMIN_DIR) && unit.is_some_and(|unit| is_unit(&unit) && !named.ships(&unit))
+        path.is_within(ADMIN_DIR)
+            && unit.is_some_and(|unit| is_unit(&unit) && named.is_of_base(&unit))
     };
     let links: Vec<TreePath> = tree
         .iter()
@@ -58,7 +59,7 @@ pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTr
             .filter_map(|path| resolve(tree, path.as_str()))
         {
             let unit = format!("{}.service", script.name());
-            if named.ships(&script) && !units::exists(tree, &unit) {
+            if !named.is_of_base(&script) && !units::exists(tree, &unit) {
                 found.insert(unit);
             }
         }
