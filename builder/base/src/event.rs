@@ -3,9 +3,10 @@
 //! Library crates never print. They send [`Event`]s through an [`Events`] handle, and the module
 //! that owns the terminal decides how to display them.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A progress event. Tasks are identified by the ID in their [`Event::Started`].
@@ -75,6 +76,7 @@ pub enum Unit {
 pub struct Events {
     sink: Arc<dyn Fn(Event) + Send + Sync>,
     next: Arc<AtomicU64>,
+    warned: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Events {
@@ -83,6 +85,7 @@ impl Events {
         Self {
             sink: Arc::new(sink),
             next: Arc::new(AtomicU64::new(0)),
+            warned: Arc::default(),
         }
     }
 
@@ -96,6 +99,14 @@ impl Events {
 
     pub fn warn(&self, text: impl Into<String>) {
         self.send(Event::Warning(text.into()));
+    }
+
+    /// Like [`Events::warn`], unless this handle or a clone has already sent the same text this way.
+    pub fn warn_once(&self, text: String) {
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        if warned.insert(text.clone()) {
+            self.warn(text);
+        }
     }
 
     pub fn note(&self, text: impl Into<String>) {

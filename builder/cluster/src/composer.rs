@@ -272,6 +272,7 @@ impl<'a> Composer<'a> {
             &contents,
         )?;
         files::add(&mut layer, node, below, &contents)?;
+        layer.inherit_directories(|dir| below.directory(dir));
         Ok(layer.into_tree())
     }
 

@@ -1,6 +1,7 @@
 use crate::ComposeNodeError;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Certificate, PrivateText};
+use std::collections::BTreeSet;
 
 /// A numeric user and group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -23,6 +24,8 @@ pub struct SystemIds {
 /// A tree under construction. Every entry's mtime is the start of certificate validity.
 pub(crate) struct LayerTree {
     tree: Tree,
+    /// Directories with a chosen owner and mode, as opposed to mere parents of other entries.
+    explicit: BTreeSet<TreePath>,
     epoch: Epoch,
 }
 
@@ -30,6 +33,7 @@ impl LayerTree {
     pub(crate) fn new(epoch: Epoch) -> Self {
         Self {
             tree: Tree::new(),
+            explicit: BTreeSet::new(),
             epoch,
         }
     }
@@ -100,8 +104,23 @@ impl LayerTree {
         owner: Owner,
     ) -> Result<(), ComposeNodeError> {
         let (path, meta) = (TreePath::new(path)?, self.meta(mode, owner));
+        self.explicit.insert(path.clone());
         self.tree.put_dir(path, meta);
         Ok(())
+    }
+
+    /// Gives implicit parent directories the owner and mode that `lower` returns for them. A
+    /// directory in an upper layer hides those of the same directory in the layers below.
+    pub(crate) fn inherit_directories(&mut self, lower: impl Fn(&TreePath) -> Option<Meta>) {
+        for (path, entry) in self.tree.iter_mut() {
+            if entry.kind == Kind::Directory
+                && !self.explicit.contains(path)
+                && let Some(meta) = lower(path)
+            {
+                let mtime = entry.meta.mtime;
+                entry.meta = Meta { mtime, ..meta };
+            }
+        }
     }
 
     /// Adds a directory with the metadata from a lower layer, unless this layer already has it.
@@ -191,6 +210,21 @@ mod tests {
         ));
         let tree = layer.into_tree();
         assert_eq!(tree.at("root").unwrap().meta.mode, 0o700);
+    }
+
+    #[test]
+    fn parent_directories_keep_the_owner_and_mode_of_lower_layers() {
+        let mut layer = LayerTree::new(Epoch::ZERO);
+        layer.directory("root", 0o700, Owner::ROOT).unwrap();
+        layer.text("etc/ssl/private/a.key", "x".into()).unwrap();
+        let lower = Meta::root(0o710, Epoch::ZERO).owned_by(0, 104);
+        layer.inherit_directories(|path| (path.name() != "ssl").then_some(lower));
+        let tree = layer.into_tree();
+        let meta = |path| tree.at(path).unwrap().meta;
+        assert_eq!(meta("etc/ssl/private"), lower);
+        assert_eq!(meta("etc/ssl").mode, 0o755);
+        assert_eq!(meta("etc/ssl/private/a.key").mode, 0o644);
+        assert_eq!(meta("root").mode, 0o700);
     }
 
     #[test]

@@ -70,6 +70,12 @@ impl LowerLayers {
         self.tree.get(path).map(|entry| entry.meta)
     }
 
+    /// Returns the owner and mode of `path`, if it is a directory.
+    pub(crate) fn directory(&self, path: &TreePath) -> Option<Meta> {
+        let entry = self.tree.get(path)?;
+        (entry.kind == Kind::Directory).then_some(entry.meta)
+    }
+
     /// Returns the text of the file at `path`, if its contents were kept.
     pub(crate) fn text(&self, path: &str) -> Option<String> {
         let bytes = self.tree.file(path)?;

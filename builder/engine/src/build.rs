@@ -31,7 +31,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     let plan = request.plan()?;
     if !plan.platforms.is_empty() {
         for problem in request.script_problems() {
-            request.events.warn(problem.to_string());
+            request.events.warn_once(problem.to_string());
         }
     }
     let passphrases = if request.formats.iter().any(|format| format.has_system()) {

@@ -28,6 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         now: Epoch::from_u32(1_765_000_000),
         answers: &BTreeMap::new(),
         skip: &BTreeSet::new(),
+        third_party: &BTreeSet::new(),
         accounts: "",
     })?;
     let seconds = started.elapsed().as_secs_f64();

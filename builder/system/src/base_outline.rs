@@ -26,7 +26,10 @@ pub fn outline(tree: &Tree) -> Tree {
 
 fn keeps_content(path: &TreePath) -> bool {
     let within = |dir: &&str| path.is_within(dir);
-    ACCOUNTS.contains(&path.as_str()) || UNIT_DIRS.iter().any(within) || NAMING.iter().any(within)
+    ACCOUNTS.contains(&path.as_str())
+        || UNIT_DIRS.iter().any(within)
+        || NAMING.iter().any(within)
+        || crate::triggers::INPUTS.iter().any(within)
 }
 
 #[cfg(test)]

@@ -6,12 +6,12 @@ use crate::resolve::resolve;
 use globset::GlobBuilder;
 use imgbuild_base::{Arch, Kind, Tree, TreePath};
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 use std::str::Bytes;
 
 /// The main configuration file, which may include other files.
-const CONFIGURATION: &str = "etc/ld.so.conf";
+pub(crate) const CONFIGURATION: &str = "etc/ld.so.conf";
 pub(crate) const CACHE: &str = "etc/ld.so.cache";
 /// Maximum include depth.
 const MAX_INCLUDE_DEPTH: usize = 8;
@@ -53,15 +53,23 @@ fn read(tree: &Tree, file: &str, depth: usize, found: &mut Vec<String>) {
     }
 }
 
-fn matching<'a>(tree: &'a Tree, pattern: &str) -> Vec<&'a TreePath> {
+fn matching(tree: &Tree, pattern: &str) -> Vec<TreePath> {
     let pattern = pattern.trim_start_matches('/');
     let glob = GlobBuilder::new(pattern).literal_separator(true).build();
     let Ok(glob) = glob.map(|glob| glob.compile_matcher()) else {
         return Vec::new();
     };
-    tree.iter()
+    let top = pattern
+        .split('/')
+        .take_while(|part| !part.contains(['*', '?', '[']));
+    let top: Vec<&str> = top.take(pattern.matches('/').count()).collect();
+    let Ok(top) = TreePath::new(&top.join("/")) else {
+        return Vec::new();
+    };
+    tree.below(&top)
         .map(|(path, _)| path)
         .filter(|path| glob.is_match(path.as_str()))
+        .cloned()
         .collect()
 }
 
@@ -97,38 +105,111 @@ pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
     cache
 }
 
-/// Returns the name and path of each library that can be loaded by name, in search order.
-fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
-    let standard = [
+/// A file in one of the linker's directories that is named like a library.
+struct Candidate<'a> {
+    /// The directory as the configuration names it.
+    dir: String,
+    path: TreePath,
+    is_link: bool,
+    content: &'a [u8],
+}
+
+impl Candidate<'_> {
+    fn location(&self) -> String {
+        format!("{}/{}", self.dir, self.path.name())
+    }
+}
+
+fn standard_directories(arch: Arch) -> [String; 3] {
+    [
         format!("/usr/lib/{}", arch.triplet()),
         "/usr/lib".to_owned(),
         "/usr/lib64".to_owned(),
-    ];
+    ]
+}
+
+fn search_path(tree: &Tree, arch: Arch) -> impl Iterator<Item = String> + use<> {
+    directories(tree)
+        .into_iter()
+        .chain(standard_directories(arch))
+}
+
+fn candidates(tree: &Tree, dirs: impl Iterator<Item = String>) -> Vec<Candidate<'_>> {
     let mut seen = BTreeSet::new();
     let mut found = Vec::new();
-    for dir in directories(tree).into_iter().chain(standard) {
+    for dir in dirs {
         let Some(real) = resolve(tree, &dir).filter(|real| seen.insert(real.clone())) else {
             continue;
         };
-        let inside = tree.below(&real);
-        for (path, entry) in inside.filter(|(path, _)| path.parent().as_ref() == Some(&real)) {
-            let name = path.name();
-            let is_library = ["lib", "ld-"].iter().any(|start| name.starts_with(start));
-            if !is_library || !name.contains(".so") {
-                continue;
-            }
-            let file = resolve(tree, path.as_str()).and_then(|file| tree.file(file.as_str()));
-            let Some(dynamic) = file.and_then(|file| elf::dynamic(file)) else {
-                continue;
-            };
-            let is_link = matches!(entry.kind, Kind::Symlink(_));
-            let is_asked_for = is_link || dynamic.name.as_deref().is_none_or(|own| own == name);
-            if dynamic.machine == elf::machine(arch) && is_asked_for {
-                found.push((name.to_owned(), format!("{dir}/{name}")));
+        for (path, entry) in tree.children(Some(&real)) {
+            if is_library_name(path.name())
+                && let Some(file) = resolve(tree, path.as_str())
+                && let Some(content) = tree.file(file.as_str())
+            {
+                found.push(Candidate {
+                    dir: dir.clone(),
+                    path: path.clone(),
+                    is_link: matches!(entry.kind, Kind::Symlink(_)),
+                    content,
+                });
             }
         }
     }
     found
+}
+
+pub(crate) fn is_library_name(name: &str) -> bool {
+    (name.starts_with("lib") || name.starts_with("ld-")) && name.contains(".so")
+}
+
+/// Returns the name and path of each library that can be loaded by name, in search order. Empty
+/// files count, because they stand for the libraries of lower layers in an outline.
+fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
+    let is_loadable = |file: &Candidate<'_>| {
+        file.content.is_empty()
+            || elf::dynamic(file.content).is_some_and(|dynamic| {
+                let is_own_name = dynamic.name.is_none_or(|own| own == file.path.name());
+                dynamic.machine == elf::machine(arch) && (file.is_link || is_own_name)
+            })
+    };
+    candidates(tree, search_path(tree, arch))
+        .into_iter()
+        .filter(is_loadable)
+        .map(|file| (file.path.name().to_owned(), file.location()))
+        .collect()
+}
+
+/// Returns the links from sonames to libraries that ldconfig(8) would create, with their targets.
+pub(crate) fn missing_links(tree: &Tree, arch: Arch) -> BTreeMap<TreePath, String> {
+    let mut files = candidates(tree, search_path(tree, arch));
+    // The newest version comes last and wins.
+    files.sort_by(|one, other| compare(one.path.name(), other.path.name()));
+    let link = |file: &Candidate<'_>| {
+        let soname = elf::dynamic(file.content)?.name?;
+        let link = file.path.parent()?.join(&soname).ok()?;
+        let is_missing = !soname.contains('/') && tree.get(&link).is_none();
+        is_missing.then(|| (link, file.path.name().to_owned()))
+    };
+    files.iter().filter_map(link).collect()
+}
+
+/// Whether a configured directory has a library that the linker would not find.
+pub(crate) fn is_outdated(tree: &Tree, arch: Arch) -> bool {
+    let standard = standard_directories(arch).map(|dir| resolve(tree, &dir));
+    let others = directories(tree)
+        .into_iter()
+        .filter(|dir| !standard.contains(&resolve(tree, dir)));
+    let files = candidates(tree, others);
+    if files.is_empty() {
+        return false;
+    }
+    let cache = tree.file(CACHE).cloned().unwrap_or_default();
+    let cached: BTreeSet<&[u8]> = cache.split(|byte| *byte == 0).collect();
+    files.iter().any(|file| {
+        // The cache has only the link to a file such as libz.so.1.3.
+        let versions = file.path.name().rsplit(".so").next().unwrap_or_default();
+        versions.matches('.').count() < 2 && !cached.contains(file.location().as_bytes())
+    })
 }
 
 /// Encodes an offset or a count. A cache is always far smaller than four gigabytes.

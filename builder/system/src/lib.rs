@@ -32,6 +32,7 @@ mod resolve;
 mod split;
 #[cfg(test)]
 mod testing;
+mod triggers;
 pub mod units;
 mod users;
 
@@ -44,3 +45,4 @@ pub use imgbuild_recipe::resolved::Board;
 pub use imgbuild_scripts::install::Problem;
 pub use overlays::{OverlayError, Overlays};
 pub use resolve::resolve;
+pub use triggers::{TriggerError, run_triggers};

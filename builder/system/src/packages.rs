@@ -78,6 +78,17 @@ pub struct PackageSelection {
     /// Packages that are installed if a requested package or one of its dependencies recommends
     /// them.
     pub recommended: BTreeSet<String>,
+    pub standard: StandardPackages,
+}
+
+/// Packages that software expects on Debian without depending on them.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StandardPackages {
+    /// Added to the roots of images that run more than etcd.
+    pub base: BTreeSet<String>,
+    /// Treated like Debian's Essential packages.
+    pub essential: BTreeSet<String>,
 }
 
 impl PackageSelection {
@@ -120,6 +131,7 @@ struct PackagesFile {
     kernel: Kernels,
     replaceable: BTreeMap<String, BTreeSet<String>>,
     recommended: PackageList,
+    standard: StandardPackages,
     feature: BTreeMap<String, PackageList>,
 }
 
@@ -164,6 +176,7 @@ pub fn select(
         roots: BTreeSet::from([kernel]),
         exclude: BTreeSet::new(),
         replaceable: file.replaceable,
+        standard: file.standard,
         recommended: file.recommended.packages.into_iter().collect(),
     };
     // Debian's signed loaders are not needed if the firmware trusts only the cluster's key.

@@ -3,7 +3,7 @@
 use crate::images::layout::LayerFile;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Failure, NodeName, Tree, TreePath};
+use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Events, Failure, NodeName, Tree, TreePath};
 use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers, Secrets};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
@@ -12,7 +12,7 @@ use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::{NodeMistake, RecipeErrors};
 use imgbuild_system::boot::signed;
 use imgbuild_system::check::{self, CheckError};
-use imgbuild_system::with_accounts;
+use imgbuild_system::{TriggerError, run_triggers, with_accounts};
 use std::io::Cursor;
 
 /// An error building a node layer.
@@ -32,6 +32,8 @@ pub(crate) enum NodeLayerError {
     )]
     RejectedSecret(NodeName),
     #[error(transparent)]
+    Trigger(#[from] TriggerError),
+    #[error(transparent)]
     Check(#[from] CheckError),
     /// The node's clock would start outside the validity period of its certificates.
     #[error(transparent)]
@@ -45,7 +47,7 @@ impl Classified for NodeLayerError {
         match self {
             Self::Steps(error) => error.class(),
             Self::Compose(error) => error.class(),
-            Self::Check(_) | Self::Recipe(_) | Self::Accounts(_) => Failure::Recipe.into(),
+            Self::Check(_) | Self::Trigger(_) | Self::Recipe(_) | Self::Accounts(_) => Failure::Recipe.into(),
             Self::RejectedSecret(_) => Failure::Recipe.hint(
                 "check that each secret fits its place, for example that it is a single line",
             ),
@@ -62,8 +64,9 @@ pub(crate) fn compose(
     node: &Node,
     outline: &Tree,
     below: &LowerLayers,
+    events: &Events,
 ) -> Result<Tree, NodeLayerError> {
-    let attempt = |secrets| compose_with(project, composer, node, outline, below, secrets);
+    let attempt = |secrets| compose_with(project, composer, node, outline, below, secrets, events);
     attempt(Secrets::Revealed).map_err(|error| match error {
         // These do not quote the rendered text.
         NodeLayerError::Compose(ComposeNodeError::Render(_)) | NodeLayerError::Clock(_) => error,
@@ -81,6 +84,7 @@ fn compose_with(
     outline: &Tree,
     below: &LowerLayers,
     secrets: Secrets,
+    events: &Events,
 ) -> Result<Tree, NodeLayerError> {
     let composed = |below: &LowerLayers| {
         composer
@@ -99,7 +103,7 @@ fn compose_with(
             })
     };
     let accounts = composer.accounts(node, below)?;
-    let tree = if accounts.trim().is_empty() {
+    let mut tree = if accounts.trim().is_empty() {
         composed(below)?
     } else {
         let made = with_accounts(outline, &accounts).map_err(NodeLayerError::Accounts)?;
@@ -117,6 +121,7 @@ fn compose_with(
         }
         tree
     };
+    run_triggers(outline, &mut tree, project.recipe.image.arch)?;
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
         .into_iter()
@@ -132,6 +137,9 @@ fn compose_with(
         return Err(NodeLayerError::Recipe(mistakes));
     }
     own.check()?;
+    for warning in own.warnings() {
+        events.warn_once(warning);
+    }
     imgbuild_cluster::check_clock(&tree)?;
     Ok(tree)
 }

@@ -11,8 +11,6 @@ use imgbuild_recipe::resolved::{ArtifactPlace, Node};
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_recipe::{ArtifactMistake, NodeMistake};
 use imgbuild_system::check::{Binaries, BinaryProblem, Finding};
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 
 /// The most problems that are reported for one artifact.
 const MOST_PROBLEMS: usize = 5;
@@ -30,8 +28,6 @@ pub(crate) struct Stack {
     outline: Tree,
     pub(crate) below: LowerLayers,
     events: Events,
-    /// Warnings that were printed, since most apply to several nodes.
-    warned: Mutex<BTreeSet<String>>,
 }
 
 impl Stack {
@@ -53,7 +49,6 @@ impl Stack {
             parts,
             outline,
             events: events.clone(),
-            warned: Mutex::default(),
         })
     }
 
@@ -146,12 +141,9 @@ impl Stack {
             path: problem.path,
             problem: problem.problem,
         };
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
         for warning in warnings.into_iter().take(MOST_PROBLEMS).map(mistake) {
             let text = format!("{}: {}", warning.problem, warning.instead);
-            if warned.insert(text.clone()) {
-                self.events.warn(text);
-            }
+            self.events.warn_once(text);
         }
         errors.into_iter().map(mistake).collect()
     }
@@ -164,7 +156,14 @@ impl Stack {
         node: &Node,
         find_package: PackageFinder<'_>,
     ) -> Result<Tree, NodeLayerError> {
-        let composed = node_layer::compose(project, composer, node, &self.outline, &self.below);
+        let composed = node_layer::compose(
+            project,
+            composer,
+            node,
+            &self.outline,
+            &self.below,
+            &self.events,
+        );
         if let Err(NodeLayerError::Compose(ComposeNodeError::Exists(path))) = &composed
             && let Some(name) = self.artifact_at(path)
         {

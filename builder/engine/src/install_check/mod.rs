@@ -78,6 +78,9 @@ pub fn install(
         check_system(system, base, &remedies, events)?;
         let stacks = stacks(project, system, base, resources, events)?;
         check_nodes(project, &lock, &sources, &stacks, &remedies)?;
+        for warning in check::idle_jobs(&base.tree) {
+            events.warn_once(warning);
+        }
         services.extend(base.services.iter().cloned());
         problems.extend(base.problems.iter().map(ScriptProblem::of));
     }

@@ -2,6 +2,7 @@
 
 use super::content::ContentLock;
 use super::error::LockError;
+use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
 use imgbuild_base::Epoch;
 use imgbuild_cluster::KeyGenerations;
@@ -10,7 +11,6 @@ use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{BuildLock, ReleaseLock};
 use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource};
 use imgbuild_recipe::{LockInputs, Recipe};
-use imgbuild_system::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -98,54 +98,8 @@ pub struct Debian {
     pub problems: BTreeSet<ScriptProblem>,
 }
 
-/// A part of a package that behaves differently in an image than on a Debian system.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
-)]
-#[serde(deny_unknown_fields)]
-#[error(
-    "{part} of package {package}: {reason}; the rest of its effects are missing from the image: add \
-     them with [[file]] and [[unit]], and set `script = \"skip\"` in a [[package]] section for \
-     {package:?}"
-)]
-pub struct ScriptProblem {
-    pub package: String,
-    /// `preinst`, `files`, `config` or `postinst`.
-    pub part: String,
-    /// The script line, the command and the error.
-    pub reason: String,
-}
-
 /// Debian's package for the Microsoft-signed boot loader.
 const SHIM: &str = "shim-signed";
-
-/// Directory in which dpkg keeps maintainer scripts.
-const DPKG: &str = "/var/lib/dpkg/";
-
-impl ScriptProblem {
-    /// Converts a problem reported by an installation.
-    pub fn of(problem: &Problem) -> Self {
-        let Problem {
-            package,
-            part,
-            cause,
-        } = problem;
-        let reason = cause.to_string();
-        let own = reason
-            .strip_prefix(&format!("{package}: "))
-            .unwrap_or(&reason);
-        // The failing script is usually the package's own, which the message already names.
-        let own = match own.split_once(", ") {
-            Some((script, rest)) if script.starts_with(DPKG) && script.ends_with(part) => rest,
-            _ => own,
-        };
-        Self {
-            package: package.clone(),
-            part: (*part).to_owned(),
-            reason: own.to_owned(),
-        }
-    }
-}
 
 /// A pinned source of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,10 +20,12 @@ pub(crate) mod own_packages;
 mod pin_content;
 mod repositories;
 pub mod resolve;
+mod script_problem;
 mod sets;
 pub mod update_policy;
 
 pub use content::{ContentLock, LockedDownload};
 pub use error::LockError;
-pub use format::{Debian, EtcdLock, Lock, ScriptProblem};
+pub use format::{Debian, EtcdLock, Lock};
 pub use locking::{InReleaseError, LockingError};
+pub use script_problem::ScriptProblem;

@@ -256,17 +256,26 @@ impl Resolver<'_> {
         base: &BaseSpec,
     ) -> Result<BasePackages, LockingError> {
         let selection = selection(self.recipe, base).map_err(LockingError::Selection)?;
-        let essential = indexes
+        let debians = indexes
             .iter()
             .filter(|index| !self.is_foreign(&index.suite))
-            .flat_map(|index| &index.records)
-            .filter(|record| record.essential);
+            .flat_map(|index| &index.records);
+        let standard = &selection.standard;
+        let essential = debians
+            .clone()
+            .filter(|record| record.essential || standard.essential.contains(record.name));
         let (mut wished, named) = requested_packages(essential, base)?;
         let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
+        let runs_more = base.essential || !base.packages.is_empty();
+        let expected = debians
+            .map(|record| record.name)
+            .filter(|name| runs_more && standard.base.contains(*name));
         let mut roots: BTreeSet<PackageName> = selection
             .roots
             .iter()
+            .map(String::as_str)
             .filter(|root| !selection.is_replaced(root, is_named))
+            .chain(expected)
             .map(|name| name.parse().map_err(LockingError::Wanted))
             .collect::<Result<_, _>>()?;
         if self.recipe.etcd_sources().contains(&EtcdSource::Debian) {

@@ -214,6 +214,11 @@ impl<'a> Planner<'a> {
                 .filter(|name| whole.contains(*name))
                 .map(ToString::to_string)
                 .collect(),
+            third_party: packages
+                .iter()
+                .filter(|package| !matches!(package.origin(), PackageOrigin::Debian { .. }))
+                .map(|package| package.name.to_string())
+                .collect(),
             docs: base.docs,
             answers: answers
                 .map(|(question, answer)| (question.to_string(), answer.to_string()))

@@ -78,6 +78,7 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
         docs,
         answers,
         skip,
+        third_party,
     } = choices;
     let answers = answers.iter();
     facts
@@ -87,7 +88,8 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
             "answers",
             answers.map(|(question, answer)| format!("{question} {answer}")),
         )
-        .list("skip", skip);
+        .list("skip", skip)
+        .list("third-party", third_party);
 }
 
 impl Realisation {
@@ -118,8 +120,12 @@ impl Realisation {
             let base = timed(&self.events, step.name(), || compose(&request))
                 .map_err(|error| StepError::from(error).doing(step.name().doing()))?;
             let problems = base.problems.iter().map(ScriptProblem::of);
-            for problem in problems.filter(|problem| !work.known_problems.contains(problem)) {
-                self.events.warn(problem.to_string());
+            let is_new = |problem: &ScriptProblem| {
+                let mut known = work.known_problems.iter();
+                !known.any(|known| known.is_of_same_script(problem))
+            };
+            for problem in problems.filter(is_new) {
+                self.events.warn_once(problem.to_string());
             }
             Ok(Arc::new(base))
         })

@@ -8,12 +8,14 @@
 pub(crate) mod access;
 pub(crate) mod account_files;
 mod adduser;
+pub(crate) mod booted;
 mod capabilities;
 mod certificates;
 mod configuration;
 mod debconf_commands;
 mod divert;
 mod dpkg;
+mod enablement;
 mod first_start;
 mod java;
 mod locale;
@@ -40,6 +42,8 @@ mod update_passwd;
 mod web_server_modules;
 mod words;
 
+pub(crate) use enablement::unit_name;
+
 use crate::{CommandFn, Presence, Registry};
 
 /// Commands from Essential packages.
@@ -60,7 +64,7 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
     ("getent", name_service::getent),
     ("id", name_service::id),
     ("invoke-rc.d", services::not_started),
-    ("service", services::not_started),
+    ("service", services::service),
     ("start-stop-daemon", services::not_started),
     (
         "update-alternatives",
@@ -72,7 +76,14 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
 ];
 
 /// Commands that are available only if their package is installed.
-const OTHERS: [(&str, CommandFn); 45] = [
+const OTHERS: [(&str, CommandFn); 52] = [
+    ("/usr/lib/systemd/systemd", booted::systemd),
+    ("ischroot", booted::detect),
+    ("localedef", stubs::localedef),
+    ("pgrep", booted::find_process),
+    ("pidof", booted::find_process),
+    ("ps", booted::ps),
+    ("systemd-notify", booted::detect),
     ("pg_conftool", stubs::pg_conftool),
     ("sudo", other_user::sudo),
     ("lsb_release", stubs::lsb_release),

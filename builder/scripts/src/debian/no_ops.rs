@@ -3,7 +3,7 @@
 use crate::{CommandStatus, InterpretError, Invocation, Presence, Registry};
 
 /// The no-op commands and the reason that each is skipped.
-const NO_OPS: [(&str, SkipReason); 94] = [
+const NO_OPS: [(&str, SkipReason); 90] = [
     ("pam_getenv", SkipReason::Nobody),
     ("apparmor_parser", SkipReason::RunningKernel),
     ("aa-enabled", SkipReason::RunningKernel),
@@ -30,10 +30,7 @@ const NO_OPS: [(&str, SkipReason); 94] = [
     ("tput", SkipReason::Nobody),
     ("killall", SkipReason::RunningKernel),
     ("netstat", SkipReason::RunningKernel),
-    ("pgrep", SkipReason::RunningKernel),
-    ("pidof", SkipReason::RunningKernel),
     ("pkill", SkipReason::RunningKernel),
-    ("ps", SkipReason::RunningKernel),
     ("pwait", SkipReason::RunningKernel),
     ("ss", SkipReason::RunningKernel),
     ("auditctl", SkipReason::RunningKernel),
@@ -83,7 +80,6 @@ const NO_OPS: [(&str, SkipReason); 94] = [
     ("ssh-keygen", SkipReason::Node),
     ("mail", SkipReason::Nobody),
     ("getcap", SkipReason::RunningKernel),
-    ("ischroot", SkipReason::RunningKernel),
     ("wall", SkipReason::Nobody),
     ("nscd", SkipReason::RunningKernel),
     ("update-catalog", SkipReason::Cache),
@@ -172,15 +168,7 @@ fn do_nothing(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
 fn report_not_running(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let question = matches!(
         call.name,
-        "aa-enabled"
-            | "aa-status"
-            | "findmnt"
-            | "fuser"
-            | "killall"
-            | "lpstat"
-            | "pgrep"
-            | "pidof"
-            | "pkill"
+        "aa-enabled" | "aa-status" | "findmnt" | "fuser" | "killall" | "lpstat" | "pkill"
     );
     Ok(CommandStatus::of(!question))
 }

@@ -1,12 +1,19 @@
 //! update-rc.d(8), and the commands that would start and stop services.
 
-use super::access;
-use super::systemctl::{self, Manager};
+use super::enablement::{self, Manager};
+use super::{access, booted};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
-/// No-op for invoke-rc.d(8), deb-systemd-invoke(1p), service(8) and start-stop-daemon(8). Services
+/// No-op for invoke-rc.d(8), deb-systemd-invoke(1p) and start-stop-daemon(8). Services
 /// never start during an image build, as if policy-rc.d(8) denied it.
 pub(super) fn not_started(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    Ok(CommandStatus::SUCCESS)
+}
+
+pub(super) fn service(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    if let [name, verb, ..] = call.arguments {
+        booted::control(call.world, verb, format!("{name}.service"));
+    }
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -42,9 +49,9 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
             let native = call.process.variables.get("_SKIP_SYSTEMD_NATIVE") != Some("1");
             let unit = format!("{script}.service");
             if native && new == 'S' {
-                systemctl::enable(files, Manager::System, &unit);
+                enablement::enable(files, Manager::System, &unit);
             } else if native {
-                systemctl::disable(files, Manager::System, &unit);
+                enablement::disable(files, Manager::System, &unit);
             }
             Ok(CommandStatus::SUCCESS)
         }

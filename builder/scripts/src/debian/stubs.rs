@@ -67,6 +67,15 @@ pub(super) fn pg_conftool(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     }
 }
 
+/// Stubs localedef(1) as locale-gen(8) calls it. The node compiles the locales of /etc/locale.gen.
+pub(super) fn localedef(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+    if call.at().script.name.ends_with("/locale-gen") {
+        Ok(CommandStatus::SUCCESS)
+    } else {
+        Err(call.impossible("locales are compiled on the node: list them in /etc/locale.gen"))
+    }
+}
+
 /// Implements iconv(1) for UTF-8 to UTF-8 only, which leaves the input unchanged.
 pub(super) fn iconv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [value("from-code", Some('f')), value("to-code", Some('t'))];

@@ -1,59 +1,16 @@
-//! Offline systemctl(1), for enabling and masking units without a running systemd.
+//! systemctl(1), which acts as in a chroot unless the system appears [`booted`].
 
 use super::access;
+use super::booted::{self, NOT_RUNNING};
+use super::enablement::{Manager, disable, enable, is_enabled, preset, unit_name};
 use super::options::{CallArguments, flag, value};
-use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
-use imgbuild_systemd::{Install, NameParts, Preset, Presets, UnitFile};
-
-/// The LSB exit status for "program is not running".
-const NOT_RUNNING: CommandStatus = CommandStatus(3);
-
-/// The systemd instance that a unit belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Manager {
-    System,
-    /// All per-user managers.
-    User,
-}
-
-impl Manager {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::System => "system",
-            Self::User => "user",
-        }
-    }
-
-    /// Returns the directory that holds the administrator's units and the enablement symlinks.
-    pub(super) fn own(self) -> String {
-        format!("/etc/systemd/{}", self.name())
-    }
-
-    /// Returns the path of a unit file.
-    pub(super) fn find(self, files: &mut FileSystem, unit: &str) -> Option<String> {
-        ["/etc/systemd", "/usr/lib/systemd"]
-            .iter()
-            .map(|dir| format!("{dir}/{}/{unit}", self.name()))
-            .find(|path| access::is_file(files, path))
-    }
-
-    fn presets(self, files: &mut FileSystem) -> Presets {
-        let mut texts = Vec::new();
-        for dir in ["/etc/systemd", "/usr/lib/systemd"] {
-            let dir = format!("{dir}/{}-preset", self.name());
-            for name in files.list(&dir).unwrap_or_default() {
-                if name.ends_with(".preset") {
-                    let text = access::text(files, &format!("{dir}/{name}"));
-                    texts.push((name, text.unwrap_or_default()));
-                }
-            }
-        }
-        Presets::parse(texts.iter().map(|(name, text)| (&**name, &**text)))
-    }
-}
+use crate::{CommandStatus, InterpretError, Invocation};
 
 pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let known = [
+        flag("version", None),
+        flag("value", None),
+        flag("no-ask-password", None),
         flag("system", None),
         flag("global", None),
         flag("user", None),
@@ -82,17 +39,48 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let Some((action, units)) = options.operands.split_first() else {
-        return Ok(CommandStatus::FAILURE);
+    if options.has("version") {
+        return booted::version(call);
+    }
+    let is_booted = call.world.state.manager.is_running;
+    let (action, operands) = match options.operands.split_first() {
+        Some((action, operands)) => (action.as_str(), operands),
+        None if is_booted => ("list-units", &[][..]),
+        None => return Ok(CommandStatus::FAILURE),
     };
     let manager = if options.has("global") || options.has("user") {
         Manager::User
     } else {
         Manager::System
     };
-    let units = units.iter().map(|unit| with_suffix(unit));
+    let units: Vec<String> = operands.iter().map(|unit| unit_name(unit)).collect();
+    if is_booted && let Some((text, status)) = booted::query(call, action, &units) {
+        if !options.has("quiet") {
+            call.print(&text)?;
+        }
+        return Ok(status);
+    }
+    if manager == Manager::System {
+        let verb = match action {
+            "enable" if options.has("now") => "start",
+            "disable" | "mask" if options.has("now") => "stop",
+            verb => verb,
+        };
+        for unit in &units {
+            booted::control(call.world, verb, unit.clone());
+        }
+    }
     let files = &mut call.world.files;
-    match action.as_str() {
+    if matches!(action, "enable" | "link") {
+        for (path, unit) in operands.iter().zip(&units) {
+            if path.starts_with('/') && manager.find(files, unit).is_none() {
+                access::put_link(files, &format!("{}/{unit}", manager.own()), path);
+            }
+        }
+    }
+    let units = units.into_iter();
+    match action {
+        "link" => Ok(CommandStatus::SUCCESS),
         "enable" | "reenable" => {
             let mut all = true;
             for unit in units {
@@ -145,6 +133,8 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         | "restart"
         | "reload"
         | "try-restart"
+        | "condrestart"
+        | "force-reload"
         | "reload-or-restart"
         | "try-reload-or-restart"
         | "kill"
@@ -154,115 +144,4 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         "show" | "list-units" | "list-unit-files" | "cat" => Ok(CommandStatus::SUCCESS),
         unknown => Err(call.unknown_argument(unknown)),
     }
-}
-
-fn with_suffix(unit: &str) -> String {
-    let unit = unit.rsplit('/').next().unwrap_or(unit);
-    if unit.contains('.') {
-        unit.to_owned()
-    } else {
-        format!("{unit}.service")
-    }
-}
-
-/// Creates the enablement symlinks for a unit and its `Also=` units. Returns whether the unit
-/// exists.
-pub(super) fn enable(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
-    let mut seen = Vec::new();
-    enable_all(files, manager, unit, &mut seen)
-}
-
-fn enable_all(
-    files: &mut FileSystem,
-    manager: Manager,
-    unit: &str,
-    seen: &mut Vec<String>,
-) -> bool {
-    if seen.iter().any(|name| name == unit) {
-        return true;
-    }
-    seen.push(unit.to_owned());
-    let Some((path, install)) = install(files, manager, unit) else {
-        return false;
-    };
-    let (Ok(links), Ok(also)) = (install.links(unit), install.also(unit)) else {
-        return false;
-    };
-    let own = manager.own();
-    for link in links {
-        let link = format!("{own}/{link}");
-        if access::link_target(files, &link).as_deref() != Some(path.as_str()) {
-            access::put_link(files, &link, &path);
-        }
-    }
-    for also in also {
-        enable_all(files, manager, &also, seen);
-    }
-    true
-}
-
-/// Returns a unit's file path and `[Install]` section. An instance resolves to its template's file,
-/// and an alias returns `None`.
-pub(super) fn install(
-    files: &mut FileSystem,
-    manager: Manager,
-    unit: &str,
-) -> Option<(String, Install)> {
-    let path = match manager.find(files, unit) {
-        Some(path) => path,
-        None => manager.find(files, &NameParts::of(unit)?.template()?)?,
-    };
-    if access::link_target(files, &path).is_some() {
-        return None;
-    }
-    let text = access::text(files, &path)?;
-    let install = Install::of(&UnitFile::parse(&text));
-    Some((path, install.unwrap_or_default()))
-}
-
-pub(super) fn disable(files: &mut FileSystem, manager: Manager, unit: &str) {
-    let own = manager.own();
-    let Some((path, _)) = install(files, manager, unit) else {
-        return;
-    };
-    for link in access::below(files, &own) {
-        let named = link.rsplit('/').next() == Some(unit);
-        let target = access::link_target(files, &link);
-        if target.is_some_and(|target| target == path || named && target != "/dev/null") {
-            access::remove(files, &link);
-        }
-    }
-}
-
-pub(super) fn preset(files: &mut FileSystem, manager: Manager, unit: &str, only: Option<&str>) {
-    let masked = format!("{}/{unit}", manager.own());
-    if access::link_target(files, &masked).as_deref() == Some("/dev/null") {
-        return;
-    }
-    match (manager.presets(files).of(unit), only) {
-        (Preset::Enable(instances), None | Some("full" | "enable-only")) => {
-            if instances.is_empty() {
-                enable(files, manager, unit);
-            }
-            for instance in instances {
-                let parts = NameParts::of(unit).filter(NameParts::is_template);
-                let named = parts.map(|parts| parts.with_instance(&instance));
-                enable(files, manager, named.as_deref().unwrap_or(unit));
-            }
-        }
-        (Preset::Disable, None | Some("full" | "disable-only")) => disable(files, manager, unit),
-        _ => {}
-    }
-}
-
-fn is_enabled(files: &mut FileSystem, manager: Manager, unit: &str) -> bool {
-    let Some((_, install)) = install(files, manager, unit) else {
-        return false;
-    };
-    let own = manager.own();
-    let links = install.links(unit).unwrap_or_default();
-    links
-        .iter()
-        .map(|link| format!("{own}/{link}"))
-        .any(|link| access::link_target(files, &link).is_some())
 }

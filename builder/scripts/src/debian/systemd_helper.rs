@@ -2,7 +2,7 @@
 //! administrator's choices survive upgrades.
 
 use super::access;
-use super::systemctl::{self, Manager};
+use super::enablement::{self, Manager};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
 /// The helper's state directories for one kind of manager.
@@ -40,7 +40,7 @@ impl HelperState {
             if seen.contains(&unit) {
                 continue;
             }
-            if let Some((path, install)) = systemctl::install(files, self.manager, &unit) {
+            if let Some((path, install)) = enablement::install(files, self.manager, &unit) {
                 let own = self.manager.own();
                 let all = install.links(&unit).unwrap_or_default().into_iter();
                 links.extend(all.map(|link| (format!("{own}/{link}"), path.clone())));
@@ -70,7 +70,7 @@ impl HelperState {
             .any(|(link, _)| access::link_target(files, link).is_some());
         let has_systemctl = files.exists("/usr/bin/systemctl");
         if !known && has_systemctl {
-            systemctl::preset(files, self.manager, unit, Some("enable-only"));
+            enablement::preset(files, self.manager, unit, Some("enable-only"));
         }
         self.record(files, unit);
         for (link, path) in links {

@@ -2,12 +2,15 @@
 //! the preinst, unpacks the files subject to diversions and overrides, installs the conffiles and
 //! runs the postinst. Triggers are processed afterwards.
 
+mod certificates;
 mod order;
 mod stand_ins;
 mod unpack;
 
+pub use certificates::update_certificates;
+
 use crate::debconf::{Debconf, QuestionTemplateError};
-use crate::debian::sysusers;
+use crate::debian::{booted, sysusers};
 use crate::dpkg::packages::{DpkgPackage, InstallStatus};
 use crate::dpkg::triggers::{DeclaredTriggers, TriggersError};
 use crate::{
@@ -44,6 +47,8 @@ pub struct InstallRequest<'a> {
     pub answers: &'a BTreeMap<String, String>,
     /// Packages whose scripts the recipe skips.
     pub skip: &'a BTreeSet<String>,
+    /// Packages that are not from Debian. Their scripts see a booted system.
+    pub third_party: &'a BTreeSet<String>,
     /// sysusers.d(5) lines for accounts that are created before any package adds its own, so that
     /// their IDs do not depend on the package set.
     pub accounts: &'a str,
@@ -104,6 +109,8 @@ pub struct Problem {
     /// `preinst`, `files`, `config` or `postinst`.
     pub part: &'static str,
     pub cause: Cause,
+    /// Units that the package's postinst would have enabled.
+    pub disabled: BTreeSet<String>,
 }
 
 /// The outcome of an installation.
@@ -139,6 +146,12 @@ pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> 
         .state
         .debconf
         .unasked(request.answers.keys());
+    booted::keep_started(&mut installation.world, |unit| {
+        let mut debians = request.packages.iter();
+        debians.any(|deb| {
+            !request.third_party.contains(deb.name()) && deb.paths().any(|path| path == unit)
+        })
+    });
     stand_ins::remove(&mut installation.world);
     unpack::finish(&mut installation.world);
     Ok(Installed {
@@ -163,6 +176,7 @@ struct Installation<'a> {
     world: World,
     interpreter: Interpreter,
     skip: &'a BTreeSet<String>,
+    third_party: &'a BTreeSet<String>,
     accounts: &'a str,
     unpacker: Unpacker,
     problems: Vec<Problem>,
@@ -180,6 +194,7 @@ impl<'a> Installation<'a> {
             world,
             interpreter: Interpreter::new(registry),
             skip: request.skip,
+            third_party: request.third_party,
             accounts: request.accounts,
             unpacker: Unpacker::default(),
             problems: Vec::new(),
@@ -229,6 +244,7 @@ impl<'a> Installation<'a> {
             package: package.to_owned(),
             part: "files",
             cause: Cause::Overwrites { other, collision },
+            disabled: BTreeSet::new(),
         });
         self.problems.extend(problems);
     }
@@ -265,11 +281,22 @@ impl<'a> Installation<'a> {
         if self.skip.contains(name) {
             return;
         }
-        if let Err(cause) = self.interpret(deb, file, text, arguments) {
+        let is_third_party = self.third_party.contains(name);
+        if is_third_party {
+            booted::enter(&mut self.world);
+        }
+        let result = self.interpret(deb, file, text, arguments);
+        if is_third_party {
+            booted::leave(&mut self.world);
+        }
+        if let Err(cause) = result {
+            let mut disabled = units_to_enable(&decode(text));
+            disabled.retain(|unit| booted::can_enable(&mut self.world.files, unit));
             self.problems.push(Problem {
                 package: name.to_owned(),
                 part: file.name(),
                 cause,
+                disabled,
             });
         }
     }
@@ -310,6 +337,23 @@ impl<'a> Installation<'a> {
             }),
         }
     }
+}
+
+/// Returns the units that a script's text enables by their literal names.
+fn units_to_enable(script: &str) -> BTreeSet<String> {
+    let lines = script.lines().filter(|line| {
+        // dh_installsystemd's `--no-enable` form only updates the links of an enabled unit.
+        !line.starts_with("\t\t\tdeb-systemd-helper enable")
+            && (line.contains("deb-systemd-helper ") || line.contains("systemctl "))
+    });
+    lines
+        .filter_map(|line| {
+            let mut words = line.split_whitespace().skip_while(|word| *word != "enable");
+            words.next()?;
+            let unit = words.find(|word| !word.starts_with('-'))?;
+            Some(debian::unit_name(unit.trim_matches(['\'', '"', ';'])))
+        })
+        .collect()
 }
 
 /// Returns the shell replacement for a script written in an unsupported language.

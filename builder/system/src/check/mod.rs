@@ -13,10 +13,12 @@ mod own;
 mod pam;
 mod programs;
 mod readers;
+mod unused;
 
 pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
 pub use own::NodeFiles;
+pub use unused::idle_jobs;
 
 use crate::units;
 use imgbuild_base::{Arch, Tree, TreePath};

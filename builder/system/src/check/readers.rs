@@ -7,7 +7,7 @@ use imgbuild_base::Kind;
 use imgbuild_recipe::NodeMistake;
 
 /// All Debian programs that read crontabs.
-const CRON: &[&str] = &[
+pub(super) const CRON: &[&str] = &[
     "usr/sbin/cron",
     "usr/sbin/crond",
     "usr/lib/systemd/system-generators/systemd-crontab-generator",

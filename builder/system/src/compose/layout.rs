@@ -2,6 +2,7 @@
 
 use crate::requested_packages::RequestedPackages;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
+use imgbuild_debian::deb::UnpackedDeb;
 use std::collections::BTreeSet;
 
 /// Creates directories that no package ships or that pruning removed, and the symlinks for `/var`
@@ -40,6 +41,17 @@ pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
     // /run holds runtime state, which does not belong in the image.
     let run = known("run");
     tree.retain(|path, _| *path == run || !path.is_within("run"));
+}
+
+/// Removes udev's own sources of the hardware database, which name vendors and describe keyboards
+/// and mice. The node compiles the database into memory at every boot, and these would take 13 MB.
+pub(super) fn drop_hardware_names(tree: &mut Tree, packages: &[UnpackedDeb]) {
+    let udev = packages.iter().filter(|deb| deb.name() == "udev");
+    for path in udev.flat_map(UnpackedDeb::paths) {
+        if path.name().ends_with(".hwdb") {
+            tree.remove(path);
+        }
+    }
 }
 
 /// Removes documentation directories that pruning left empty.

@@ -7,6 +7,8 @@ mod python;
 mod request;
 mod services;
 mod state;
+#[cfg(test)]
+mod third_party_tests;
 
 pub use error::ComposeError;
 pub(crate) use kernel::MODULES;
@@ -81,6 +83,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         now: epoch,
         answers: &choices.answers,
         skip: &packages_to_skip(&choices.skip),
+        third_party: &choices.third_party,
         accounts: users::FIRST,
     })?;
     let named = RequestedPackages::of(packages, &choices.named);
@@ -100,6 +103,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     // base-files generates this from a template. It is the first file that most recipes add, so
     // remove Debian's legal notice rather than make them declare an override.
     tree.remove(&known("etc/motd"));
+    layout::drop_hardware_names(&mut tree, packages);
     layout::make_directories(&mut tree, epoch);
     put_own(&mut tree, overlays.base(epoch), &named);
     if request.board == Board::RaspberryPi {
@@ -107,7 +111,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     }
     python::add_cache(&mut tree, overlays, request.features, epoch)?;
     users::mend_shells(&mut tree);
-    services::set_up(&mut tree, overlays, &named, epoch)?;
+    services::set_up(&mut tree, &named, request)?;
     services.retain(|unit| !units::is_masked(&tree, unit));
     let database = dpkg::database(packages, &tree, epoch);
     put_all(&mut tree, database);
@@ -115,6 +119,9 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     layout::mark_updated(&mut tree, epoch);
     if !choices.named.is_empty() {
         state::put_list(&mut tree, epoch);
+        for (link, target) in ld_so::missing_links(&tree, request.arch) {
+            tree.put_link(link, target, epoch);
+        }
         let cache = ld_so::cache(&tree, request.arch);
         tree.put_file(known(ld_so::CACHE), Meta::root(0o644, epoch), cache);
     }

@@ -40,4 +40,6 @@ pub struct PackageChoices {
     pub answers: BTreeMap<String, String>,
     /// Packages whose scripts are not interpreted.
     pub skip: BTreeSet<String>,
+    /// Packages that are not from Debian.
+    pub third_party: BTreeSet<String>,
 }

@@ -2,10 +2,11 @@
 //! those in `overlays/base/units.txt`.
 
 use super::error::ComposeError;
+use super::request::BaseRequest;
 use crate::requested_packages::RequestedPackages;
 use crate::resolve::resolve;
-use crate::{OverlayError, Overlays, units};
-use imgbuild_base::{Epoch, Kind, Tree, TreePath};
+use crate::{OverlayError, units};
+use imgbuild_base::{Kind, Tree, TreePath};
 use imgbuild_systemd::{ADMIN_DIR, UNIT_DIRS};
 use std::collections::BTreeSet;
 
@@ -70,17 +71,16 @@ pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTr
 /// Enables and masks units according to `overlays/base/units.txt`.
 pub(super) fn set_up(
     tree: &mut Tree,
-    overlays: &Overlays,
     named: &RequestedPackages<'_>,
-    epoch: Epoch,
+    request: &BaseRequest<'_>,
 ) -> Result<(), ComposeError> {
-    for (line, text) in overlays.list(LIST)? {
+    let epoch = request.epoch;
+    for (line, text) in request.overlays.list(LIST)? {
         let words: Vec<&str> = text.split_whitespace().collect();
-        let (words, unless) = match &words[..] {
-            [words @ .., "unless", package] => (words, Some(*package)),
-            words => (words, None),
-        };
-        let is_void = unless.is_some_and(|package| named.has(package));
+        let mut halves = words.splitn(2, |word| *word == "unless");
+        let words = halves.next().unwrap_or_default();
+        let holds = |word: &&str| named.has(word) || *word == "all-modules" && request.all_modules;
+        let is_void = halves.next().unwrap_or_default().iter().any(holds);
         match words {
             ["enable" | "mask", _] if is_void => {}
             ["enable", unit, "if", "present"] if !units::exists(tree, unit) => {}

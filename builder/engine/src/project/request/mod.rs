@@ -263,7 +263,7 @@ impl Request {
         let bases = self.project.recipe.bases();
         let is_open = move |problem: &&ScriptProblem| {
             let mut skipped = bases.iter().flat_map(|base| &base.skipped_scripts);
-            !skipped.any(|name| name.as_str() == problem.package)
+            !problem.is_obsolete() && !skipped.any(|name| name.as_str() == problem.package)
         };
         self.lock.debian.problems.iter().filter(is_open)
     }

@@ -40,6 +40,7 @@ fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
         now: Epoch::from_u32(NOW),
         answers: &BTreeMap::new(),
         skip: &BTreeSet::new(),
+        third_party: &BTreeSet::new(),
         accounts: "",
     };
     install(&request).unwrap()
