@@ -121,6 +121,8 @@ fn compose_with(
         }
         tree
     };
+    // Debian's CA bundle, which the triggers may add, contains expired certificates.
+    let clock = imgbuild_cluster::check_clock(&tree);
     run_triggers(outline, &mut tree, project.recipe.image.arch)?;
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
@@ -140,7 +142,7 @@ fn compose_with(
     for warning in own.warnings() {
         events.warn_once(warning);
     }
-    imgbuild_cluster::check_clock(&tree)?;
+    clock?;
     Ok(tree)
 }
 
