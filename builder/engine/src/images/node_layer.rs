@@ -3,7 +3,9 @@
 use crate::images::layout::LayerFile;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{Body, Classified, Epoch, ErrorClass, Events, Failure, NodeName, Tree, TreePath};
+use imgbuild_base::{
+    Body, Classified, Epoch, ErrorClass, Events, Failure, NodeName, Tree, TreePath,
+};
 use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers, Secrets};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
@@ -47,7 +49,9 @@ impl Classified for NodeLayerError {
         match self {
             Self::Steps(error) => error.class(),
             Self::Compose(error) => error.class(),
-            Self::Check(_) | Self::Trigger(_) | Self::Recipe(_) | Self::Accounts(_) => Failure::Recipe.into(),
+            Self::Check(_) | Self::Trigger(_) | Self::Recipe(_) | Self::Accounts(_) => {
+                Failure::Recipe.into()
+            }
             Self::RejectedSecret(_) => Failure::Recipe.hint(
                 "check that each secret fits its place, for example that it is a single line",
             ),
