@@ -24,14 +24,14 @@ impl Workshop {
         let recipe = own_recipe(dir, "updates");
         let key = trust_new_key(&recipe);
         let text = fs_err::read_to_string(&recipe).unwrap();
-        let text = first_nodes(&text, 1).to_owned();
+        let settings = "[image]\nzstd_level = 1\nkernel = \"cloud\"\nkernel_modules = \"needed\"\n";
+        let text = first_nodes(&text, 1).replace("[image]\n", settings);
         fs_err::write(&recipe, &text).unwrap();
         // The archive is made from the packages in the store.
         build(recipe.to_str().unwrap(), &dir.join("plain"));
         fs_err::create_dir(dir.join("site")).unwrap();
-        let settings = "[image]\nzstd_level = 1\nkernel_modules = \"needed\"\n";
         Self {
-            text: text.replace("[image]\n", settings),
+            text,
             archive: Archive::of_lock(
                 &dir.join("archive"),
                 &recipe.with_extension("lock"),

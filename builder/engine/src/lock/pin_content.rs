@@ -4,7 +4,6 @@ use super::content::{ContentLock, LockedDownload};
 use super::update_policy::UpdatePolicy;
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
@@ -108,9 +107,6 @@ impl ContentPinner<'_> {
                 "check its host and port",
             )
         })?;
-        let task = self
-            .events
-            .start(format!("pinning {name}"), None, Unit::Items);
         let scratch = store.scratch()?;
         let (limit, path) = (
             Limits::default().size.get(),
@@ -132,7 +128,6 @@ impl ContentPinner<'_> {
                             what,
                         })?
                     {
-                        task.done();
                         return Ok(file);
                     }
                     let error = Failure::Fetch.error(error);
@@ -165,7 +160,6 @@ impl ContentPinner<'_> {
             }
             Ok(writer.commit()?)
         })?;
-        task.done();
         Ok(file)
     }
 }
