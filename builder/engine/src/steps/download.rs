@@ -246,7 +246,9 @@ fn suggestion(members: &Tree, wanted: &TreePath) -> String {
     similar.retain(|path| {
         is_near(wanted.name(), path.name()) || is_near(wanted.as_str(), path.as_str())
     });
-    similar.sort_by_key(|path| path.name() != wanted.name());
+    if similar.iter().any(|path| path.name() == wanted.name()) {
+        similar.retain(|path| path.name() == wanted.name());
+    }
     let list = |paths: &[&TreePath]| {
         let names = paths
             .iter()
