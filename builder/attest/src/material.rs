@@ -23,6 +23,7 @@ pub enum MaterialKind {
     Archive,
     /// A file from a recipe's `[[download]]`.
     Download,
+    ContainerImage,
     /// Go's standard library, which ships with the compiler.
     StandardLibrary,
     /// A compiler, which is not itself part of the images.
@@ -118,6 +119,24 @@ impl Material {
             ),
             name: name.to_owned(),
             version,
+            digest,
+        }
+    }
+
+    /// Describes a container image named `REGISTRY/REPOSITORY:TAG`, optionally followed by a digest.
+    pub fn container_image(reference: &str, digest: Digest) -> Self {
+        let reference = reference.split('@').next().unwrap_or_default();
+        let (name, tag) = reference.rsplit_once(':').unwrap_or((reference, ""));
+        Self {
+            kind: MaterialKind::ContainerImage,
+            purl: format!(
+                "pkg:oci/{}@sha256%3A{digest}?repository_url={}&tag={}",
+                encoded(name.rsplit('/').next().unwrap_or_default()),
+                encoded(name),
+                encoded(tag)
+            ),
+            name: name.to_owned(),
+            version: tag.to_owned(),
             digest,
         }
     }

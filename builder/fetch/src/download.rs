@@ -4,6 +4,7 @@ use crate::attempt::AttemptError;
 use crate::client::LazyClient;
 use crate::error::{Attempt, ItemError, MirrorFault};
 use crate::fault_log::FaultLog;
+use crate::headers::ScopedHeaders;
 use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
@@ -23,6 +24,7 @@ const MAX_RESUMES: u32 = 20;
 /// State shared by all downloads.
 pub(crate) struct DownloadContext {
     pub(crate) client: LazyClient,
+    pub(crate) headers: ScopedHeaders,
     pub(crate) options: FetchOptions,
     pub(crate) events: Events,
     pub(crate) told: FaultLog,
@@ -282,7 +284,18 @@ impl DownloadContext {
             *times += 1;
             let tried = match (place.as_url(), place.as_path()) {
                 (Some(url), _) => match self.client.get(&self.options, &self.events) {
-                    Ok(client) => http::get(client, &self.options, url, length, target, task).await,
+                    Ok(client) => {
+                        http::get(
+                            client,
+                            &self.headers,
+                            &self.options,
+                            url,
+                            length,
+                            target,
+                            task,
+                        )
+                        .await
+                    }
                     Err(fault) => Err(AttemptError::Fault(fault)),
                 },
                 (None, Some(path)) => {

@@ -2,6 +2,7 @@
 
 use crate::attempt::AttemptError;
 use crate::error::MirrorFault;
+use crate::headers::ScopedHeaders;
 use crate::internal;
 use crate::length::Length;
 use crate::options::FetchOptions;
@@ -20,6 +21,7 @@ const MAX_REDIRECTS: usize = 10;
 /// `client` must not follow redirects automatically.
 pub(crate) async fn get<T: PartialFile>(
     client: &Client,
+    headers: &ScopedHeaders,
     options: &FetchOptions,
     url: &Url,
     length: Length,
@@ -27,7 +29,7 @@ pub(crate) async fn get<T: PartialFile>(
     task: &Task,
 ) -> Result<(), AttemptError> {
     let offset = target.len();
-    let mut response = follow(client, options.stall_timeout, url, offset).await?;
+    let mut response = follow(client, headers, options.stall_timeout, url, offset).await?;
     match response.status() {
         StatusCode::PARTIAL_CONTENT if offset > 0 => {
             if range_start(&response) != Some(offset) {
@@ -98,15 +100,16 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 }
 
 /// Follows redirects and returns the final response.
-async fn follow(
+pub(crate) async fn follow(
     client: &Client,
+    headers: &ScopedHeaders,
     stall: Duration,
     asked: &Url,
     offset: u64,
 ) -> Result<Response, MirrorFault> {
     let mut url = asked.clone();
     for _ in 0..=MAX_REDIRECTS {
-        let mut request = client.get(url.clone());
+        let mut request = client.get(url.clone()).headers(headers.get(&url));
         if offset > 0 {
             request = request.header(RANGE, format!("bytes={offset}-"));
         }
@@ -149,7 +152,7 @@ fn target_of(response: &Response) -> Result<Option<Url>, MirrorFault> {
 /// A redirect must not point to local files, or to this machine or its private network unless the
 /// user's original URL is also internal. It must not downgrade from TLS either, since TLS is the
 /// only basis for trusting upstream's checksums.
-async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
+pub(crate) async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
     let why = if !matches!(to.scheme(), "http" | "https") {
         "only http and https are followed"
     } else if asked.scheme() == "https" && to.scheme() != "https" {

@@ -11,6 +11,7 @@
 //!   its store. [`Fetcher::fetch_bytes`] keeps small items in memory.
 //! - [`Fetcher::get_unpinned`] fetches signed indexes, the only files without a known digest. The
 //!   result is wrapped in [`Unverified`] and cannot be used until it is checked.
+//! - [`Fetcher::open_repository`] gives access to a [`Repository`] of container images.
 //!
 //! Servers are untrusted until their content is verified. Every file has a [`Length`] or a size
 //! limit, and a very slow body counts as stalled. Redirects may not point to a local file, nor to
@@ -37,6 +38,7 @@ mod download;
 mod error;
 mod fault_log;
 mod fetcher;
+mod headers;
 mod http;
 mod internal;
 mod item;
@@ -45,6 +47,7 @@ mod local;
 mod location;
 pub mod mirrors;
 mod options;
+mod registry;
 mod sink;
 mod throttle;
 mod unverified;
@@ -55,5 +58,6 @@ pub use item::FetchItem;
 pub use length::Length;
 pub use location::{Location, LocationError};
 pub use options::FetchOptions;
+pub use registry::Repository;
 pub use sink::{PartialFile, Sink};
 pub use unverified::Unverified;

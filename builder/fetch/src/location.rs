@@ -43,6 +43,10 @@ impl Location {
         }
     }
 
+    pub(crate) const fn web(url: Url) -> Self {
+        Self(LocationKind::Web(url))
+    }
+
     /// Appends a relative path. It is taken literally, and escaped as needed for URLs.
     ///
     /// # Errors

@@ -56,6 +56,11 @@ impl SettingsFile {
 pub fn check_settings(file: SettingsFile, text: &str) -> Result<(), UnitTextError> {
     let file = file.key();
     let known: Vec<&str> = settings::sections(file).into_iter().collect();
+    check_sections(file, &known, text)
+}
+
+/// Checks a text that may have the sections `known`, with the settings listed for `file`.
+pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(), UnitTextError> {
     let mut section: Option<String> = None;
     for line in lines(text) {
         let wrong = |problem: String, instead: Option<String>| {
@@ -86,7 +91,7 @@ pub fn check_settings(file: SettingsFile, text: &str) -> Result<(), UnitTextErro
                 return wrong(format!("{line:?} stands in no section"), None);
             }
             (Meaning::Setting { key, value }, Some(section)) => {
-                if let Some((problem, instead)) = setting(file, section, &known, &key, &value) {
+                if let Some((problem, instead)) = setting(file, section, known, &key, &value) {
                     return wrong(problem, instead);
                 }
             }

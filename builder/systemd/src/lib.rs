@@ -41,6 +41,7 @@ mod install;
 mod load;
 mod name;
 mod preset;
+mod quadlet;
 mod settings;
 mod span;
 mod syntax;
@@ -55,6 +56,7 @@ pub use install::{Install, InstallSectionError, is_starting_dir};
 pub use load::{escaped, refusal};
 pub use name::{NameParts, UnitName, UnitNameError};
 pub use preset::{Preset, Presets};
+pub use quadlet::Quadlet;
 pub use syntax::UnitFile;
 
 /// Unit directories relative to the root, highest priority first. /run is omitted because it is

@@ -11,6 +11,7 @@ use imgbuild_etcd::ReleaseLock;
 use imgbuild_formats::archive as download;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::cpio as initramfs;
+use imgbuild_formats::oci::ContainerImage;
 use imgbuild_formats::squashfs::{self as layer, BlockSize, Level};
 use imgbuild_golang::H1;
 use std::collections::BTreeMap;
@@ -59,6 +60,7 @@ pub fn archive(data: &[u8]) {
     let read = download::unpack(data, &limits);
     outcome::note(&read);
     let Ok(tree) = read else { return };
+    outcome::note(&ContainerImage::from_archive(&tree, Arch::Amd64));
     for (path, entry) in tree.iter() {
         assert_eq!((entry.meta.mode & 0o7000, entry.meta.uid), (0, 0));
         if let Some(parent) = path.parent() {

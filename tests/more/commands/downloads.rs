@@ -91,7 +91,7 @@ impl Workshop {
     }
 
     /// Unpacks a layer of the last build.
-    fn layer(&self, prefix: &str) -> PathBuf {
+    pub(crate) fn layer(&self, prefix: &str) -> PathBuf {
         let work = tempfile::tempdir_in(&self.dir).unwrap().keep();
         let layer = extract_layer(&self.dir.join("images"), prefix, &work);
         unsquash(&layer, &work.join("root"));
@@ -101,7 +101,7 @@ impl Workshop {
 
 /// Runs a command that must succeed, and returns all that it printed.
 #[track_caller]
-fn printed(command: &mut Command) -> String {
+pub(crate) fn printed(command: &mut Command) -> String {
     let output = run(command);
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success(), "{text}");
@@ -109,7 +109,7 @@ fn printed(command: &mut Command) -> String {
 }
 
 /// Undoes the line wrapping of an error.
-fn unwrapped(error: &str) -> String {
+pub(crate) fn unwrapped(error: &str) -> String {
     let words = error.split_whitespace().filter(|word| *word != "│");
     words.collect::<Vec<_>>().join(" ")
 }

@@ -14,6 +14,7 @@ mod boards;
 mod cache;
 mod certificates;
 mod checksums;
+mod container_images;
 mod damage;
 mod dist;
 mod downloads;

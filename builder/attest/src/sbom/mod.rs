@@ -222,6 +222,7 @@ fn component(part: &SbomItem, debian: &str) -> SbomComponent {
                 MaterialKind::Archive | MaterialKind::Download | MaterialKind::Toolchain => {
                     "application"
                 }
+                MaterialKind::ContainerImage => "container",
                 // This includes firmware, because Trivy skips components of type "firmware".
                 _ => "library",
             }

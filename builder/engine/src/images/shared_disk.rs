@@ -71,7 +71,12 @@ impl SharedDisk {
             cluster: recipe.cluster.name.clone(),
             board: recipe.image.board,
             image: steps.image,
-            least_state: least_state(recipe, steps.image, &steps.boot.work().args),
+            least_state: least_state(
+                recipe,
+                steps.image,
+                &steps.boot.work().args,
+                steps.space_for_images,
+            ),
             epoch: plan.epoch,
         };
         let nodes = plan

@@ -16,7 +16,12 @@ const GROWN_IMAGE_STATE: ByteSize = ByteSize::mib(256);
 const SIZE_INCREMENT: ByteSize = ByteSize::mib(128);
 
 /// Returns the space that `image` must reserve for its nodes' state partition.
-pub(super) fn least_state(recipe: &Recipe, image: NodeImage, kernel_args: &[String]) -> ByteSize {
+pub(super) fn least_state(
+    recipe: &Recipe,
+    image: NodeImage,
+    kernel_args: &[String],
+    container_images: ByteSize,
+) -> ByteSize {
     let place = kernel_args
         .iter()
         .rev()
@@ -26,10 +31,15 @@ pub(super) fn least_state(recipe: &Recipe, image: NodeImage, kernel_args: &[Stri
         return ByteSize::bytes(0);
     }
     let mut nodes = recipe.nodes.iter();
-    if nodes.any(|node| node.image == image && node.member().is_some()) {
+    let least = if nodes.any(|node| node.image == image && node.member().is_some()) {
         MEMBER_STATE
     } else {
         SYSTEM_STATE
+    };
+    match image.size {
+        DiskSize::AtLeast(_) => ByteSize::bytes(least.get().saturating_add(container_images.get())),
+        // An estimate is no reason to refuse an explicit size.
+        DiskSize::Exactly(_) | DiskSize::Fit => least,
     }
 }
 
@@ -41,7 +51,8 @@ pub(super) fn choose(
     state: ByteSize,
 ) -> Result<ByteSize, AnyError> {
     let least = ByteSize::bytes(boot.get() + state.get());
-    let comfortable = (boot.get() + GROWN_IMAGE_STATE.get()).next_multiple_of(SIZE_INCREMENT.get());
+    let comfortable =
+        (boot.get() + GROWN_IMAGE_STATE.max(state).get()).next_multiple_of(SIZE_INCREMENT.get());
     match wanted {
         DiskSize::Fit => Ok(boot),
         DiskSize::Exactly(size) | DiskSize::AtLeast(size) if size >= least => Ok(size),

@@ -1,6 +1,7 @@
 //! The part of a lock that pins downloads, programs and container images.
 
 use imgbuild_base::Digest;
+use imgbuild_recipe::resolved::{ContainerImage, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
 use imgbuild_recipe::without_credentials;
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,38 @@ pub struct ContentLock {
     /// Sorted by name and URL.
     #[serde(rename = "download", default, skip_serializing_if = "Vec::is_empty")]
     pub downloads: Vec<LockedDownload>,
+    /// Sorted by name. Images that are made from a program are pinned by that.
+    #[serde(
+        rename = "container_image",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    pub images: Vec<LockedImage>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LockedImage {
+    pub name: String,
+    /// The path of the archive, if the image is not from a registry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
+    /// The digest of the archive, or of the manifest for the lock's architecture.
+    pub sha256: Digest,
+    /// The size of the archive or of all layers, in bytes.
+    pub size: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config: Option<LockedBlob>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub layers: Vec<LockedBlob>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LockedBlob {
+    pub sha256: Digest,
+    /// In bytes.
+    pub size: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -37,6 +70,16 @@ impl ContentLock {
         all.find(|one| one.name == name.as_str() && one.url == url)
     }
 
+    pub fn image(&self, image: &ContainerImage) -> Option<&LockedImage> {
+        let source = match &image.origin {
+            ImageOrigin::Registry => None,
+            ImageOrigin::Archive(path) => Some(path.to_string()),
+            ImageOrigin::Program { .. } => return None,
+        };
+        let (name, mut all) = (image.name.to_string(), self.images.iter());
+        all.find(|one| one.name == name && one.source == source)
+    }
+
     /// Returns a label and a version for each entry, for comparing two locks.
     pub(super) fn versions(&self) -> Vec<(String, String)> {
         let mut versions = Vec::new();
@@ -45,6 +88,9 @@ impl ContentLock {
             let version = one.version.as_deref().unwrap_or(file);
             let version = format!("{version} ({})", one.sha256.short());
             versions.push((format!("download {}", one.name), version));
+        }
+        for one in &self.images {
+            versions.push((format!("container image {}", one.name), one.sha256.short()));
         }
         versions
     }

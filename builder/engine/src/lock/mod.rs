@@ -18,13 +18,14 @@ mod indexes;
 mod locking;
 pub(crate) mod own_packages;
 mod pin_content;
+mod pin_image;
 mod repositories;
 pub mod resolve;
 mod script_problem;
 mod sets;
 pub mod update_policy;
 
-pub use content::{ContentLock, LockedDownload};
+pub use content::{ContentLock, LockedBlob, LockedDownload, LockedImage};
 pub use error::LockError;
 pub use format::{Debian, EtcdLock, Lock};
 pub use locking::{InReleaseError, LockingError};

@@ -1,13 +1,16 @@
 //! Pins a recipe's downloads, programs and container images.
 
-use super::content::{ContentLock, LockedDownload};
+use super::content::{ContentLock, LockedDownload, LockedImage};
+use super::pin_image::ImagePinner;
 use super::update_policy::UpdatePolicy;
 use crate::project::Project;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
-use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, Download};
+use imgbuild_recipe::resolved::{
+    ArtifactPlace, ArtifactSource, ContainerImage, Download, ImageOrigin,
+};
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_recipe::{ArtifactMistake, without_credentials};
 use imgbuild_store::{ExpectedObject, VerifiedObject};
@@ -32,11 +35,37 @@ impl ContentPinner<'_> {
                     let pinned = self.download(name, download, &lock)?;
                     lock.downloads.push(pinned);
                 }
+                ArtifactSource::ContainerImage(image) => {
+                    lock.images.extend(self.image(name, image)?)
+                }
             }
         }
         lock.downloads.sort();
         lock.downloads.dedup();
+        lock.images.sort();
         Ok(lock)
+    }
+
+    fn image(
+        &self,
+        name: &ArtifactName,
+        image: &ContainerImage,
+    ) -> Result<Option<LockedImage>, AnyError> {
+        let pinner = ImagePinner {
+            project: self.project,
+            resources: self.resources,
+            events: self.events,
+            name,
+            image: &image.name,
+        };
+        let is_updated = self.update.updates(image.name.reference.short_name());
+        let kept = self.old.and_then(|old| old.image(image));
+        match (&image.origin, kept.filter(|_| !is_updated)) {
+            (ImageOrigin::Registry, Some(kept)) => Ok(Some(kept.clone())),
+            (ImageOrigin::Registry, None) => pinner.pin_from_registry().map(Some),
+            (ImageOrigin::Archive(path), _) => pinner.pin_archive(path).map(Some),
+            (ImageOrigin::Program { .. }, _) => Ok(None),
+        }
     }
 
     fn download(

@@ -130,7 +130,7 @@ impl Resolver<'_> {
                 .flat_map(|lock| &lock.packages);
             let mut artifacts = self.recipe.artifacts().into_iter();
             name == "etcd"
-                || artifacts.any(|artifact| artifact.name.as_str() == name)
+                || artifacts.any(|artifact| artifact.short_name() == name)
                 || packages.any(|package| package.name.as_str() == name)
         };
         match names.iter().find(|name| !pinned(name)) {

@@ -6,14 +6,18 @@
 use super::error::PlanError;
 use super::input::PlanInput;
 use crate::graph::{StepGraph, StepHandle};
+use crate::lock::LockedBlob;
 use crate::steps::base_layer::WriteBaseLayer;
+use crate::steps::container_image::{FetchBlob, ImageContent, ImageFiles};
 use crate::steps::content_layer::{ContentPart, LayerSource, PartOrigin, WriteContentLayer};
 use crate::steps::download::{DownloadedFiles, FetchDownload};
 use crate::steps::layer::{LayerName, PlannedLayer};
 use crate::steps::released_layer::ReleasedLayer;
 use crate::steps::squash::Squash;
-use imgbuild_base::Digest;
-use imgbuild_recipe::resolved::{Artifact, ArtifactSource, Node};
+use imgbuild_base::{ByteSize, Digest};
+use imgbuild_formats::oci::Blob;
+use imgbuild_recipe::resolved::{Artifact, ArtifactSource, ContainerImage, ImageOrigin, Node};
+use imgbuild_recipe::values::ArtifactName;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -123,7 +127,63 @@ fn source(
                 download: download.clone(),
             }))
         }
+        ArtifactSource::ContainerImage(image) => Ok(Arc::new(ImageFiles {
+            name: name.clone(),
+            reference: image.name.reference.clone(),
+            arch: input.recipe.image.arch,
+            content: image_content(graph, input, name, image)?,
+        })),
     }
+}
+
+fn image_content(
+    graph: &mut StepGraph,
+    input: &PlanInput<'_>,
+    name: &ArtifactName,
+    image: &ContainerImage,
+) -> Result<ImageContent, PlanError> {
+    let not_locked = || PlanError::NotLocked(name.clone());
+    let locked = input.lock.content.image(image).ok_or_else(not_locked);
+    match &image.origin {
+        ImageOrigin::Registry => {
+            let mut fetch = |locked: &LockedBlob| {
+                let (digest, size) = (locked.sha256, locked.size);
+                let subject = format!("{}-{}", image.name.reference.short_name(), digest.short());
+                let work = FetchBlob {
+                    image: image.name.clone(),
+                    blob: Blob { digest, size },
+                };
+                graph.add(subject, size, work)
+            };
+            let locked = locked?;
+            Ok(ImageContent::Blobs {
+                config: fetch(locked.config.as_ref().ok_or_else(not_locked)?),
+                layers: locked.layers.iter().map(fetch).collect(),
+            })
+        }
+        ImageOrigin::Archive(path) => {
+            let (pinned, file) = (locked?.sha256, input.local.images.get(path));
+            let file = file.filter(|file| file.digest() == pinned);
+            let file = file.ok_or_else(|| PlanError::ChangedArchive(path.clone()))?;
+            Ok(ImageContent::Archive(file.clone()))
+        }
+        ImageOrigin::Program { name, .. } => {
+            let mut all = input.recipe.artifacts().into_iter();
+            let program = all.find(|one| one.name == *name).ok_or_else(not_locked)?;
+            Ok(ImageContent::Program(source(graph, input, program)?))
+        }
+    }
+}
+
+/// Estimates the space that a node's images take in /var, where engines keep them unpacked,
+/// sometimes in addition to the compressed layers.
+pub(super) fn space_for_images(input: &PlanInput<'_>, node: &Node) -> ByteSize {
+    let size = |artifact: &Artifact| match &artifact.source {
+        ArtifactSource::ContainerImage(image) => Some(input.lock.content.image(image)?.size),
+        _ => None,
+    };
+    let sizes = node.system.artifacts.iter().filter_map(size);
+    ByteSize::bytes(sizes.fold(0, u64::saturating_add).saturating_mul(4))
 }
 
 /// Returns the release's copy of a layer, if a release is being rebuilt.

@@ -5,7 +5,7 @@ use imgbuild_base::{Classified, ErrorClass, Failure, NodeName};
 use imgbuild_etcd::{EtcdReleaseError, container};
 use imgbuild_formats::oci::ReferenceError;
 use imgbuild_formats::squashfs::SquashWriteError;
-use imgbuild_recipe::values::{ArtifactName, ModuleName};
+use imgbuild_recipe::values::{ArtifactName, ModuleName, SourcePath};
 use imgbuild_system::OverlayError;
 
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +31,8 @@ pub enum PlanError {
     NoPause { packages: usize },
     #[error("the lock does not pin {0}")]
     NotLocked(ArtifactName),
+    #[error("{0} has changed since it was pinned")]
+    ChangedArchive(SourcePath),
     #[error("the release has no layer for {0}")]
     NotReleased(String),
     #[error("describing the lock")]
@@ -49,7 +51,10 @@ impl Classified for PlanError {
             Self::Level(_) => Failure::Recipe.into(),
             Self::Blacklisted { .. } => Failure::Recipe.hint("remove it from kernel.blacklist"),
             Self::NotReleased(_) => Failure::Verify.into(),
-            Self::NotLocked(_) | Self::Release(_) | Self::NoPause { .. } => {
+            Self::NotLocked(_)
+            | Self::ChangedArchive(_)
+            | Self::Release(_)
+            | Self::NoPause { .. } => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")
             }
             Self::State(_) => Failure::Lock.into(),

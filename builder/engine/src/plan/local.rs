@@ -1,6 +1,7 @@
 //! The inputs of content layers that come from next to the recipe.
 
 use imgbuild_base::{Body, NodeName};
+use imgbuild_recipe::values::SourcePath;
 use std::collections::BTreeMap;
 
 /// The layers of a release's images: by node, and then by file name.
@@ -10,12 +11,15 @@ pub type ReleasedLayers = BTreeMap<NodeName, BTreeMap<String, Body>>;
 pub struct LocalContent {
     /// Set when a release is rebuilt. It has no local files, so its layers stand in for them.
     pub(crate) released: Option<ReleasedLayers>,
+    /// The archives of container images.
+    pub(crate) images: BTreeMap<SourcePath, Body>,
 }
 
 impl LocalContent {
     pub(crate) fn released(layers: ReleasedLayers) -> Self {
         Self {
             released: Some(layers),
+            ..Self::default()
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
-use imgbuild_base::{PackageOrigin, Pocket};
+use imgbuild_base::{ByteSize, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
@@ -48,6 +48,8 @@ pub struct PlatformSteps {
     /// The step that builds the board's boot files.
     pub boot: StepHandle<MakeBootFiles>,
     pub image: NodeImage,
+    /// The estimated size of the imported container images.
+    pub space_for_images: ByteSize,
 }
 
 /// The package with the Raspberry Pi firmware and device tree overlays.
@@ -169,6 +171,7 @@ impl<'a> Planner<'a> {
             outline: base_layer,
             boot: self.boot(node, &base),
             image: node.image,
+            space_for_images: content::space_for_images(self.input, node),
         })
     }
 

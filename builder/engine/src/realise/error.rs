@@ -9,6 +9,7 @@ use imgbuild_etcd::container::{self, ContainerError};
 use imgbuild_etcd::{BinariesError, EtcdReleaseError};
 use imgbuild_fetch::{FetchError, LocationError};
 use imgbuild_formats::grub::GrubError;
+use imgbuild_formats::oci::ImageReference;
 use imgbuild_formats::squashfs::{SquashReadError, SquashWriteError};
 use imgbuild_golang::HostPlatform;
 use imgbuild_recipe::values::ArtifactName;
@@ -45,6 +46,12 @@ pub enum StepError {
     #[error("cannot download {name}")]
     FetchDownload {
         name: ArtifactName,
+        source: FetchError,
+    },
+    #[error("cannot download the container image {image}")]
+    FetchImage {
+        image: ImageReference,
+        hint: String,
         source: FetchError,
     },
     /// A problem that has not been located in the recipe yet.
@@ -177,6 +184,7 @@ impl Classified for StepError {
             Self::Fetch(error) | Self::FetchRelease(error) => {
                 error.class().failure.hint(fetch_hint(error))
             }
+            Self::FetchImage { hint, source, .. } => source.class().failure.hint(hint.clone()),
             Self::FetchDownload { name, source } => {
                 source.class().failure.hint(if source.is_offline() {
                     "run it once without --offline".to_owned()

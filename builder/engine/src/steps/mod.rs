@@ -7,6 +7,7 @@ pub mod base_layer;
 pub mod boot_files;
 pub mod compose;
 mod compressors;
+pub mod container_image;
 pub mod content_layer;
 pub mod download;
 pub mod etcd;

@@ -1,7 +1,7 @@
 //! Errors from building container images.
 
 use super::reference::ImageReference;
-use imgbuild_base::PathError;
+use imgbuild_base::{Arch, ByteSize, PathError, Untrusted};
 use std::io;
 
 #[derive(Debug, thiserror::Error)]
@@ -18,4 +18,30 @@ pub enum OciError {
     Time(String),
     #[error("writing an image's description: {0}")]
     Json(#[from] serde_json::Error),
+}
+
+/// A problem with an image from a registry or an archive.
+#[derive(Debug, thiserror::Error)]
+pub enum ImageError {
+    #[error("not a container image: expected an OCI image, or one in Docker's current format")]
+    NotAnImage,
+    #[error("its {what} is invalid: {source}")]
+    Json {
+        what: &'static str,
+        source: serde_json::Error,
+    },
+    #[error("it is not available for {arch}, only for {}", Untrusted(found.join(", ")))]
+    Platform { arch: Arch, found: Vec<String> },
+    #[error("the archive must contain exactly one image")]
+    SeveralImages,
+    #[error("{0:?} is not a SHA-256 digest")]
+    Digest(String),
+    #[error("the archive does not contain {0:?}")]
+    Missing(String),
+    #[error("the content of {0:?} does not match its digest")]
+    Damaged(String),
+    #[error("it exceeds the limit of {0}")]
+    TooLarge(ByteSize),
+    #[error("it has more than {0} layers")]
+    TooManyLayers(usize),
 }

@@ -1,6 +1,8 @@
 //! Single-layer container images (OCI image-spec 1.1), and a read-only store that podman can use in
 //! place as an additional image store (the containers/storage overlay driver).
 //!
+//! A [`ContainerImage`] from a registry's [`Manifest`] or from an archive may have several layers.
+//!
 //! An [`OciImage`] consists of a name, a file tree and an entrypoint. [`OciImage::assemble`]
 //! generates its manifest and configuration and computes the digests that identify them.
 //! [`store()`] lays images out the way podman expects. The layer archive is only hashed, never
@@ -16,14 +18,18 @@
 //! overlay-{layers,images}/*.lock   empty; readers lock them
 //! ```
 
+mod archive;
 mod error;
 mod layer;
+mod manifest;
 mod reference;
 mod store;
 #[cfg(test)]
 mod tests;
 
-pub use error::OciError;
+pub use archive::{ContainerImage, ImageArchive};
+pub use error::{ImageError, OciError};
+pub use manifest::{Blob, MAX_DOCUMENT, MAX_IMAGE, Manifest};
 pub use reference::{ImageReference, ReferenceError};
 pub use store::store;
 

@@ -16,6 +16,18 @@ impl ImageReference {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    /// Returns the last component of the repository.
+    pub fn short_name(&self) -> &str {
+        self.parts().1.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// Returns the host, repository and tag.
+    pub fn parts(&self) -> (&str, &str, &str) {
+        let (path, tag) = self.0.rsplit_once(':').unwrap_or_default();
+        let (host, repository) = path.split_once('/').unwrap_or_default();
+        (host, repository, tag)
+    }
 }
 
 impl FromStr for ImageReference {

@@ -49,6 +49,9 @@ fn of_content(content: &ContentLock) -> Vec<Material> {
         let version = one.version.as_deref();
         materials.push(Material::download(&one.name, version, &one.url, one.sha256));
     }
+    for one in &content.images {
+        materials.push(Material::container_image(&one.name, one.sha256));
+    }
     materials
 }
 

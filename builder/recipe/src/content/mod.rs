@@ -8,6 +8,7 @@ mod lists;
 mod logrotate;
 mod place;
 mod problem;
+mod quadlet;
 mod script;
 mod ssh;
 mod sudoers;
@@ -105,6 +106,7 @@ pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), Cont
     place::check(path)?;
     script::check(path, mode, content)?;
     keys::check(path, mode, content)?;
+    quadlet::check(path, content)?;
     let Some(reader) = reader(path).filter(|_| !place::is_skipped(path)) else {
         return Ok(());
     };

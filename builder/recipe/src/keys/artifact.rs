@@ -6,7 +6,7 @@ use crate::language::TextForm;
 use crate::values::ArtifactName;
 use imgbuild_base::NodeName;
 
-static NAME_FORM: TextForm = TextForm {
+pub(super) static NAME_FORM: TextForm = TextForm {
     what: "name",
     pattern: "^[a-z0-9_-]{1,32}$",
     example: "coredns",

@@ -6,6 +6,7 @@ pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod artifact;
 pub(crate) mod cluster;
+pub(crate) mod container_image;
 pub(crate) mod download;
 pub(crate) mod etcd;
 pub(crate) mod file;
@@ -56,6 +57,7 @@ pub static RECIPE: Section = Section {
         &USER.spec,
         &DOWNLOAD.spec,
         &VARS.spec,
+        &CONTAINER_IMAGE.spec,
         &FILE.spec,
         &UNIT.spec,
         &ADMIN.spec,
@@ -212,6 +214,19 @@ pub(crate) static ADMIN: TableKey = TableKey::new(
     Depends("none"),
     "Additions to the admin bundle.",
 );
+pub(crate) static CONTAINER_IMAGE: TablesKey = TablesKey::new(
+    "container_image",
+    &Many(&container_image::CONTAINER_IMAGE),
+    Depends("none"),
+    "Container images that are available from the first boot.",
+)
+.never_of_nodes("its `nodes` selects the nodes that get it")
+.aka(&[
+    "container",
+    "containers",
+    "container_images",
+    "container-image",
+]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

@@ -1,18 +1,21 @@
 //! Reads the sections of all artifacts, and assigns them to their nodes.
 
 use super::declaration::Declaration;
-use super::download;
+use super::{container_image, download};
 use crate::checker::{Located, Reported, Table, TablesKey, mistake};
 use crate::error::{nearest, one_of};
 use crate::keys;
 use crate::keys::artifact::{NAME, NODES};
-use crate::resolved::{Artifact, Node};
+use crate::resolved::{Artifact, ArtifactSource, ImageOrigin, Node};
 use crate::values::ArtifactName;
 use imgbuild_base::{Arch, NodeName};
 
 type Reader = fn(&Table<'_>, Arch) -> Result<Declaration, Reported>;
 
-static KINDS: &[(&TablesKey, Reader)] = &[(&keys::DOWNLOAD, download::read)];
+static KINDS: &[(&TablesKey, Reader)] = &[
+    (&keys::DOWNLOAD, download::read),
+    (&keys::CONTAINER_IMAGE, container_image::read),
+];
 
 pub(crate) struct ArtifactSection<'a> {
     table: Table<'a>,
@@ -43,7 +46,42 @@ pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSecti
             Err(reported) => sections.push(Err(reported)),
         }
     }
-    sections.into_iter().collect()
+    let mut sections: Vec<_> = sections.into_iter().collect::<Result<_, _>>()?;
+    link_programs(&mut sections)?;
+    Ok(sections)
+}
+
+/// Finds the program of each container image that is made from one.
+fn link_programs(sections: &mut [ArtifactSection<'_>]) -> Result<(), Reported> {
+    let programs: Vec<(ArtifactName, bool)> = sections
+        .iter()
+        .filter(|it| !matches!(it.declaration.source, ArtifactSource::ContainerImage(_)))
+        .map(|it| (it.name.value.clone(), it.declaration.source.is_local()))
+        .collect();
+    let mut checked = Ok(());
+    for section in sections {
+        let ArtifactSource::ContainerImage(image) = &mut section.declaration.source else {
+            continue;
+        };
+        let ImageOrigin::Program { name, is_local } = &mut image.origin else {
+            continue;
+        };
+        if let Some((_, local)) = programs.iter().find(|(known, _)| known == name) {
+            *is_local = *local;
+            continue;
+        }
+        let names = programs.iter().map(|(name, _)| name.as_str());
+        let help = match nearest(name.as_str(), names) {
+            Some(near) => format!("did you mean \"{near}\"?"),
+            None => format!("add a [[program]] that is named {name}"),
+        };
+        let table = &section.table;
+        let span = table.written_at(&keys::container_image::PROGRAM);
+        let message = format!("`container_image.program`: there is no program {name}");
+        let unknown = mistake(span.unwrap_or(table.span()), message).label("unknown program");
+        checked = Err(table.checker().report(unknown.help(help)));
+    }
+    checked
 }
 
 fn read_one(table: Table<'_>, reader: Reader, arch: Arch) -> Result<ArtifactSection<'_>, Reported> {

@@ -10,6 +10,7 @@ pub(crate) mod artifacts;
 mod base;
 mod config_txt;
 mod consistency;
+mod container_image;
 mod declaration;
 mod disabled_section;
 mod download;

@@ -1,6 +1,6 @@
 //! Artifacts: software from outside Debian, which nodes get in shared layers.
 
-use crate::values::{ArtifactName, DownloadUrl, FileMode, UrlWord};
+use crate::values::{ArtifactName, DownloadUrl, FileMode, ImageName, SourcePath, UrlWord};
 use imgbuild_base::{Digest, TreePath};
 use serde::Serialize;
 
@@ -13,10 +13,21 @@ pub struct Artifact {
     pub source: ArtifactSource,
 }
 
+impl Artifact {
+    /// Returns the name that `imgbuild lock --update` takes.
+    pub fn short_name(&self) -> &str {
+        match &self.source {
+            ArtifactSource::ContainerImage(image) => image.name.reference.short_name(),
+            _ => self.name.as_str(),
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ArtifactSource {
     Download(Download),
+    ContainerImage(ContainerImage),
 }
 
 impl ArtifactSource {
@@ -24,6 +35,7 @@ impl ArtifactSource {
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Download(_) => "download",
+            Self::ContainerImage(_) => "image",
         }
     }
 
@@ -31,6 +43,11 @@ impl ArtifactSource {
     pub const fn is_local(&self) -> bool {
         match self {
             Self::Download(_) => false,
+            Self::ContainerImage(image) => match image.origin {
+                ImageOrigin::Registry => false,
+                ImageOrigin::Archive(_) => true,
+                ImageOrigin::Program { is_local, .. } => is_local,
+            },
         }
     }
 
@@ -43,6 +60,11 @@ impl ArtifactSource {
                 let details: String = version.chain(sha256).collect();
                 format!("{}{details}", download.url)
             }
+            Self::ContainerImage(ContainerImage { name, origin }) => match origin {
+                ImageOrigin::Registry => name.to_string(),
+                ImageOrigin::Archive(path) => format!("{name} from {path}"),
+                ImageOrigin::Program { name: program, .. } => format!("{name} of {program}"),
+            },
         }
     }
 }
@@ -80,6 +102,25 @@ pub struct Extraction {
     pub to: TreePath,
     /// Whether `to` was written with a trailing slash, so that a file goes into it.
     pub is_directory: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ContainerImage {
+    pub name: ImageName,
+    pub origin: ImageOrigin,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImageOrigin {
+    Registry,
+    Archive(SourcePath),
+    /// The files of another artifact.
+    Program {
+        name: ArtifactName,
+        #[serde(skip)]
+        is_local: bool,
+    },
 }
 
 /// The part of an artifact's section that an error concerns.

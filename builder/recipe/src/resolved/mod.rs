@@ -25,7 +25,10 @@ mod updates;
 mod warning;
 
 pub use access::{Access, ConsoleAccess, Ssh};
-pub use artifact::{Artifact, ArtifactPlace, ArtifactSource, Download, Extraction, Placement};
+pub use artifact::{
+    Artifact, ArtifactPlace, ArtifactSource, ContainerImage, Download, Extraction, ImageOrigin,
+    Placement,
+};
 pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};

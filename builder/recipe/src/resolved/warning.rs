@@ -105,6 +105,11 @@ pub enum Warning {
          and token, and their members may mix; use a different name for each cluster"
     )]
     SameCluster { name: ClusterName, file: String },
+    #[error("{node}: nothing would import its container images: add {package} to `packages`")]
+    NoContainerEngine {
+        node: NodeName,
+        package: &'static str,
+    },
     #[error(
         "[[{section}]] at {by} replaces all such sections of the base, including the one at {dropped}: \
          to keep them, move the new ones to a file in `include`"

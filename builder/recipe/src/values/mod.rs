@@ -3,6 +3,7 @@
 mod access;
 mod certificate;
 mod config_txt;
+mod container_image;
 mod country;
 mod debconf;
 mod debian;
@@ -28,6 +29,7 @@ mod wifi;
 pub use access::{PasswordHash, SshKey};
 pub use certificate::{BesidePath, PkiFileName, SubjectName};
 pub use config_txt::ConfigLine;
+pub use container_image::ImageName;
 pub use debconf::{DebconfAnswer, DebconfQuestion};
 pub use debian::{KernelPackage, MirrorUrl};
 pub use download::{ArtifactName, DownloadUrl, UrlWord};

@@ -7,6 +7,7 @@
 
 mod advertised;
 mod certificates;
+mod container_images;
 mod device_trees;
 mod environment;
 mod firewall;
@@ -71,6 +72,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         sysctl::check(&one, &mut warnings);
         names::check(&one, &mut warnings);
         packages::check(&one, &mut warnings);
+        container_images::check(&one, &mut warnings);
         device_trees::check(&one, &mut warnings);
         idle_units::check(&one, &mut warnings);
     }
