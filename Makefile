@@ -5,7 +5,8 @@
 # make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all
 # make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
-# make check                    formatting, clippy, shellcheck, generated files
+# make check                    formatting, clippy, shellcheck, generated files, licences, duplicate crates
+# make audit                    before a release: also known vulnerabilities of crates, which needs the internet
 # make docs                     generate the reference pages and build the book: target/book/index.html
 # make bench                    the figures that docs/performance.md claims, against the field's tools
 # make install PREFIX=/usr/local     the program, its manual pages and completions
@@ -25,13 +26,13 @@ TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debi
 # One test compiles with the machine's own go, whichever it is.
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
-MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler efitools libvirt-clients mmdebstrap nginx-light \
-	osslsigncode prometheus python3-pip sbsigntool swtpm swtpm-tools virtinst
+MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler docker-registry efitools libvirt-clients mmdebstrap nginx-light \
+	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst
 # And `make test-long` these.
 LONG_PACKAGES = buildah containerd containernetworking-plugins runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs audit bench dist dist-test docs book recording clean
 
 all: build
 
@@ -102,8 +103,18 @@ fuzz:
 	  $(CARGO) test -p imgbuild-fuzz-targets \
 	  --locked --test gate -- --seconds=$(FUZZ_SECONDS) $(FUZZ)
 
+# The cargo-deny in PATH, or else that of conda-forge.
+DENY ?= $(or $(shell command -v cargo-deny),target/cargo-deny/bin/cargo-deny)
+target/cargo-deny/bin/cargo-deny: | test-conda
+	micromamba create --yes --quiet --channel conda-forge --prefix $(CURDIR)/target/cargo-deny cargo-deny=0.19
+
+audit: $(DENY)
+	$(DENY) --locked check
+
 check: TEST_PACKAGES = shellcheck
-check: test-packages check-docs
+check: test-packages check-docs $(DENY)
+	$(CARGO) fetch --locked
+	$(DENY) --frozen check licenses bans sources
 	tests/shellcheck
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
