@@ -4,12 +4,15 @@
 use crate::bundle::{self, BundleFile};
 use crate::host::tail;
 use crate::lock::{HostPlatform, ToolchainLock};
-use crate::sandbox::{Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput};
+use crate::packages::{LIST, Packages};
+use crate::sandbox::{Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput, escape};
+use crate::seal::{self, Seal, Sealed};
 use crate::toolchain;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, Arch, Events, Failure};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 
 #[derive(Clone, PartialEq, Eq)]
 pub struct CompiledProgram {
@@ -23,14 +26,31 @@ pub(crate) fn no_host() -> AnyError {
         .error("compiling needs Linux on amd64 or arm64; use etcd's source = \"release\" here")
 }
 
+/// Whether a work directory serves more than one compilation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    /// The directory is empty, and is removed afterwards.
+    Never,
+    /// The toolchain, modules and compiled packages stay in the directory. They are checked against
+    /// their checksums before they are used again.
+    Verified,
+}
+
+/// Number of packages above which a program gets [`LARGE_MEMORY_LIMIT`].
+const MANY_PACKAGES: usize = 1500;
+
+/// The linker's heap for such programs exceeds the usual limit, so it would collect continuously.
+const LARGE_MEMORY_LIMIT: &str = "2GiB";
+
 /// Inputs for setting up a compiler.
 pub(crate) struct CompilerSetup<'a> {
     /// The locked toolchain and its bundle for this host.
     pub(crate) toolchain: (&'a ToolchainLock, &'a Path),
     pub(crate) modules: &'a BundleFile,
     pub(crate) arch: Arch,
-    /// An existing empty directory.
+    /// An existing directory.
     pub(crate) scratch: &'a Path,
+    pub(crate) reuse: Reuse,
     /// Whether to use namespaces.
     pub(crate) namespaces: Namespaces,
 }
@@ -45,20 +65,42 @@ pub(crate) struct Compiler {
     confinement: Option<Confinement>,
     /// Counts compiled packages, if progress is reported.
     task: Option<Task>,
+    /// The directories to keep for the next compilation, if any.
+    kept: Option<(Seal, [Sealed<'static>; 4])>,
 }
 
 impl Compiler {
     /// Unpacks the toolchain and modules, and prepares the sandbox.
     pub(crate) fn set_up(request: &CompilerSetup<'_>) -> Result<Self, AnyError> {
         let host = HostPlatform::current().ok_or_else(no_host)?;
+        let root = fs_err::canonicalize(request.scratch)?;
         let dir = |name: &str| -> io::Result<PathBuf> {
-            let dir = fs_err::canonicalize(request.scratch)?.join(name);
+            let dir = root.join(name);
             fs_err::create_dir_all(&dir)?;
             Ok(dir)
         };
+        let (mut kept, mut present) = (None, Vec::new());
+        if request.reuse == Reuse::Verified {
+            let pinned = toolchain::pinned(request.toolchain.0, host)?;
+            let dirs = [
+                ("go", Some(pinned)),
+                ("modules", Some(request.modules.digest)),
+                ("build/mod", Some(request.modules.digest)),
+                ("build/cache", None),
+            ]
+            .map(|(dir, bundle)| Sealed { dir, bundle });
+            remove_leftovers(&dir("build")?)?;
+            let mut seal = Seal::new(&root);
+            present = seal.verify(&dirs)?;
+            kept = Some((seal, dirs));
+        }
         let (go, modules, build) = (dir("go")?, dir("modules")?, dir("build")?);
-        toolchain::unpack(request.toolchain.0, host, request.toolchain.1, &go)?;
-        bundle::unpack(&request.modules.path, request.modules.digest, &modules)?;
+        if !present.contains(&"go") {
+            toolchain::unpack(request.toolchain.0, host, request.toolchain.1, &go)?;
+        }
+        if !present.contains(&"modules") {
+            bundle::unpack(&request.modules.path, request.modules.digest, &modules)?;
+        }
         for name in ["out", "tmp"] {
             fs_err::create_dir(build.join(name))?;
         }
@@ -85,7 +127,25 @@ impl Compiler {
             arch: request.arch,
             confinement: None,
             task: None,
+            kept,
         })
+    }
+
+    /// Makes the packages compiled so far available to the next compilation.
+    pub(crate) fn save(&mut self) -> io::Result<()> {
+        match &mut self.kept {
+            Some((seal, dirs)) => seal.record(dirs.as_slice()),
+            None => Ok(()),
+        }
+    }
+
+    /// Saves the compiled packages, and removes the sources and binaries.
+    pub(crate) fn close(mut self) -> io::Result<()> {
+        self.save()?;
+        if self.kept.is_some() {
+            remove_leftovers(&self.build)?;
+        }
+        Ok(())
     }
 
     /// Creates a build directory.
@@ -109,45 +169,97 @@ impl Compiler {
         flags: &[&str],
         events: &Events,
     ) -> Result<CompiledProgram, AnyError> {
-        let output = format!("{{build}}/out/{name}");
-        // -v prints each package as it is compiled and has no other effect.
-        let mut argv = vec!["build", "-v"];
-        argv.extend(flags);
-        argv.extend(["-o", &output, package]);
-        let done = self.go(&argv, dir, events)?;
-        if !done.status.success() {
-            let message = String::from_utf8_lossy(&done.stderr);
-            let errors: Vec<&str> = message.lines().filter(|line| !is_package(line)).collect();
-            return Err(failed(format!(
-                "go build {name} for {} failed ({}): {}",
-                self.arch,
-                done.status,
-                tail(errors.join("\n").as_bytes())
-            )));
-        }
-        Ok(CompiledProgram {
-            name: name.to_owned(),
-            bytes: fs_err::read(self.build.join("out").join(name))?,
-        })
+        self.try_build(name, dir, package, flags, events)?
+            .map_err(|failure| failure.into_error(name, self.arch))
     }
 
-    /// Starts reporting to `events` how many packages of the `programs` in `dir` have been
-    /// compiled, until [`Self::finish_progress`] is called.
-    pub(crate) fn start_progress(
+    /// Like [`Self::build`], but lets the caller interpret a failure of `go`.
+    pub(crate) fn try_build(
+        &mut self,
+        name: &str,
+        dir: &str,
+        package: &str,
+        flags: &[&str],
+        events: &Events,
+    ) -> Result<Result<CompiledProgram, BuildFailure>, AnyError> {
+        // -v prints each package as it is compiled and has no other effect.
+        let mut argv = ["build", "-v", "-o"].map(str::to_owned).to_vec();
+        argv.push(format!("{{build}}/out/{name}"));
+        argv.extend(flags.iter().chain([&package]).map(|word| escape(word)));
+        let done = self.go(argv, dir, events)?;
+        if !done.status.success() {
+            let message = String::from_utf8_lossy(&done.stderr);
+            let is_progress = |line: &str| is_package(line) || line.starts_with("go: downloading");
+            let errors: Vec<&str> = message.lines().filter(|line| !is_progress(line)).collect();
+            return Ok(Err(BuildFailure {
+                status: done.status,
+                output: errors.join("\n"),
+            }));
+        }
+        Ok(Ok(CompiledProgram {
+            name: name.to_owned(),
+            bytes: fs_err::read(self.build.join("out").join(name))?,
+        }))
+    }
+
+    /// Runs `go list` in `dir`.
+    pub(crate) fn list(
         &mut self,
         dir: &str,
-        programs: &[&str],
+        arguments: &[&str],
         events: &Events,
-    ) -> Result<(), AnyError> {
-        let mut argv = vec!["list", "-deps", "-mod=readonly"];
-        argv.extend(programs);
-        let listed = self.go(&argv, dir, events)?;
-        // Ignore errors, since the build reports them too. `unsafe` is never compiled.
-        let listed = String::from_utf8_lossy(&listed.stdout);
-        let total = listed.lines().filter(|name| *name != "unsafe").count();
+    ) -> Result<Packages, AnyError> {
+        let argv = LIST.iter().chain(arguments).map(|word| escape(word));
+        let done = self.go(argv.collect(), dir, events)?;
+        if !done.status.success() {
+            let (status, message) = (done.status, tail(&done.stderr));
+            return Err(failed(format!("go list failed ({status}): {message}")));
+        }
+        let mut packages = Packages::parse(&done.stdout)?;
+        if matches!(done.confinement, Confinement::Namespaces { .. }) {
+            for package in &mut packages.0 {
+                let on_host = self.sandbox.mounts.iter().find_map(|mount| {
+                    Some(
+                        mount
+                            .host
+                            .join(package.dir.strip_prefix(&mount.inside).ok()?),
+                    )
+                });
+                package.dir = on_host.unwrap_or_default();
+            }
+        }
+        Ok(packages)
+    }
+
+    /// Like [`Self::list`], but selects files as if there were a C compiler.
+    pub(crate) fn list_with_cgo(
+        &mut self,
+        dir: &str,
+        arguments: &[&str],
+        events: &Events,
+    ) -> Result<Packages, AnyError> {
+        self.set("CGO_ENABLED", "1");
+        let listed = self.list(dir, arguments, events);
+        self.set("CGO_ENABLED", "0");
+        listed
+    }
+
+    fn set(&mut self, name: &str, value: &str) {
+        self.sandbox.env.retain(|(other, _)| other != name);
+        self.sandbox.env.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// Prepares for compiling `packages`, and reports to `events` how many are done until
+    /// [`Self::finish_progress`] is called.
+    pub(crate) fn start_progress(&mut self, packages: &Packages, events: &Events) {
+        // `unsafe` is never compiled.
+        let total = packages.0.iter().filter(|one| one.import_path != "unsafe");
+        let total = total.count();
+        if total > MANY_PACKAGES {
+            self.set("GOMEMLIMIT", LARGE_MEMORY_LIMIT);
+        }
         let what = format!("compiling Go packages for {}", self.arch);
         self.task = Some(events.start(what, Some(total as u64), Unit::Items));
-        Ok(())
     }
 
     /// Completes the task started by [`Self::start_progress`].
@@ -158,9 +270,13 @@ impl Compiler {
     }
 
     /// Runs `go` in a directory created by [`Self::dir`].
-    fn go(&mut self, argv: &[&str], dir: &str, events: &Events) -> Result<SandboxOutput, AnyError> {
-        let argv = ["{go}/bin/go"].iter().chain(argv);
-        self.sandbox.argv = argv.map(|word| (*word).to_owned()).collect();
+    fn go(
+        &mut self,
+        argv: Vec<String>,
+        dir: &str,
+        events: &Events,
+    ) -> Result<SandboxOutput, AnyError> {
+        self.sandbox.argv = ["{go}/bin/go".to_owned()].into_iter().chain(argv).collect();
         self.sandbox.cwd = format!("{{build}}/{dir}");
         // Warn only once, not for every program.
         let quiet = Events::none();
@@ -204,6 +320,38 @@ impl Compiler {
     }
 }
 
+/// A failed `go build`.
+pub(crate) struct BuildFailure {
+    status: ExitStatus,
+    pub(crate) output: String,
+}
+
+impl BuildFailure {
+    /// Whether the machine is at fault rather than the program.
+    pub(crate) fn is_out_of_resources(&self) -> bool {
+        let signs = ["no space left on device", "signal: killed", "out of memory"];
+        self.output.is_empty() || signs.iter().any(|sign| self.output.contains(sign))
+    }
+
+    pub(crate) fn into_error(self, name: &str, arch: Arch) -> AnyError {
+        let (status, output) = (self.status, tail(self.output.as_bytes()));
+        failed(format!(
+            "go build {name} for {arch} failed ({status}): {output}"
+        ))
+    }
+}
+
+/// Removes everything but `go`'s caches from the build directory.
+fn remove_leftovers(build: &Path) -> io::Result<()> {
+    for entry in fs_err::read_dir(build)? {
+        let entry = entry?;
+        if entry.file_name() != "mod" && entry.file_name() != "cache" {
+            seal::remove(&entry.path())?;
+        }
+    }
+    Ok(())
+}
+
 /// Converts compiler output to an error. The build directory is inside the store, hence the hint
 /// for a full disk.
 fn failed(text: String) -> AnyError {
@@ -243,6 +391,8 @@ fn environment(arch: Arch) -> Vec<(String, String)> {
         ("GOPROXY", "file://{modules}"),
         ("GOSUMDB", "off"),
         ("GOENV", "off"),
+        // Read-only directories could not be removed.
+        ("GOFLAGS", "-modcacherw"),
         ("GOTOOLCHAIN", "local"),
         ("GOWORK", "off"),
         ("GO111MODULE", "on"),

@@ -1,6 +1,7 @@
 use crate::GoLock;
+use crate::packages::{LIST, Packages};
 use crate::stall::StallTimeout;
-use imgbuild_base::{AnyError, Failure};
+use imgbuild_base::{AnyError, Arch, Failure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -55,14 +56,23 @@ pub struct HostGo {
 pub(crate) struct Downloaded {
     pub(crate) zip: PathBuf,
     pub(crate) sum: String,
+    /// The extracted files.
+    pub(crate) dir: PathBuf,
 }
 
-/// The part of the `go mod download -json` output that is set before `go` fetches the module's
-/// archive.
+/// A module whose `go.mod` has been downloaded.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct FoundModule {
+    pub(crate) path: String,
+    pub(crate) version: String,
+    pub(crate) go_mod: PathBuf,
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct DownloadedGoMod {
-    go_mod: PathBuf,
+struct MissingModule {
+    error: String,
 }
 
 impl HostGo {
@@ -154,12 +164,28 @@ impl HostGo {
         modules: &[String],
     ) -> Result<Vec<PathBuf>, AnyError> {
         let (output, what) = self.mod_download(home, modules)?;
-        match json_stream::<DownloadedGoMod>(&output.stdout) {
+        match json_stream::<FoundModule>(&output.stdout) {
             Ok(found) if found.len() == modules.len() => {
                 Ok(found.into_iter().map(|module| module.go_mod).collect())
             }
             _ => Err(failed(output, &what)),
         }
+    }
+
+    /// Resolves `path@query` like [`Self::download_go_mods`]. The inner error is `go`'s reason why
+    /// the module is unavailable.
+    pub(crate) fn find_module(
+        &self,
+        home: &Path,
+        module: &str,
+    ) -> Result<Result<FoundModule, String>, AnyError> {
+        let (output, _) = self.mod_download(home, &[module.to_owned()])?;
+        Ok(serde_json::from_slice(&output.stdout).map_err(|_| {
+            match serde_json::from_slice(&output.stdout) {
+                Ok(MissingModule { error }) => error,
+                Err(_) => tail(&output.stderr),
+            }
+        }))
     }
 
     /// Runs `go mod download -json`. Returns its output, even on failure, and the command line for
@@ -187,16 +213,61 @@ impl HostGo {
         &self,
         home: &Path,
         source: &Path,
-        packages: &[&str],
+        tags: &[String],
+        programs: &[&str],
     ) -> Result<(), AnyError> {
-        for arch in imgbuild_base::Arch::ALL {
-            let mut command = self.command(home, source, "-mod=readonly");
-            command.env("GOOS", "linux").env("GOARCH", arch.goarch());
-            command.args(["list", "-deps"]).args(packages);
-            download(&mut command, home, "list -deps")?;
+        for arch in Arch::ALL {
+            let mut command = self.list(home, source, "-mod=readonly", arch, tags);
+            let listed = packages(command.arg("-deps").args(programs), home)?;
+            // A program need not support every architecture.
+            let mut supported = listed.0.iter().filter(|package| !package.is_excluded());
+            if let Some(error) = supported.find_map(|package| package.error()) {
+                return Err(Failure::Other.error(format!("go list -deps failed: {error}")));
+            }
         }
         Ok(())
     }
+
+    /// Adds the dependencies of `programs` on all architectures to the main module's `go.mod` and
+    /// `go.sum`. Unlike `go mod tidy`, this ignores tests and other operating systems.
+    pub(crate) fn add_requirements(
+        &self,
+        home: &Path,
+        source: &Path,
+        tags: &[String],
+        programs: &[&str],
+    ) -> Result<(), AnyError> {
+        for arch in Arch::ALL {
+            let mut command = self.list(home, source, "-mod=mod", arch, tags);
+            let listed = packages(command.arg("-deps").args(programs), home)?;
+            let mut unavailable = listed.0.iter().filter(|one| one.dir.as_os_str().is_empty());
+            if let Some(error) = unavailable.find_map(|package| package.error()) {
+                return Err(Failure::Fetch.error(error));
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates a `go list` command for [`packages`].
+    pub(crate) fn list(
+        &self,
+        home: &Path,
+        source: &Path,
+        flags: &str,
+        arch: Arch,
+        tags: &[String],
+    ) -> Command {
+        let mut command = self.command(home, source, flags);
+        command.env("GOOS", "linux").env("GOARCH", arch.goarch());
+        command.args(LIST).arg("-buildvcs=false");
+        command.arg(format!("-tags={}", tags.join(",")));
+        command
+    }
+}
+
+/// Runs a command from [`HostGo::list`].
+pub(crate) fn packages(command: &mut Command, home: &Path) -> Result<Packages, AnyError> {
+    Packages::parse(&download(command, home, "list")?)
 }
 
 /// Writes the lock's main module into a directory.

@@ -2,14 +2,17 @@
 //! network access.
 //!
 //! Getting from a version to a binary takes three steps:
-//! 1. [`resolve`] determines the modules and the Go version that the requested programs need, and
+//! 1. A [`Resolver`] determines the modules and the Go version that the requested programs need, and
 //!    records them in a [`GoLock`]. Go verifies every module against the public checksum database
 //!    in the process.
 //! 2. [`toolchain::acquire`] and [`modules::acquire`] turn the lock into two [`bundle`]s, which are
 //!    plain tar files. Both are verified by content (the toolchain against a SHA-256, the modules
 //!    against `go.sum`), so any proxy or mirror can be used.
-//! 3. [`compile`] unpacks both and runs the compiler in a [`sandbox`], with no network, no host
+//! 3. [`compile()`] unpacks both and runs the compiler in a [`sandbox`], with no network, no host
 //!    files other than the inputs, and no host environment variables.
+//!
+//! [`program`] resolves any published module or [`LocalModule`]. A [`ProgramError`] names the setting
+//! that prevents a build. With [`Reuse`], compiled packages stay available for the next compilation.
 //!
 //! [`repository`] performs the later steps for programs built the way their own repository builds
 //! them. [`BuildInfo`] is the build information embedded in a binary.
@@ -24,28 +27,37 @@ mod build_info;
 pub mod bundle;
 pub mod compile;
 mod compiler;
+mod declarations;
 pub mod dirhash;
 mod download_progress;
+mod error;
+mod go_mod;
 mod gosum;
 mod host;
+mod local;
 mod lock;
 mod module_zip;
 pub mod modules;
+mod packages;
+pub mod program;
 mod pseudo_version;
 pub mod repository;
 pub mod resolve;
 pub mod sandbox;
+mod seal;
 mod stall;
 pub mod toolchain;
 
 pub use build_info::{BuildDifference, BuildInfo, BuildInfoError, ModuleDependency};
 pub use compile::{CompileRequest, Compiled, compile};
-pub use compiler::CompiledProgram;
+pub use compiler::{CompiledProgram, Reuse};
 pub use dirhash::H1;
+pub use error::{ProgramError, Setting};
 pub use gosum::{GoSum, GoSumError, ModuleHash};
 pub use host::HostGo;
+pub use local::LocalModule;
 pub use lock::{GoLock, GoVersion, GoVersionError, HostPlatform, ToolchainLock};
-pub use resolve::{ResolveRequest, Resolved, resolve};
+pub use resolve::{ResolveRequest, Resolved, Resolver};
 pub use sandbox::sandbox_main;
 
 use std::error::Error;

@@ -141,9 +141,15 @@ pub struct GoLock {
     /// store and cache lookups, but the real pin is `go_sum`: any bundle with the same contents is
     /// accepted.
     pub modules: Digest,
-    /// Programs to build, mapping file names to packages.
+    /// Programs to build, mapping file names to packages. Empty for a local module, whose pins
+    /// cover all of its packages.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub programs: BTreeMap<String, String>,
-    /// The main module's `go.mod`, which selects every version.
+    /// Build tags, which can change the set of modules.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+    /// The main module's `go.mod`, which selects every version. Empty for a local module.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub go_mod: String,
     /// Exactly the hashes that the build needs.
     pub go_sum: GoSum,

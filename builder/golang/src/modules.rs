@@ -9,7 +9,7 @@ use crate::bundle::{BundleFile, publish};
 use crate::dirhash::H1;
 use crate::download_progress::{cache, counted};
 use crate::gosum::{GoSum, ModuleHash};
-use crate::host::{HostGo, write_main_module};
+use crate::host::{HostGo, download, write_main_module};
 use crate::lock::GoLock;
 use imgbuild_base::{AnyError, Events, Failure};
 use std::collections::BTreeMap;
@@ -29,15 +29,37 @@ pub fn acquire(
     out: &Path,
     events: &Events,
 ) -> Result<BundleFile, AnyError> {
-    let source = scratch.join("main");
-    write_main_module(lock, &source)?;
     let packages: Vec<&str> = lock.programs.values().map(String::as_str).collect();
-    let archives = lock.go_sum.iter().filter(|(module, _)| !module.go_mod);
-    let total = Some(archives.count() as u64);
+    let total = Some(lock.modules().count() as u64);
     counted(events, "downloading Go modules", total, scratch, || {
-        go.load(scratch, &source, &packages)
+        if packages.is_empty() {
+            return download_listed(&lock.go_sum, go, scratch);
+        }
+        let source = scratch.join("main");
+        write_main_module(lock, &source)?;
+        go.load(scratch, &source, &lock.tags, &packages)
     })?;
     pack(&cache(scratch), &lock.go_sum, out)
+}
+
+/// Downloads the files in `sum` without a main module.
+fn download_listed(sum: &GoSum, go: &HostGo, home: &Path) -> Result<(), AnyError> {
+    let commands: [(bool, &[&str]); 2] =
+        [(false, &["mod", "download"]), (true, &["list", "-m", "-e"])];
+    for (go_mod, arguments) in commands {
+        let modules: Vec<String> = sum
+            .iter()
+            .filter(|(module, _)| module.go_mod == go_mod)
+            .map(|(module, _)| format!("{}@{}", module.path, module.version))
+            .collect();
+        if !modules.is_empty() {
+            let mut command = go.command(home, home, "");
+            // `pack` checks the files against the lock instead.
+            command.env("GOSUMDB", "off").args(arguments).args(modules);
+            download(&mut command, home, &arguments.join(" "))?;
+        }
+    }
+    Ok(())
 }
 
 /// Verifies every file listed in `sum` and writes them to a bundle.

@@ -1,8 +1,10 @@
 //! Resolves programs at a given version into a [`GoLock`]. Needs the network.
 
+use crate::Fetch;
 use crate::bundle::BundleFile;
 use crate::compiler;
 use crate::download_progress::{cache, counted};
+use crate::go_mod::GoMod;
 use crate::gosum::{GoSum, GoSumError};
 use crate::host::{HostGo, download};
 use crate::lock::{GoLock, GoVersion, HostPlatform, ToolchainLock};
@@ -12,10 +14,11 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure};
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The Go version used to download `go.mod` files and the toolchain they require, if the host has
-/// no Go installed. It may be older than that toolchain.
+/// no Go installed. It may be older than that toolchain. It also compiles the programs that need no
+/// newer one.
 pub const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
 
 #[derive(Clone, Debug)]
@@ -30,116 +33,190 @@ pub struct ResolveRequest<'a> {
     pub go: Option<GoVersion>,
 }
 
-/// The result of [`resolve`].
+/// New pins, and the files that they name.
 #[derive(Clone, Debug)]
 pub struct Resolved {
     pub lock: GoLock,
     /// The toolchain bundles in the scratch directory, kept so that a build need not fetch them
-    /// again.
+    /// again. Empty if the toolchain was already pinned.
     pub toolchains: Vec<BundleFile>,
     /// The module bundle in the scratch directory, kept for the same reason.
     pub modules: BundleFile,
 }
 
-/// Resolves a request into a lock. `scratch` is an existing empty directory for about 1 GiB of
-/// temporary files. The caller removes it.
-pub fn resolve(
-    request: &ResolveRequest<'_>,
-    sources: ToolchainSources<'_>,
-    scratch: &Path,
-    events: &Events,
-) -> Result<Resolved, AnyError> {
-    let host = HostPlatform::current().ok_or_else(compiler::no_host)?;
-    let dir = |name: &str| -> io::Result<std::path::PathBuf> {
-        let dir = scratch.join(name);
-        fs_err::create_dir_all(&dir)?;
-        Ok(dir)
-    };
-    let bootstrap;
-    let asking = match sources.go {
-        Some(go) => go,
-        None => {
-            events.note(format!("no go command found: fetching Go {BOOTSTRAP}"));
-            let bundle = scratch.join("bootstrap.tar");
-            let digest =
-                toolchain::discover(BOOTSTRAP, host, sources, &dir("bootstrap-work")?, &bundle)?;
-            let at = dir("bootstrap")?;
-            crate::bundle::unpack(&bundle, digest, &at)?;
-            bootstrap = HostGo::at(&at.join("bin/go"))?;
-            &bootstrap
-        }
-    };
+/// Callback that returns the pin of a Go version and its bundle for this host, if they are already
+/// available.
+pub type KnownToolchains<'a> = &'a dyn Fn(GoVersion) -> Option<(ToolchainLock, PathBuf)>;
 
-    let version = match request.go {
-        Some(version) => version,
-        None => wanted_go(request, asking, &dir("ask")?)?,
-    };
-    let with_go = ToolchainSources {
-        go: Some(asking),
-        ..sources
-    };
-    let mut toolchains = Vec::new();
-    let mut toolchain = ToolchainLock {
-        version,
-        bundles: BTreeMap::new(),
-    };
-    for platform in HostPlatform::ALL {
-        let bundle = scratch.join(format!("go{version}.{platform}.tar"));
-        let work = dir(&format!("toolchain-{platform}"))?;
-        let task = events.start(
-            format!("pinning Go {version} for {platform}"),
-            None,
-            Unit::Items,
-        );
-        let digest = toolchain::discover(version, platform, with_go, &work, &bundle)?;
-        task.done();
-        fs_err::remove_dir_all(&work)?;
-        toolchain.bundles.insert(platform, digest);
-        if platform == host {
-            crate::bundle::unpack(&bundle, digest, &dir("pinned")?)?;
-        }
-        toolchains.push(BundleFile {
-            path: bundle,
-            digest,
-        });
+/// Creates one lock.
+pub struct Resolver<'a> {
+    /// The host's `go`, or [`BOOTSTRAP`].
+    pub(crate) go: HostGo,
+    fetch: Fetch<'a>,
+    known: KnownToolchains<'a>,
+    host: HostPlatform,
+    scratch: &'a Path,
+    pub(crate) events: &'a Events,
+}
+
+/// A pinned toolchain that is ready to download modules.
+pub(crate) struct PinnedToolchain {
+    pub(crate) lock: ToolchainLock,
+    pub(crate) go: HostGo,
+    pub(crate) downloaded: Vec<BundleFile>,
+}
+
+impl<'a> Resolver<'a> {
+    /// `scratch` is an existing empty directory for about 1 GiB of temporary files. The caller
+    /// removes it.
+    pub fn new(
+        sources: ToolchainSources<'a>,
+        known: KnownToolchains<'a>,
+        scratch: &'a Path,
+        events: &'a Events,
+    ) -> Result<Self, AnyError> {
+        let host = HostPlatform::current().ok_or_else(compiler::no_host)?;
+        let go = match sources.go {
+            Some(go) => go.clone(),
+            None => {
+                let at = subdirectory(scratch, "bootstrap")?;
+                if let Some((lock, bundle)) = known(BOOTSTRAP) {
+                    toolchain::unpack(&lock, host, &bundle, &at)?;
+                } else {
+                    events.note(format!("no go command found: fetching Go {BOOTSTRAP}"));
+                    let bundle = scratch.join("bootstrap.tar");
+                    let work = subdirectory(scratch, "bootstrap-work")?;
+                    let digest = toolchain::discover(BOOTSTRAP, host, sources, &work, &bundle)?;
+                    crate::bundle::unpack(&bundle, digest, &at)?;
+                }
+                HostGo::at(&at.join("bin/go"))?
+            }
+        };
+        Ok(Self {
+            go,
+            fetch: sources.fetch,
+            known,
+            host,
+            scratch,
+            events,
+        })
     }
-    let pinned = asking.with_binary(&scratch.join("pinned/bin/go"));
 
-    let source = dir("main")?;
-    fs_err::write(source.join("go.mod"), main_module(request, version))?;
-    fs_err::write(source.join("programs.go"), imports(request))?;
-    let home = dir("all")?;
-    let mut tidy = pinned.command(&home, &source, "-mod=mod");
-    counted(events, "resolving Go modules", None, &home, || {
-        download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
-    })?;
+    /// Pins programs from several modules, in a main module that `go mod tidy` completes.
+    pub fn modules(&self, request: &ResolveRequest<'_>) -> Result<Resolved, AnyError> {
+        let version = match request.go {
+            Some(version) => version,
+            None => wanted_go(request, &self.go, &self.dir("ask")?)?,
+        };
+        let toolchain = self.toolchain(version)?;
+        let source = self.dir("main")?;
+        fs_err::write(source.join("go.mod"), main_module(request, version))?;
+        fs_err::write(source.join("programs.go"), imports(request))?;
+        let home = self.dir("all")?;
+        let mut tidy = toolchain.go.command(&home, &source, "-mod=mod");
+        counted(self.events, "resolving Go modules", None, &home, || {
+            download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
+        })?;
+        fs_err::remove_file(source.join("programs.go"))?;
+        let packages: Vec<&str> = request.programs.values().map(String::as_str).collect();
+        let (go_sum, modules) = self.needed_modules(&toolchain.go, &source, &[], &packages)?;
+        Ok(Resolved {
+            lock: GoLock {
+                toolchain: toolchain.lock,
+                modules: modules.digest,
+                programs: request.programs.clone(),
+                tags: Vec::new(),
+                go_mod: fs_err::read_to_string(source.join("go.mod"))?,
+                go_sum,
+            },
+            toolchains: toolchain.downloaded,
+            modules,
+        })
+    }
 
-    // tidy also downloads test dependencies. Fill a second, empty module cache from the first to
-    // get only what the programs need.
-    fs_err::remove_file(source.join("programs.go"))?;
-    let (second, all) = (dir("needed")?, cache(&home));
-    let packages: Vec<&str> = request.programs.values().map(String::as_str).collect();
-    counted(events, "choosing the modules to pin", None, &second, || {
-        pinned.offline(&all).load(&second, &source, &packages)
-    })?;
-    let mut go_sum: GoSum = fs_err::read_to_string(source.join("go.sum"))?
-        .parse()
-        .map_err(|error: GoSumError| Failure::Fetch.error(error))?;
-    let needed = cache(&second);
-    go_sum.retain(|module| needed.join(file_name(module)).is_file());
+    pub(crate) fn dir(&self, name: &str) -> io::Result<PathBuf> {
+        subdirectory(self.scratch, name)
+    }
 
-    let modules = modules::pack(&needed, &go_sum, &scratch.join("modules.tar"))?;
-    Ok(Resolved {
-        lock: GoLock {
-            toolchain,
-            modules: modules.digest,
-            programs: request.programs.clone(),
-            go_mod: fs_err::read_to_string(source.join("go.mod"))?,
-            go_sum,
-        },
-        toolchains,
-        modules,
-    })
+    /// Pins a Go release for all hosts.
+    pub(crate) fn toolchain(&self, version: GoVersion) -> Result<PinnedToolchain, AnyError> {
+        let unpacked = self.dir("pinned")?;
+        let go = self.go.with_binary(&unpacked.join("bin/go"));
+        let mut downloaded = Vec::new();
+        if let Some((lock, bundle)) = (self.known)(version) {
+            toolchain::unpack(&lock, self.host, &bundle, &unpacked)?;
+            return Ok(PinnedToolchain {
+                lock,
+                go,
+                downloaded,
+            });
+        }
+        let sources = ToolchainSources {
+            go: Some(&self.go),
+            fetch: self.fetch,
+        };
+        let mut bundles = BTreeMap::new();
+        for platform in HostPlatform::ALL {
+            let path = self.scratch.join(format!("go{version}.{platform}.tar"));
+            let work = self.dir(&format!("toolchain-{platform}"))?;
+            let what = format!("pinning Go {version} for {platform}");
+            let task = self.events.start(what, None, Unit::Items);
+            let digest = toolchain::discover(version, platform, sources, &work, &path)?;
+            task.done();
+            fs_err::remove_dir_all(&work)?;
+            bundles.insert(platform, digest);
+            if platform == self.host {
+                crate::bundle::unpack(&path, digest, &unpacked)?;
+            }
+            downloaded.push(BundleFile { path, digest });
+        }
+        let lock = ToolchainLock { version, bundles };
+        Ok(PinnedToolchain {
+            lock,
+            go,
+            downloaded,
+        })
+    }
+
+    /// Bundles the modules that `packages` need. Resolving downloads more than that, so this fills
+    /// a second, empty module cache from the first.
+    pub(crate) fn needed_modules(
+        &self,
+        go: &HostGo,
+        source: &Path,
+        tags: &[String],
+        packages: &[&str],
+    ) -> Result<(GoSum, BundleFile), AnyError> {
+        let (second, all) = (self.dir("needed")?, cache(&self.dir("all")?));
+        counted(
+            self.events,
+            "choosing the modules to pin",
+            None,
+            &second,
+            || go.offline(&all).load(&second, source, tags, packages),
+        )?;
+        self.pack(source, &cache(&second))
+    }
+
+    /// Bundles the files of a download cache that the `go.sum` in `source` lists.
+    pub(crate) fn pack(
+        &self,
+        source: &Path,
+        cache: &Path,
+    ) -> Result<(GoSum, BundleFile), AnyError> {
+        let mut go_sum: GoSum = fs_err::read_to_string(source.join("go.sum"))?
+            .parse()
+            .map_err(|error: GoSumError| Failure::Fetch.error(error))?;
+        go_sum.retain(|module| cache.join(file_name(module)).is_file());
+        let modules = modules::pack(cache, &go_sum, &self.scratch.join("modules.tar"))?;
+        Ok((go_sum, modules))
+    }
+}
+
+fn subdirectory(parent: &Path, name: &str) -> io::Result<PathBuf> {
+    let dir = parent.join(name);
+    fs_err::create_dir_all(&dir)?;
+    Ok(dir)
 }
 
 /// Returns the newest Go version that any of the modules requires.
@@ -170,14 +247,8 @@ fn no_go(module: &str) -> AnyError {
 
 /// Returns the Go version from a `go.mod`'s `toolchain` line, falling back to its `go` line.
 fn go_of(go_mod: &str) -> Option<GoVersion> {
-    let line = |word: &str| {
-        go_mod
-            .lines()
-            .find_map(|line| line.trim().strip_prefix(word)?.split_whitespace().next())
-    };
-    line("toolchain go")
-        .and_then(|text| text.parse().ok())
-        .or_else(|| line("go ").and_then(|text| text.parse().ok()))
+    let go_mod = GoMod::parse(go_mod);
+    go_mod.toolchain.or(go_mod.go)
 }
 
 fn main_module(request: &ResolveRequest<'_>, go: GoVersion) -> String {
@@ -210,7 +281,7 @@ mod tests {
             version(10)
         );
         assert_eq!(go_of("module a\n\ngo 1.26.3 // x\n"), version(3));
-        assert_eq!(go_of("module a\n\ngo 1.26\n"), None);
+        assert_eq!(go_of("module a\n\ngo 1.26\n"), version(0));
         assert_eq!(go_of("module a\n"), None);
     }
 }

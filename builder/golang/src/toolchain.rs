@@ -47,11 +47,7 @@ pub fn acquire(
     scratch: &Path,
     out: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = lock
-        .bundles
-        .get(&host)
-        .copied()
-        .ok_or_else(|| unpinned(host))?;
+    let pinned = pinned(lock, host)?;
     let files = obtain(lock.version, host, sources, scratch, false)?;
     pack(&files, out, Some(pinned)).map(|_| ())
 }
@@ -68,6 +64,12 @@ pub fn discover(
 ) -> Result<Digest, AnyError> {
     let files = obtain(version, host, sources, scratch, true)?;
     pack(&files, out, None)
+}
+
+/// Returns the digest of the bundle for `host`.
+pub(crate) fn pinned(lock: &ToolchainLock, host: HostPlatform) -> Result<Digest, AnyError> {
+    let digest = lock.bundles.get(&host).copied();
+    digest.ok_or_else(|| unpinned(host))
 }
 
 fn unpinned(host: HostPlatform) -> AnyError {
@@ -232,11 +234,7 @@ pub fn unpack(
     bundle: &Path,
     into: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = lock
-        .bundles
-        .get(&host)
-        .copied()
-        .ok_or_else(|| unpinned(host))?;
+    let pinned = pinned(lock, host)?;
     bundle::unpack(bundle, pinned, into)
 }
 

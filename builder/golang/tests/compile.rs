@@ -90,7 +90,10 @@ fn same_program_in_every_confinement() {
             toolchain: &toolchain,
             modules: &modules,
             arch,
+            local: None,
             values: &values,
+            flags: &[],
+            reuse: imgbuild_golang::Reuse::Never,
             scratch: &scratch,
             namespaces,
         };
@@ -142,7 +145,12 @@ fn same_program_in_every_confinement() {
     let error = build(&missing, "missing", Namespaces::Try)
         .map(|_| ())
         .unwrap_err();
-    assert!(error.to_string().contains("go build x"), "{error}");
+    assert!(
+        error
+            .to_string()
+            .contains("cannot load the package example.org/missing"),
+        "{error}"
+    );
 }
 
 /// Bundles the Go installed on this host.
@@ -213,6 +221,7 @@ fn module(dir: &Path) -> (PathBuf, GoLock) {
         },
         modules: writer.finish().unwrap().0,
         programs: [("hello".to_owned(), "example.org/Hello".to_owned())].into(),
+        tags: Vec::new(),
         go_mod: "module main\n\ngo 1.21\n\nrequire example.org/Hello v1.0.0\n".to_owned(),
         go_sum: sum.parse().unwrap(),
     };

@@ -43,7 +43,10 @@ impl RecipeSource {
             let place = exact.or_else(|| named.next()?.places.first())?;
             let message = format!("`{}`: {}", place.key, one.problem);
             let label = match one.place {
-                ArtifactPlace::Source => "cannot be used",
+                ArtifactPlace::Source | ArtifactPlace::Toolchain => "cannot be used",
+                ArtifactPlace::Command(_) => "cannot be compiled",
+                ArtifactPlace::Variable(_) => "cannot be set",
+                ArtifactPlace::Replacement(_) => "has no effect",
                 ArtifactPlace::Checksum => "does not match",
                 ArtifactPlace::Member(_) => "cannot be extracted",
                 ArtifactPlace::Path(_) => "would not work on the node",

@@ -38,10 +38,10 @@ pub struct GcReport {
     /// Sorted by digest.
     pub objects: Vec<Digest>,
     pub partials: u64,
-    /// Total size of the removed objects and partial downloads, in bytes.
+    /// Total size of the removed objects, partial downloads and workspaces, in bytes.
     pub freed: u64,
     pub kept_objects: u64,
-    /// Total size of the remaining objects, in bytes.
+    /// Total size of the remaining objects and workspaces, in bytes.
     pub kept: u64,
 }
 
@@ -56,6 +56,8 @@ pub struct StoreContents {
     pub unreferenced: KindUsage,
     /// Interrupted downloads.
     pub partials: KindUsage,
+    /// Intermediate files, such as compiled Go packages.
+    pub workspaces: KindUsage,
 }
 
 /// An entry count and total size.
@@ -208,6 +210,19 @@ impl Store {
         }
         report.kept_objects = all.objects.len() as u64;
         report.kept = all.objects.values().map(|found| found.len).sum();
+        // Workspaces only save time, so they get the space that objects leave.
+        for (used, path, len) in self.workspaces()?.into_iter().rev() {
+            let found = FoundFile { path, len, used };
+            let fits = policy.max_size.is_none_or(|max| report.kept + len <= max);
+            if fits && !policy.is_old(&found) {
+                report.kept += len;
+                continue;
+            }
+            if !policy.dry_run {
+                crate::workspace::remove(&found.path)?;
+            }
+            report.freed += len;
+        }
         Ok(report)
     }
 
@@ -235,6 +250,9 @@ impl Store {
         }
         for found in &all.partials {
             usage.partials.add(found.len);
+        }
+        for (_, _, len) in self.workspaces()? {
+            usage.workspaces.add(len);
         }
         Ok(usage)
     }

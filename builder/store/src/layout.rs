@@ -58,6 +58,16 @@ impl StoreLayout {
         self.partials().join(digest.to_string())
     }
 
+    /// Created on demand, so that older stores need no migration.
+    pub(crate) fn workspaces(&self) -> PathBuf {
+        self.root.join("work")
+    }
+
+    pub(crate) fn workspace(&self, key: &StepKey) -> PathBuf {
+        let name = format!("{}-{}", key.kind().as_str(), key.digest());
+        self.workspaces().join(name)
+    }
+
     pub(crate) fn tmp(&self) -> PathBuf {
         self.root.join("tmp")
     }

@@ -31,6 +31,7 @@
 //! results/<kind>/<key>     what a step gave: a small JSON file naming objects and their lengths
 //! roots/<digest>           for one recipe, the step keys and digests that gc must keep, as JSON
 //! partial/<digest>         a download that was cut off, to be continued; locked while it grows
+//! work/<kind>-<key>/       files that speed up the next run of a step, which must verify them
 //! tmp/<pid>-<n>/           what one process is writing; its `lock` is held while it lives
 //! locks/<kind>-<key>       held exclusively by the process that builds that step
 //! locks/root-<digest>      held exclusively by the process that changes that root
@@ -63,7 +64,7 @@
 //! Looking up a result or object updates its modification time, which serves as the time of last
 //! use. [`Store::gc`] needs exclusive access and fails rather than waiting for it. It removes
 //! entries that no root references if they have been unused for too long, or, oldest first, until
-//! the store fits a size limit.
+//! the store fits a size limit. No root references a [`Workspace`], and they are the first to go.
 
 mod directory;
 mod error;
@@ -78,6 +79,7 @@ mod result;
 mod roots;
 mod store;
 mod verify;
+mod workspace;
 mod writer;
 
 pub use error::StoreError;
@@ -88,4 +90,5 @@ pub use result::{KindError, Realised, StepKey, StepKind, StepOutput, StepResult}
 pub use roots::{Coverage, RootContent, RootOwner};
 pub use store::{Scratch, Store};
 pub use verify::{CorruptObject, VerifyReport};
+pub use workspace::Workspace;
 pub use writer::{ObjectWriter, SeekWriter};

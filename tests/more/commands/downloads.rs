@@ -60,7 +60,7 @@ impl Workshop {
         fs_err::write(&self.recipe, format!("{}\n{sections}", self.text)).unwrap();
     }
 
-    fn imgbuild(&self, command: &str) -> Command {
+    pub(crate) fn imgbuild(&self, command: &str) -> Command {
         let mut imgbuild = imgbuild();
         imgbuild
             .current_dir(&self.dir)

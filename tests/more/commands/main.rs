@@ -24,6 +24,7 @@ mod etcdctl;
 mod first_start;
 mod flash;
 mod formats;
+mod go_programs;
 mod interruptions;
 mod judges;
 mod kubeadm;

@@ -60,7 +60,7 @@ impl SharedDisk {
         let boot_digests =
             BootDigests::of(&run.result(&steps.boot)?).ok_or_else(|| StepError::Incomplete {
                 step: steps.boot.name().to_string(),
-                what: "digest",
+                what: "digest".to_owned(),
             })?;
         let layers = steps
             .layers

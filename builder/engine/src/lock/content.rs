@@ -1,7 +1,8 @@
 //! The part of a lock that pins downloads, programs and container images.
 
 use imgbuild_base::Digest;
-use imgbuild_recipe::resolved::{ContainerImage, ImageOrigin};
+use imgbuild_golang::GoLock;
+use imgbuild_recipe::resolved::{ContainerImage, GoProgram, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
 use imgbuild_recipe::without_credentials;
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,9 @@ pub struct ContentLock {
     /// Sorted by name and URL.
     #[serde(rename = "download", default, skip_serializing_if = "Vec::is_empty")]
     pub downloads: Vec<LockedDownload>,
+    /// Sorted by name and settings.
+    #[serde(rename = "program", default, skip_serializing_if = "Vec::is_empty")]
+    pub programs: Vec<LockedProgram>,
     /// Sorted by name. Images that are made from a program are pinned by that.
     #[serde(
         rename = "container_image",
@@ -59,6 +63,23 @@ pub struct LockedDownload {
     pub size: u64,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LockedProgram {
+    pub name: String,
+    /// See [`GoProgram::locked`].
+    pub settings: String,
+    /// The path of the module that contains the program.
+    pub module: String,
+    /// Set for a published module.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Set for a local module: the digest of its go.mod and go.sum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requirements: Option<Digest>,
+    pub go: GoLock,
+}
+
 impl ContentLock {
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
@@ -80,6 +101,12 @@ impl ContentLock {
         all.find(|one| one.name == name && one.source == source)
     }
 
+    pub fn program(&self, name: &ArtifactName, program: &GoProgram) -> Option<&LockedProgram> {
+        let settings = program.locked();
+        let mut all = self.programs.iter();
+        all.find(|one| one.name == name.as_str() && one.settings == settings)
+    }
+
     /// Returns a label and a version for each entry, for comparing two locks.
     pub(super) fn versions(&self) -> Vec<(String, String)> {
         let mut versions = Vec::new();
@@ -91,6 +118,18 @@ impl ContentLock {
         }
         for one in &self.images {
             versions.push((format!("container image {}", one.name), one.sha256.short()));
+        }
+        for one in &self.programs {
+            let local = || {
+                format!(
+                    "local {}",
+                    one.requirements.map(|it| it.short()).unwrap_or_default()
+                )
+            };
+            let version = one.version.clone().unwrap_or_else(local);
+            let (go, modules) = (one.go.toolchain.version, one.go.modules.short());
+            let version = format!("{version} (Go {go}, modules {modules})");
+            versions.push((format!("program {}", one.name), version));
         }
         versions
     }

@@ -1,7 +1,6 @@
 //! Errors in pinning a recipe's inputs.
 
 use super::error::LockError;
-use crate::realise::StepError;
 use crate::realise::error::fetch_hint;
 use imgbuild_base::{
     AnyError, Classified, Epoch, ErrorClass, EtcdVersion, Failure, PackageName, PackageNameError,
@@ -75,9 +74,6 @@ pub enum LockingError {
         version: EtcdVersion,
         source: AnyError,
     },
-    /// A downloaded toolchain or module cannot be stored.
-    #[error(transparent)]
-    Keep(StepError),
     #[error(transparent)]
     EtcdRelease(#[from] release::EtcdReleaseError),
     /// The newest index has a date that the snapshot archive cannot represent.
@@ -96,7 +92,7 @@ impl Classified for LockingError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Lock(error) => error.class(),
-            Self::Keep(error) => error.class(),
+            Self::Modules { source, .. } if source.class().failure == Failure::Storage => source.class(),
             Self::Store(error) => error.class(),
             Self::NotThere(_) => {
                 Failure::Recipe.hint("add it to `image.packages`, or remove the section")

@@ -18,6 +18,7 @@ mod indexes;
 mod locking;
 pub(crate) mod own_packages;
 mod pin_content;
+mod pin_go;
 mod pin_image;
 mod repositories;
 pub mod resolve;

@@ -1,6 +1,7 @@
 //! Pins a recipe's downloads, programs and container images.
 
-use super::content::{ContentLock, LockedDownload, LockedImage};
+use super::content::{ContentLock, LockedDownload, LockedImage, LockedProgram};
+use super::pin_go::ProgramPinner;
 use super::pin_image::ImagePinner;
 use super::update_policy::UpdatePolicy;
 use crate::project::Project;
@@ -9,7 +10,7 @@ use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
 use imgbuild_recipe::resolved::{
-    ArtifactPlace, ArtifactSource, ContainerImage, Download, ImageOrigin,
+    ArtifactPlace, ArtifactSource, ContainerImage, Download, GoProgram, ImageOrigin,
 };
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_recipe::{ArtifactMistake, without_credentials};
@@ -31,6 +32,11 @@ impl ContentPinner<'_> {
         for artifact in self.project.recipe.artifacts() {
             let name = &artifact.name;
             match &artifact.source {
+                ArtifactSource::Program(program) => {
+                    if lock.program(name, program).is_none() {
+                        lock.programs.push(self.program(name, program)?);
+                    }
+                }
                 ArtifactSource::Download(download) => {
                     let pinned = self.download(name, download, &lock)?;
                     lock.downloads.push(pinned);
@@ -43,7 +49,20 @@ impl ContentPinner<'_> {
         lock.downloads.sort();
         lock.downloads.dedup();
         lock.images.sort();
+        lock.programs
+            .sort_by(|a, b| (&a.name, &a.settings).cmp(&(&b.name, &b.settings)));
         Ok(lock)
+    }
+
+    fn program(&self, name: &ArtifactName, program: &GoProgram) -> Result<LockedProgram, AnyError> {
+        let old = self.old.and_then(|old| old.program(name, program));
+        let kept = old.filter(|_| !self.update.updates(name.as_str()));
+        let pinner = ProgramPinner {
+            project: self.project,
+            resources: self.resources,
+            events: self.events,
+        };
+        pinner.pin(name, program, old, kept)
     }
 
     fn image(

@@ -6,12 +6,12 @@ use super::format::{Debian, EtcdLock, Lock};
 use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
 use super::locking::LockingError;
+use super::pin_go;
 use super::sets::{BasePackages, combine};
 use super::update_policy::UpdatePolicy;
 use crate::lock::selection::selection;
-use crate::realise::fetching::{adopt, fetch_to_file};
+use crate::realise::fetching::fetch_to_file;
 use crate::resources::Resources;
-use crate::steps::go::store_modules;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Epoch, EtcdVersion, Events, PackageOrigin};
 use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
@@ -20,8 +20,6 @@ use imgbuild_debian::relation::{Dependency, PackageName};
 use imgbuild_debian::release::Keyring;
 use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
 use imgbuild_etcd::{BuildLock, build, debian, release};
-use imgbuild_golang::HostGo;
-use imgbuild_golang::toolchain::ToolchainSources;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -413,30 +411,15 @@ impl Resolver<'_> {
         version: EtcdVersion,
         old: Option<&EtcdLock>,
     ) -> Result<EtcdLock, LockingError> {
-        let scratch = self.resources.store.scratch()?;
-        let go = HostGo::find();
-        let fetch = fetch_to_file(&self.resources.fetcher);
-        let sources = ToolchainSources {
-            go: go.as_ref(),
-            fetch: &fetch,
+        let old = match old {
+            Some(EtcdLock::Build(old)) => Some(&old.go),
+            Some(EtcdLock::Release(_)) | None => None,
         };
         let modules = build::modules(version);
-        let request = build::request(&modules);
-        let resolved = imgbuild_golang::resolve(&request, sources, scratch.path(), self.events)
-            .map_err(|source| LockingError::Modules { version, source })?;
-        let mut go = resolved.lock;
-        // A proxy that merely compresses the modules differently must not change the lock, which
-        // would change the images.
-        if let Some(EtcdLock::Build(old)) = old
-            && old.go.go_sum == go.go_sum
-        {
-            go.modules = old.go.modules;
-        }
-        let store = &self.resources.store;
-        for bundle in &resolved.toolchains {
-            adopt(store, &bundle.path, bundle.digest).map_err(LockingError::Keep)?;
-        }
-        store_modules(store, &go, &resolved.modules).map_err(LockingError::Keep)?;
+        let (go, ()) = pin_go::pin(self.resources, self.events, old, &|_| None, |resolver| {
+            Ok((resolver.modules(&build::request(&modules))?, ()))
+        })
+        .map_err(|source| LockingError::Modules { version, source })?;
         Ok(EtcdLock::Build(BuildLock { version, go }))
     }
 

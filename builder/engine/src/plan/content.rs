@@ -4,6 +4,7 @@
 //! limit, artifacts share layers, which are chosen by name so that they rarely move.
 
 use super::error::PlanError;
+use super::go;
 use super::input::PlanInput;
 use crate::graph::{StepGraph, StepHandle};
 use crate::lock::LockedBlob;
@@ -12,6 +13,7 @@ use crate::steps::container_image::{FetchBlob, ImageContent, ImageFiles};
 use crate::steps::content_layer::{ContentPart, LayerSource, PartOrigin, WriteContentLayer};
 use crate::steps::download::{DownloadedFiles, FetchDownload};
 use crate::steps::layer::{LayerName, PlannedLayer};
+use crate::steps::program::InstalledProgram;
 use crate::steps::released_layer::ReleasedLayer;
 use crate::steps::squash::Squash;
 use imgbuild_base::{ByteSize, Digest};
@@ -113,6 +115,10 @@ fn source(
 ) -> Result<Arc<dyn LayerSource>, PlanError> {
     let name = &artifact.name;
     match &artifact.source {
+        ArtifactSource::Program(program) => Ok(Arc::new(InstalledProgram {
+            program: go::compile(graph, input, name, program)?,
+            bin_dir: program.bin_dir.clone(),
+        })),
         ArtifactSource::Download(download) => {
             let locked = input.lock.content.download(name, &download.url);
             let locked = locked.ok_or_else(|| PlanError::NotLocked(name.clone()))?;

@@ -35,6 +35,8 @@ pub enum PlanError {
     ChangedArchive(SourcePath),
     #[error("the release has no layer for {0}")]
     NotReleased(String),
+    #[error("go.mod or go.sum of the program {0} has changed since it was locked")]
+    ChangedRequirements(ArtifactName),
     #[error("describing the lock")]
     State(#[source] serde_json::Error),
     #[error("describing the node {node}")]
@@ -56,6 +58,9 @@ impl Classified for PlanError {
             | Self::Release(_)
             | Self::NoPause { .. } => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")
+            }
+            Self::ChangedRequirements(_) => {
+                Failure::Lock.hint("run `imgbuild lock NAME` to pin its modules again")
             }
             Self::State(_) => Failure::Lock.into(),
             Self::Overlay(_) | Self::Container(_) | Self::Describe { .. } => Failure::Other.into(),

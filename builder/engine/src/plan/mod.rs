@@ -23,6 +23,7 @@
 mod content;
 mod digests;
 mod error;
+mod go;
 mod input;
 mod local;
 mod planner;

@@ -3,8 +3,9 @@
 use super::content::{self, ContentLayer};
 use super::digests::public_digests;
 use super::error::PlanError;
+use super::go::MAX_COST;
 use super::input::PlanInput;
-use super::programs::{self, MAX_COST};
+use super::programs;
 use crate::graph::{Input, StepGraph, StepHandle};
 use crate::lock::selection::features;
 use crate::steps::base_layer::WriteBaseLayer;

@@ -1,15 +1,12 @@
 //! Plans the steps that provide the etcd binaries for any architecture.
 
+use super::go::{self, MAX_COST};
 use crate::graph::StepGraph;
 use crate::lock::EtcdLock;
 use crate::steps::etcd::ProvideEtcd;
 use crate::steps::fetch::FetchRelease;
-use crate::steps::go::{FetchModules, FetchToolchain};
 use imgbuild_base::Arch;
 use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock};
-
-/// The highest cost, which makes a step start first.
-pub(super) const MAX_COST: u64 = u64::MAX;
 
 /// Returns the step that provides the binaries of a pinned etcd for `arch`.
 ///
@@ -43,17 +40,9 @@ fn released(
 }
 
 fn compiled(graph: &mut StepGraph, lock: &BuildLock, arch: Arch) -> ProvideEtcd {
-    let toolchain = FetchToolchain {
-        lock: lock.go.toolchain.clone(),
-    };
-    let version = toolchain.lock.version.to_string();
-    let toolchain = graph.add(version, MAX_COST, toolchain);
-    let modules = FetchModules {
-        lock: lock.go.clone(),
-        toolchain: toolchain.clone(),
-    };
+    let (toolchain, modules) = go::inputs(graph, &lock.go, lock.version.to_string());
     ProvideEtcd::Build {
-        modules: graph.add(lock.version.to_string(), MAX_COST, modules),
+        modules,
         toolchain,
         lock: lock.clone(),
         arch,

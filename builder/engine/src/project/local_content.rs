@@ -5,10 +5,13 @@ use crate::project::Project;
 use crate::steps::container_image::image_mistake;
 use imgbuild_base::{AnyError, Body, Bounded};
 use imgbuild_formats::oci::MAX_IMAGE;
-use imgbuild_recipe::resolved::{ArtifactSource, ImageOrigin};
-use imgbuild_recipe::values::{ArtifactName, SourcePath};
+use imgbuild_golang::LocalModule;
+use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, ImageOrigin};
+use imgbuild_recipe::values::{ArtifactName, GoSource, ModuleDirectory, SourcePath};
 use std::io::Read as _;
 use std::path::Path;
+use std::sync::Arc;
 
 pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
     let mut local = LocalContent::default();
@@ -18,6 +21,12 @@ pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
         {
             let archive = read_image(project, &artifact.name, path)?;
             local.images.insert(path.clone(), archive);
+        }
+        if let ArtifactSource::Program(program) = &artifact.source
+            && let GoSource::Local(dir) = &program.go
+        {
+            let module = go_module(project, &artifact.name, dir)?;
+            local.go_modules.insert(dir.clone(), Arc::new(module));
         }
     }
     Ok(local)
@@ -37,4 +46,30 @@ pub(crate) fn read_image(
         project.underline_artifacts(vec![image_mistake(name, error.to_string(), instead)])
     })?;
     Ok(Body::new(bytes))
+}
+
+/// Reads the sources of the program `name`.
+pub(crate) fn go_module(
+    project: &Project,
+    name: &ArtifactName,
+    dir: &ModuleDirectory,
+) -> Result<LocalModule, AnyError> {
+    let base = project.source_dir().unwrap_or(Path::new(""));
+    let module = LocalModule::read(&dir.below(base));
+    let module = module.map_err(|error| project.underline_program(name, error))?;
+    let private = [project.secret_path(), project.out_path()];
+    if let Some(path) = private.iter().find(|path| module.overlaps(path)) {
+        let mistake = ArtifactMistake {
+            artifact: name.clone(),
+            place: ArtifactPlace::Source,
+            problem: format!(
+                "the program would embed {}, but its binary is public",
+                path.display()
+            ),
+            instead: "narrow its //go:embed patterns, or move it to a separate directory"
+                .to_owned(),
+        };
+        return Err(project.underline_artifacts(vec![mistake]).into());
+    }
+    Ok(module)
 }

@@ -2,7 +2,10 @@
 
 use super::Project;
 use crate::realise::StepError;
+use crate::steps::program;
+use imgbuild_base::AnyError;
 use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::values::ArtifactName;
 
 impl Project {
     /// Returns an error that underlines each problem in its artifact's section.
@@ -15,6 +18,15 @@ impl Project {
             None => found
                 .pop()
                 .map_or(StepError::Files(Vec::new()), StepError::from),
+        }
+    }
+
+    /// Underlines an error of the program `name`, if the recipe is at fault.
+    pub(crate) fn underline_program(&self, name: &ArtifactName, error: AnyError) -> AnyError {
+        match program::mistake(name, &error) {
+            Some(found) => AnyError::from(self.underline_artifacts(vec![found]))
+                .as_failure(error.class().failure),
+            None => error.while_doing(format!("preparing the program {name}")),
         }
     }
 

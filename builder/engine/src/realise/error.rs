@@ -107,7 +107,7 @@ pub enum StepError {
     Collision(#[from] Collision),
     #[error(transparent)]
     Path(#[from] PathError),
-    #[error("compiling etcd needs Linux on amd64 or arm64")]
+    #[error("compiling Go code needs Linux on amd64 or arm64")]
     Host,
     #[error("the lock pins no Go toolchain for {0}")]
     Unpinned(HostPlatform),
@@ -122,9 +122,9 @@ pub enum StepError {
     #[error("the base system")]
     Node(#[from] imgbuild_cluster::ComposeNodeError),
     #[error("the stored {what} of {step} is damaged each time that it is read")]
-    KeepsBreaking { step: String, what: &'static str },
+    KeepsBreaking { step: String, what: String },
     #[error("the stored result of {step} has no {what}")]
-    Incomplete { step: String, what: &'static str },
+    Incomplete { step: String, what: String },
     #[error("{step} gave a different result when it was rebuilt")]
     Changed { step: String },
 }

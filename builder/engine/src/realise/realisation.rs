@@ -198,7 +198,7 @@ impl Realisation {
                 let make = || step.work().make(inputs, self);
                 let products = timed(&self.events, step.name(), make)?;
                 Ok::<_, StepError>(StepResult {
-                    what: name.clone(),
+                    what: name.to_owned().clone(),
                     inputs: step.facts().shown(),
                     outputs: products.objects,
                     values: products.values,
@@ -214,13 +214,16 @@ impl Realisation {
     pub(crate) fn object<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
-        name: &'static str,
+        name: &str,
     ) -> Result<VerifiedObject, StepError> {
         for _ in 0..ATTEMPTS {
             let result = self.result(step)?;
             if !result.outputs.contains_key(name) {
                 let step = step.name().to_string();
-                return Err(StepError::Incomplete { step, what: name });
+                return Err(StepError::Incomplete {
+                    step,
+                    what: name.to_owned(),
+                });
             }
             if let Some(object) = self.verified_output(&result, name)? {
                 return Ok(object);
@@ -228,7 +231,7 @@ impl Realisation {
         }
         Err(StepError::KeepsBreaking {
             step: step.name().to_string(),
-            what: name,
+            what: name.to_owned(),
         })
     }
 
@@ -244,7 +247,7 @@ impl Realisation {
             .map(|output| output.digest)
             .ok_or_else(|| StepError::Incomplete {
                 step: step.name().to_string(),
-                what: name,
+                what: name.to_owned(),
             })
     }
 

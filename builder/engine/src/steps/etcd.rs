@@ -12,7 +12,7 @@ use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::{BuildLock, EtcdBinaries, PROGRAMS, ReleaseLock, debian};
 use imgbuild_golang::sandbox::Namespaces;
-use imgbuild_golang::{CompileRequest, compile};
+use imgbuild_golang::{CompileRequest, Reuse, compile};
 use imgbuild_store::VerifiedObject;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -186,7 +186,10 @@ fn compiled(
             toolchain: toolchain.path(),
             modules: &bundle_file(modules),
             arch,
+            local: None,
             values: &[],
+            flags: &[],
+            reuse: Reuse::Never,
             scratch: scratch.path(),
             namespaces: Namespaces::Try,
         },

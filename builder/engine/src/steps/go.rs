@@ -89,10 +89,7 @@ impl Step for FetchModules {
     const KIND: Kind = Kind {
         name: "go-modules",
         version: 1,
-        doing: (
-            "fetching the Go modules",
-            "getting the Go modules of etcd {}",
-        ),
+        doing: ("fetching the Go modules", "getting the Go modules ({})"),
         kept: ResultStorage::Store,
         is_shared: false,
     };
@@ -118,7 +115,9 @@ impl Step for FetchModules {
 
 impl FetchModules {
     fn download(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
-        online(&run.resources, "Go modules")?;
+        if !self.lock.go_sum.is_empty() {
+            online(&run.resources, "Go modules")?;
+        }
         let toolchain = run.file(&self.toolchain)?;
         let scratch = run.store().scratch()?;
         let go = unpacked_go(&self.lock.toolchain, &toolchain, scratch.path())?;

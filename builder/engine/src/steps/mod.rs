@@ -18,6 +18,7 @@ pub mod layer;
 pub mod modules_layer;
 pub mod node;
 pub(crate) mod packed_tree;
+pub mod program;
 pub(crate) mod released_layer;
 pub mod reproduce;
 pub mod squash;
@@ -44,6 +45,7 @@ mod tests {
             (base_layer::WriteBaseLayer::KIND, "base-layer", 5),
             (modules_layer::WriteModulesLayer::KIND, "modules-layer", 1),
             (boot_files::MakeBootFiles::KIND, "boot", 5),
+            (program::CompileProgram::KIND, "go-program", 1),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
             (download::FetchDownload::KIND, "fetch", 1),

@@ -12,7 +12,7 @@ mod commit;
 pub use commit::{Commit, CommitError};
 
 use crate::bundle::{self, BundleFile, publish};
-use crate::compiler::{CompiledProgram, Compiler, CompilerSetup};
+use crate::compiler::{CompiledProgram, Compiler, CompilerSetup, Reuse};
 use crate::dirhash::H1;
 use crate::download_progress::cache;
 use crate::gosum::{GoSum, GoSumError, ModuleHash};
@@ -119,7 +119,7 @@ pub fn acquire(
     let mut sums = String::new();
     for program in request.programs {
         let dir = tree.join(program.dir);
-        go.load(&home, &dir, &["."])?;
+        go.load(&home, &dir, &[], &["."])?;
         sums += &fs_err::read_to_string(dir.join("go.sum"))?;
     }
     let mut sum: GoSum = sums.parse().map_err(|error: GoSumError| {
@@ -275,6 +275,7 @@ pub fn build(
         modules,
         arch: request.arch,
         scratch: request.scratch,
+        reuse: Reuse::Never,
         namespaces: request.namespaces,
     })?;
     let dir = compiler.dir(DIR)?;

@@ -252,12 +252,20 @@ fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process
     })
 }
 
-/// Replaces `{name}` placeholders with the paths of the mounts.
+/// Protects text that may contain braces from the replacement of placeholders.
+pub(crate) fn escape(text: &str) -> String {
+    text.replace('{', "{{")
+}
+
+/// Replaces `{name}` placeholders with the paths of the mounts, and `{{` with `{`.
 fn expand(text: &str, mounts: &[Mount], path: impl Fn(&Mount) -> &Path) -> String {
-    mounts.iter().fold(text.to_owned(), |text, mount| {
-        let name = format!("{{{}}}", mount.name);
-        text.replace(&name, &path(mount).to_string_lossy())
-    })
+    let expand = |part: &str| {
+        mounts.iter().fold(part.to_owned(), |text, mount| {
+            let name = format!("{{{}}}", mount.name);
+            text.replace(&name, &path(mount).to_string_lossy())
+        })
+    };
+    text.split("{{").map(expand).collect::<Vec<_>>().join("{")
 }
 
 impl fmt::Display for Confinement {

@@ -123,7 +123,14 @@ fn du(terminal: &Terminal, store: &Store) -> Result<()> {
         .collect();
     rows.push(row(&"fetched and unnamed", usage.unreferenced));
     rows.push(row(&"cut-off downloads", usage.partials));
-    rows.push(row(&"all", usage.objects));
+    if usage.workspaces.count > 0 {
+        rows.push(row(&"compiled Go packages", usage.workspaces));
+    }
+    let all = KindUsage {
+        bytes: usage.objects.bytes + usage.workspaces.bytes,
+        ..usage.objects
+    };
+    rows.push(row(&"all", all));
     let cells: Vec<Vec<String>> = rows
         .iter()
         .map(|row| {

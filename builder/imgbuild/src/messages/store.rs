@@ -6,7 +6,8 @@ use serde::Serialize;
 /// Disk usage of one kind of data.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Usage {
-    /// A kind of step, `fetched and unnamed`, `cut-off downloads`, or, in the last entry, `all`.
+    /// A kind of step, `fetched and unnamed`, `cut-off downloads`, `compiled Go packages`, or, in the
+    /// last entry, `all`.
     pub(crate) kind: String,
     /// Number of items.
     pub(crate) count: u64,

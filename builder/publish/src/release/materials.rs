@@ -52,6 +52,7 @@ fn of_content(content: &ContentLock) -> Vec<Material> {
     for one in &content.images {
         materials.push(Material::container_image(&one.name, one.sha256));
     }
+    materials.extend(content.programs.iter().flat_map(|one| of_go(&one.go)));
     materials
 }
 

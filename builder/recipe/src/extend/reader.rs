@@ -5,7 +5,7 @@ use crate::checker::{Checker, Located, Reported, mistake, parse};
 use crate::error::nearest;
 use crate::keys::{self, is_host_path};
 use crate::language::{Section, Shape};
-use crate::values::SourcePath;
+use crate::values::{GoSource, SourcePath};
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 use toml::Spanned;
@@ -284,6 +284,13 @@ fn rebase_value(value: &mut DeValue<'_>, shape: &Shape, dir: &Path) {
         (Shape::List(shape), DeValue::Array(items)) => {
             for item in items.iter_mut() {
                 rebase_value(item.get_mut(), shape, dir);
+            }
+        }
+        (Shape::Text(form), DeValue::String(source))
+            if std::ptr::eq(*form, &keys::program::SOURCE_FORM) =>
+        {
+            if let Ok(GoSource::Local(directory)) = source.parse() {
+                *source = format!("./{}", tidy(&directory.below(dir)).display()).into();
             }
         }
         (Shape::Text(form), DeValue::String(path)) if is_host_path(form) => {

@@ -18,6 +18,7 @@ pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod package;
 pub(crate) mod pki;
+pub(crate) mod program;
 pub(crate) mod repository;
 pub(crate) mod snapshots;
 mod suggest;
@@ -56,6 +57,7 @@ pub static RECIPE: Section = Section {
         &REPOSITORY.spec,
         &USER.spec,
         &DOWNLOAD.spec,
+        &PROGRAM.spec,
         &VARS.spec,
         &CONTAINER_IMAGE.spec,
         &FILE.spec,
@@ -181,6 +183,15 @@ pub(crate) static REPOSITORY: TablesKey = TablesKey::new(
 )
 .never_of_nodes("all nodes' packages are resolved together")
 .aka(&["repositories", "repo", "repos", "apt", "sources"]);
+
+pub(crate) static PROGRAM: TablesKey = TablesKey::new(
+    "program",
+    &Many(&program::PROGRAM),
+    Depends("none"),
+    "Go programs, compiled from source.",
+)
+.never_of_nodes("select nodes with `program.nodes`")
+.aka(&["programs", "go", "golang"]);
 
 pub(crate) static USER: TablesKey = TablesKey::new(
     "user",

@@ -1,7 +1,7 @@
 //! Reads the sections of all artifacts, and assigns them to their nodes.
 
 use super::declaration::Declaration;
-use super::{container_image, download};
+use super::{container_image, download, program};
 use crate::checker::{Located, Reported, Table, TablesKey, mistake};
 use crate::error::{nearest, one_of};
 use crate::keys;
@@ -14,6 +14,7 @@ type Reader = fn(&Table<'_>, Arch) -> Result<Declaration, Reported>;
 
 static KINDS: &[(&TablesKey, Reader)] = &[
     (&keys::DOWNLOAD, download::read),
+    (&keys::PROGRAM, program::read),
     (&keys::CONTAINER_IMAGE, container_image::read),
 ];
 

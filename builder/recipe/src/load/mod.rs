@@ -25,6 +25,7 @@ mod nodes;
 mod options;
 mod paths;
 mod pki;
+mod program;
 mod repositories;
 mod rights;
 mod selection;

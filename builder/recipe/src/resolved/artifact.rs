@@ -1,5 +1,6 @@
 //! Artifacts: software from outside Debian, which nodes get in shared layers.
 
+use super::program::GoProgram;
 use crate::values::{ArtifactName, DownloadUrl, FileMode, ImageName, SourcePath, UrlWord};
 use imgbuild_base::{Digest, TreePath};
 use serde::Serialize;
@@ -27,6 +28,7 @@ impl Artifact {
 #[serde(rename_all = "snake_case")]
 pub enum ArtifactSource {
     Download(Download),
+    Program(GoProgram),
     ContainerImage(ContainerImage),
 }
 
@@ -35,6 +37,7 @@ impl ArtifactSource {
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Download(_) => "download",
+            Self::Program(_) => "program",
             Self::ContainerImage(_) => "image",
         }
     }
@@ -43,6 +46,7 @@ impl ArtifactSource {
     pub const fn is_local(&self) -> bool {
         match self {
             Self::Download(_) => false,
+            Self::Program(program) => program.is_local(),
             Self::ContainerImage(image) => match image.origin {
                 ImageOrigin::Registry => false,
                 ImageOrigin::Archive(_) => true,
@@ -54,6 +58,7 @@ impl ArtifactSource {
     /// Returns the settings that the lock depends on, as text. It may contain credentials.
     pub(crate) fn locked(&self) -> String {
         match self {
+            Self::Program(program) => program.locked(),
             Self::Download(download) => {
                 let version = download.version.iter().map(|it| format!(" version {it}"));
                 let sha256 = download.sha256.iter().map(|it| format!(" sha256 {it}"));
@@ -129,6 +134,13 @@ pub enum ArtifactPlace {
     /// The key that names the origin, such as `url`.
     Source,
     Checksum,
+    /// The command with this binary name.
+    Command(String),
+    /// An entry of `set`.
+    Variable(String),
+    /// An entry of `replace`.
+    Replacement(String),
+    Toolchain,
     /// A member of an archive.
     Member(TreePath),
     /// The destination that is or contains this path on the node.

@@ -16,6 +16,7 @@ mod node;
 mod part;
 mod peers;
 mod pki;
+mod program;
 mod protection;
 mod repository;
 mod rights;
@@ -52,6 +53,7 @@ pub use pki::{
     ClientPlace, FilePair, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient, PkiFiles,
     PkiLayout, PkiServer,
 };
+pub use program::GoProgram;
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
 pub use repository::Repository;
 pub use rights::{

@@ -15,6 +15,7 @@ mod link;
 mod listen;
 mod mapped;
 mod network;
+mod program;
 mod repository;
 mod rights;
 mod ssh_options;
@@ -44,6 +45,11 @@ pub use link::{DomainName, HostsEntry, MacAddress, Mtu, OpenPort, Protocol, Vlan
 pub use listen::{AdvertisedUrl, ListenAddress, UrlPattern};
 pub(crate) use mapped::{ip_address, is_mapped};
 pub use network::{InterfaceName, San};
+pub(crate) use program::{
+    BuildTag, CommandPath, GoRelease, LinkerValue, LinkerVariable, ModulePattern, ModuleVersion,
+    binary_name,
+};
+pub use program::{GoSource, ModuleDirectory};
 pub use repository::{RepositoryComponent, RepositoryName, RepositorySuite, SigningKeyPath};
 pub use rights::{KeyPattern, RoleName};
 pub use timezone::TimeZone;

@@ -135,7 +135,7 @@ impl Recipe {
             for artifact in &mut node.system.artifacts {
                 match &mut artifact.source {
                     ArtifactSource::Download(download) => mask_url(&mut download.url),
-                    ArtifactSource::ContainerImage(_) => {}
+                    ArtifactSource::Program(_) | ArtifactSource::ContainerImage(_) => {}
                 }
             }
             for (question, answer) in &mut node.system.base.debconf {

@@ -309,3 +309,27 @@ fn du_counts_by_kind() {
     assert_eq!((usage.objects.count, usage.objects.bytes), (3, 9));
     assert_eq!((usage.unreferenced.count, usage.unreferenced.bytes), (1, 4));
 }
+
+#[test]
+fn workspaces_are_removed_when_old_or_too_large() {
+    let (_directory, store) = fresh();
+    let [old, new] = ["old", "new"].map(|name| {
+        let workspace = store.workspace(&key("work", name), name).unwrap();
+        fs_err::write(workspace.path().join("file"), "12345").unwrap();
+        workspace.path().to_owned()
+    });
+    age(&old, 10);
+    assert_eq!(store.du().unwrap().workspaces.bytes, 10);
+    let after_a_week = GcPolicy {
+        older_than: Some(Duration::from_secs(7 * 86_400)),
+        ..policy()
+    };
+    assert_eq!(store.gc(&after_a_week).unwrap().freed, 5);
+    assert!(!old.exists() && new.exists());
+    let small = GcPolicy {
+        max_size: Some(4),
+        ..policy()
+    };
+    assert_eq!(store.gc(&small).unwrap().freed, 5);
+    assert!(!new.exists());
+}
