@@ -7,7 +7,7 @@ use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::TreePath;
-use imgbuild_recipe::resolved::{Account, Node};
+use imgbuild_recipe::resolved::{Account, Group, Node};
 use std::fmt::Write as _;
 
 /// Directory of the recipe's authorized keys. The ssh server also reads those in users' home
@@ -23,16 +23,19 @@ pub(crate) fn lines(
     below: &LowerLayers,
     others: &str,
 ) -> Result<String, ComposeNodeError> {
-    let accounts = &node.system.accounts;
+    let (accounts, groups) = (&node.system.accounts, &node.system.groups);
     let made = |group: &str| {
         let by_file = others.lines().any(|line| {
             let mut words = line.split_whitespace();
             let kind = words.next().unwrap_or_default().trim_end_matches('!');
             ["u", "g"].contains(&kind) && words.next() == Some(group)
         });
-        by_file || accounts.iter().any(|other| other.name.as_str() == group)
+        by_file
+            || groups.iter().any(|own| own.name.as_str() == group)
+            || accounts.iter().any(|other| other.name.as_str() == group)
     };
-    let mut lines = String::new();
+    let mut lines = group_lines(groups, below)?;
+    let mut missing = Vec::new();
     for account in accounts {
         let Account { name, uid, .. } = account;
         if below.users().contains_key(name.as_str()) || below.groups().contains_key(name.as_str()) {
@@ -50,11 +53,38 @@ pub(crate) fn lines(
         let (home, shell) = (account.home.absolute(), shell(node, account, below)?);
         let _ = writeln!(lines, "u {name} {uid} - {home} {shell}");
         for group in &account.groups {
-            if !below.groups().contains_key(group.as_str()) && !made(group.as_str()) {
-                let known: Vec<&str> = below.groups().keys().map(String::as_str).collect();
-                return Err(ComposeNodeError::Group(group.to_string(), known.join(", ")));
+            let exists = below.groups().contains_key(group.as_str()) || made(group.as_str());
+            if !exists && !missing.contains(&group.to_string()) {
+                missing.push(group.to_string());
             }
             let _ = writeln!(lines, "m {name} {group}");
+        }
+    }
+    if !missing.is_empty() {
+        return Err(below.missing_groups(missing));
+    }
+    Ok(lines)
+}
+
+/// Returns the sysusers.d(5) lines for the groups that no package has.
+fn group_lines(groups: &[Group], below: &LowerLayers) -> Result<String, ComposeNodeError> {
+    let mut lines = String::new();
+    for Group { name, gid } in groups {
+        let existing = below.groups().get(name.as_str());
+        let rival = gid.and_then(|gid| {
+            let mut all = below.groups().iter();
+            all.find(|(other, id)| (*other == name.as_str()) != (**id == gid))
+        });
+        if let Some((other, id)) = rival {
+            return Err(ComposeNodeError::GidConflict {
+                group: name.clone(),
+                other: other.clone(),
+                gid: *id,
+            });
+        }
+        if existing.is_none() {
+            let gid = gid.map_or("-".to_owned(), |gid| gid.to_string());
+            let _ = writeln!(lines, "g {name} {gid}");
         }
     }
     Ok(lines)
@@ -93,7 +123,7 @@ pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), Com
     }
     let mut homes = "# Home directories of the recipe's users.\n".to_owned();
     for Account { name, home, .. } in accounts {
-        let _ = writeln!(homes, "d {} 0700 {name} {name}", home.absolute());
+        let _ = writeln!(homes, "d {} :0700 {name} {name}", home.absolute());
     }
     layer.text("etc/tmpfiles.d/users.conf", homes)?;
     let with_keys: Vec<&Account> = accounts

@@ -8,8 +8,8 @@ use crate::pod::Pod;
 use crate::render::context::{Scope, SecretRef};
 use crate::{
     CLOCK_FLOOR, ComposeNodeError, Issuance, LowerLayers, Quorum, RecipeFiles, SystemIds, access,
-    accounts, admin, clock, config, etcdctl, files, first_start, identity, kernel, network,
-    overlay, reload, rights, snapshots, trust, unit, units, updates,
+    accounts, admin, clock, config, etcdctl, files, first_start, identity, kernel, logins, network,
+    overlay, reload, rights, snapshots, state, trust, unit, units, updates,
 };
 use imgbuild_base::{Digest, Epoch, Kind, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
@@ -271,8 +271,11 @@ impl<'a> Composer<'a> {
             below,
             &contents,
         )?;
+        let generated = layer.entries().map(|(path, _)| path.clone()).collect();
         files::add(&mut layer, node, below, &contents)?;
         layer.inherit_directories(|dir| below.directory(dir));
+        logins::add(&mut layer, node, below)?;
+        state::add(&mut layer, system, below, &generated)?;
         Ok(layer.into_tree())
     }
 

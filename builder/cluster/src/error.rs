@@ -49,8 +49,17 @@ pub enum ComposeNodeError {
     /// A user missing from the base layer, and the list of existing users.
     #[error("no such user {0}: the base system and its packages have {1}")]
     User(String, String),
-    #[error("no such group {0}: the base system and its packages have {1}")]
-    Group(String, String),
+    #[error("no such group {names}: the base system and its packages have {1}", names = .0.join(", "))]
+    Groups(Vec<String>, String),
+    #[error(
+        "the `gid` of the [[group]] {group} conflicts with a package's group: {other} has the number \
+         {gid}; remove `gid`, or set a different one"
+    )]
+    GidConflict {
+        group: AccountName,
+        other: String,
+        gid: u32,
+    },
     #[error(
         "there is already a user or group {0} in the base system or a package: choose another name \
          for the [[user]]"
@@ -158,6 +167,13 @@ impl Classified for ComposeNodeError {
             Self::Issue(error) => error.class(),
             Self::TreePath(_) | Self::HostKey(..) | Self::DeployKey(_) | Self::Template(..) => {
                 Failure::Other.into()
+            }
+            Self::Groups(names, _) => {
+                let sections: Vec<String> = names
+                    .iter()
+                    .map(|name| format!("a [[group]] with `name = \"{name}\"`"))
+                    .collect();
+                Failure::Recipe.hint(format!("add {}", sections.join(", ")))
             }
             _ => Failure::Recipe.into(),
         }

@@ -121,6 +121,8 @@ pub(crate) fn check_named(
 fn check_ancestors(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeNodeError> {
     let through = path.ancestors().find_map(|dir| match below.kind(&dir)? {
         Kind::Directory => None,
+        // Certificates below /home stay in the layer, where a directory replaces the link.
+        Kind::Symlink(_) if dir.as_str() == "home" => None,
         other => Some((dir, other.describe())),
     });
     match through {

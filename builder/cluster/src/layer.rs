@@ -1,5 +1,5 @@
 use crate::ComposeNodeError;
-use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
+use imgbuild_base::{Entry, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Certificate, PrivateText};
 use std::collections::BTreeSet;
 
@@ -140,6 +140,15 @@ impl LayerTree {
     /// Returns the kind of the entry at `path`.
     pub(crate) fn kind(&self, path: &TreePath) -> Option<&Kind> {
         self.tree.get(path).map(|entry| &entry.kind)
+    }
+
+    /// Returns the owner and mode of the entry at `path`.
+    pub(crate) fn meta_of(&self, path: &TreePath) -> Option<Meta> {
+        self.tree.get(path).map(|entry| entry.meta)
+    }
+
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&TreePath, &Entry)> {
+        self.tree.iter()
     }
 
     /// Lists the names in a directory.

@@ -12,8 +12,8 @@
 //! - [`config`]: etcd's settings, as flags, an environment file or a configuration file.
 //! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it.
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
-//!   own additions come last: users, files ([`RecipeFiles`]), units and kernel settings. They are
-//!   validated against the [`LowerLayers`]. [`Contents`] renders their templates.
+//!   own additions come last: users, files ([`RecipeFiles`]), directories, units and kernel
+//!   settings. They are validated against the [`LowerLayers`]. [`Contents`] renders their templates.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
 //! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
 //!
@@ -39,6 +39,7 @@ mod issuance;
 mod kernel;
 mod layer;
 pub mod layout;
+mod logins;
 mod lower_layers;
 pub mod network;
 pub mod overlay;
@@ -51,6 +52,7 @@ mod render;
 mod rights;
 mod snapshots;
 mod sources;
+mod state;
 mod template;
 pub mod trust;
 pub mod unit;

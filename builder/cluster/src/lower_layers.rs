@@ -1,6 +1,6 @@
 use crate::ComposeNodeError;
 use crate::layer::{Owner, SystemIds, names};
-use imgbuild_base::{Kind, Meta, Tree, TreePath};
+use imgbuild_base::{Entry, Kind, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
 /// The parts of the lower layers that a node's layer depends on: every path, plus the contents of
@@ -60,6 +60,10 @@ impl LowerLayers {
         self.tree.get(path).map(|entry| &entry.kind)
     }
 
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&TreePath, &Entry)> {
+        self.tree.iter()
+    }
+
     /// Lists the names in a directory.
     pub(crate) fn names(&self, dir: &TreePath) -> Vec<String> {
         names(&self.tree, dir)
@@ -88,9 +92,12 @@ impl LowerLayers {
         let gid = self.groups.get(group).copied();
         Ok(Owner {
             uid: uid.ok_or_else(|| ComposeNodeError::User(user.to_owned(), known(&self.users)))?,
-            gid: gid
-                .ok_or_else(|| ComposeNodeError::Group(group.to_owned(), known(&self.groups)))?,
+            gid: gid.ok_or_else(|| self.missing_groups(vec![group.to_owned()]))?,
         })
+    }
+
+    pub(crate) fn missing_groups(&self, names: Vec<String>) -> ComposeNodeError {
+        ComposeNodeError::Groups(names, known(&self.groups))
     }
 
     /// Looks up a user and its primary group.

@@ -6,6 +6,7 @@ use crate::images::assembly::Assembly;
 use crate::images::formats;
 use crate::images::node_disk::{NodeDisk, NodeSystem};
 use crate::images::summary;
+use crate::lock::selection::missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::{OutDir, make_private_dir, put_file};
 use crate::project::request::Request;
@@ -33,6 +34,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         for problem in request.script_problems() {
             request.events.warn_once(problem.to_string());
         }
+        warn_about_users(request)?;
     }
     let passphrases = if request.formats.iter().any(|format| format.has_system()) {
         passphrase::read(request)?
@@ -83,6 +85,19 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         steps: assembly.steps(),
         took: started.elapsed(),
     })
+}
+
+fn warn_about_users(request: &Request) -> Result<(), AnyError> {
+    let packages = &request.lock.debian.packages;
+    let is_locked = |name: &str| packages.iter().any(|package| package.name.as_str() == name);
+    let effects = missing_for_users(&request.project.recipe, is_locked)
+        .map_err(|error| Failure::Other.error(error))?;
+    for effect in effects {
+        request.events.warn(format!(
+            "{effect}: run `imgbuild lock` for this recipe to add the missing packages"
+        ));
+    }
+    Ok(())
 }
 
 /// Writes the Secure Boot public keys, for platforms that enrol them externally.

@@ -1,6 +1,7 @@
 //! Derives problems and their remedies from a cluster's state.
 
 use crate::api::{AlarmKind, MemberId, WRONG_CLUSTER_HINT, is_untrusted_certificate};
+use crate::kept_files;
 use crate::node::NodeState;
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::{ByteSize, Epoch};
@@ -284,6 +285,9 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             format!("{unit} has failed on {name}"),
             format!("check its log over ssh: journalctl -u {unit}"),
         );
+    }
+    if let Some(finding) = kept_files::describe(name, state) {
+        add(finding, kept_files::REMEDY.to_owned());
     }
     let (size, free) = state.state;
     if free < size / 10 {

@@ -33,6 +33,7 @@ mod downgrade;
 pub mod flaws;
 mod host_keys;
 pub mod interrupted_restore;
+mod kept_files;
 mod leadership;
 pub mod maintenance_lock;
 pub mod member;

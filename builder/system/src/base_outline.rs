@@ -4,7 +4,13 @@ use imgbuild_base::{Body, Entry, Kind, Tree, TreePath};
 use imgbuild_systemd::UNIT_DIRS;
 
 /// Files that define users and groups.
-const ACCOUNTS: [&str; 3] = ["etc/passwd", "etc/group", "etc/shadow"];
+const ACCOUNTS: [&str; 5] = [
+    "etc/passwd",
+    "etc/group",
+    "etc/shadow",
+    "etc/subuid",
+    "etc/subgid",
+];
 
 /// Directories whose files refer to units and users.
 const NAMING: [&str; 2] = ["etc/tmpfiles.d", "usr/lib/tmpfiles.d"];
@@ -27,6 +33,7 @@ pub fn outline(tree: &Tree) -> Tree {
 fn keeps_content(path: &TreePath) -> bool {
     let within = |dir: &&str| path.is_within(dir);
     ACCOUNTS.contains(&path.as_str())
+        || path.is_within("etc/skel")
         || UNIT_DIRS.iter().any(within)
         || NAMING.iter().any(within)
         || crate::triggers::INPUTS.iter().any(within)

@@ -78,6 +78,8 @@ pub struct PackageSelection {
     /// Packages that are installed if a requested package or one of its dependencies recommends
     /// them.
     pub recommended: BTreeSet<String>,
+    /// Packages for users who log in.
+    pub login: BTreeSet<String>,
     pub standard: StandardPackages,
 }
 
@@ -131,6 +133,7 @@ struct PackagesFile {
     kernel: Kernels,
     replaceable: BTreeMap<String, BTreeSet<String>>,
     recommended: PackageList,
+    login: PackageList,
     standard: StandardPackages,
     feature: BTreeMap<String, PackageList>,
 }
@@ -178,6 +181,7 @@ pub fn select(
         replaceable: file.replaceable,
         standard: file.standard,
         recommended: file.recommended.packages.into_iter().collect(),
+        login: file.login.packages.into_iter().collect(),
     };
     // Debian's signed loaders are not needed if the firmware trusts only the cluster's key.
     let own = (!machine.features.contains(&Feature::Verified)).then_some(own);

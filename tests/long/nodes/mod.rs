@@ -5,3 +5,4 @@ mod overlays;
 mod packages;
 mod screens;
 mod ssh;
+mod state;

@@ -28,7 +28,8 @@ impl Entry {
 }
 
 /// Package paths that are removed from the tree because the node gets them elsewhere.
-const TAKEN_OUT: [(&str, &str); 7] = [
+const TAKEN_OUT: [(&str, &str); 8] = [
+    ("usr/lib/tmpfiles.d/home.conf", "/home is a link"),
     (
         "boot/",
         "the kernel is on the boot partition, /boot is a link to it",
@@ -58,7 +59,8 @@ const TAKEN_OUT: [(&str, &str); 7] = [
 
 /// Package paths that are replaced to match what maintainer scripts or a running system would
 /// create.
-const REPLACED: [(&str, &str); 5] = [
+const REPLACED: [(&str, &str); 6] = [
+    ("home", "a link to the state partition"),
     ("etc/nsswitch.conf", "as libc-bin's script would copy it"),
     ("etc/mtab", "a link, as systemd-tmpfiles would make it"),
     (

@@ -53,6 +53,7 @@ mod secured_disks;
 mod security;
 mod sizes;
 mod store;
+mod sync_state;
 mod templates;
 mod terminals;
 mod tour;

@@ -13,5 +13,6 @@ mod networkd;
 mod overrides;
 mod pinned;
 mod rights;
+mod state;
 mod system;
 mod walkthroughs;

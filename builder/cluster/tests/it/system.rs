@@ -228,7 +228,7 @@ fn creates_user_accounts() {
         assert!(shadow.starts_with("root:*:"), "{shadow}");
         assert_eq!(
             text(&tree, "etc/tmpfiles.d/users.conf").lines().nth(1),
-            Some("d /var/home/anna 0700 anna anna")
+            Some("d /var/home/anna :0700 anna anna")
         );
         assert!(text(&tree, "etc/ssh/authorized_keys.d/anna").ends_with(" anna\n"));
         assert!(tree.at("etc/ssh/authorized_keys.d/app").is_none());

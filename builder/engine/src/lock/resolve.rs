@@ -9,7 +9,7 @@ use super::locking::LockingError;
 use super::pin_go;
 use super::sets::{BasePackages, combine};
 use super::update_policy::UpdatePolicy;
-use crate::lock::selection::selection;
+use crate::lock::selection::{for_users, selection};
 use crate::realise::fetching::fetch_to_file;
 use crate::resources::Resources;
 use imgbuild_base::event::Unit;
@@ -263,6 +263,13 @@ impl Resolver<'_> {
             .clone()
             .filter(|record| record.essential || standard.essential.contains(record.name));
         let (mut wished, named) = requested_packages(essential, base)?;
+        for name in for_users(self.recipe, base, &selection) {
+            let mut records = indexes.iter().flat_map(|index| &index.records);
+            if records.any(|record| record.name == name) {
+                let name: PackageName = name.parse().map_err(LockingError::Wanted)?;
+                wished.push(Dependency::from(&name));
+            }
+        }
         let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
         let runs_more = base.essential || !base.packages.is_empty();
         let expected = debians

@@ -1,7 +1,7 @@
 //! Selects the packages for a recipe's board and features.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{BaseSpec, Encryption};
+use imgbuild_recipe::resolved::{Account, BaseSpec, Encryption};
 use imgbuild_system::Overlays;
 use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection, PackagesError};
 use std::collections::BTreeSet;
@@ -43,4 +43,58 @@ pub(crate) fn selection(
         features: &features(recipe),
     };
     packages::select(&Overlays::builtin(), &machine)
+}
+
+/// The package that registers a login with logind.
+const SESSIONS: &str = "libpam-systemd";
+const SUDO: &str = "sudo";
+
+/// Returns the packages that the recipe's users need, although the recipe does not name them.
+///
+/// They are not among the lock's inputs, so that a lock without them stays valid.
+pub(crate) fn for_users<'a>(
+    recipe: &Recipe,
+    base: &BaseSpec,
+    selection: &'a PackageSelection,
+) -> BTreeSet<&'a str> {
+    let accounts = || recipe.nodes.iter().flat_map(|node| &node.system.accounts);
+    let mut packages = BTreeSet::new();
+    let lingers = accounts().any(|account| account.linger);
+    if lingers || base.essential && accounts().any(Account::can_log_in) {
+        packages.extend(selection.login.iter().map(String::as_str));
+    }
+    if accounts().any(Account::is_sudoer) {
+        packages.insert(SUDO);
+    }
+    let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
+    packages.retain(|name| !is_named(name) && !selection.is_replaced(name, is_named));
+    packages
+}
+
+/// Describes what the recipe's users cannot do, because a package for them is not locked.
+pub(crate) fn missing_for_users(
+    recipe: &Recipe,
+    is_locked: impl Fn(&str) -> bool,
+) -> Result<Vec<&'static str>, PackagesError> {
+    let mut needed = BTreeSet::new();
+    for base in recipe.bases() {
+        let selection = selection(recipe, base)?;
+        needed.extend(
+            for_users(recipe, base, &selection)
+                .into_iter()
+                .map(str::to_owned),
+        );
+    }
+    let effects = [
+        (
+            SESSIONS,
+            "users have no session, so `systemctl --user` and `linger` do not work",
+        ),
+        (SUDO, "members of the group sudo cannot become root"),
+    ];
+    Ok(effects
+        .into_iter()
+        .filter(|(package, _)| needed.contains(*package) && !is_locked(package))
+        .map(|(_, effect)| effect)
+        .collect())
 }

@@ -46,7 +46,9 @@ pub(super) fn is_live(path: &str, own: &Tree) -> bool {
 pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
     let is_pem = |bytes: &bytes::Bytes| bytes.starts_with(b"-----BEGIN ");
     let is_host_key = matches!(path.strip_prefix(HOST_KEY), Some("" | ".pub"));
+    // Files in /var are copied at boot, unless the node has changed them.
+    let is_copied = path.starts_with("var/");
     is_stamp(path)
         || is_host_key && own.file(path).is_some()
-        || own.file(path).is_some_and(is_pem) && !path.starts_with("etc/ssh/")
+        || own.file(path).is_some_and(is_pem) && !path.starts_with("etc/ssh/") && !is_copied
 }

@@ -7,6 +7,7 @@ use super::upload::upload;
 use super::{ClientOrder, DeployOptions, Effect, NodePlan, clocks};
 use crate::addresses::{Addresses, MemberAddress};
 use crate::api::{Endpoint, EndpointStatus, EtcdClient, MemberId};
+use crate::kept_files::warn_about_kept_files;
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
 use crate::node::{BootAttempts, BootState, Loader};
@@ -114,6 +115,9 @@ pub(super) fn roll(
             Effect::AwaitConfirmation => roll.await_confirmation(planned)?,
         };
         roll.unfinished.done(planned.name());
+        if planned.changes.effect != Effect::Certificates {
+            warn_about_kept_files(&planned.node, planned.name(), events);
+        }
         done.push(DeployedNode {
             node: planned.name().to_owned(),
             generation,

@@ -60,6 +60,8 @@ pub struct NodeState {
     pub state: (u64, u64),
     /// Bytes written to /var's file system since it was created.
     pub written: u64,
+    /// Files that do not follow the image, because the node has changed or removed them.
+    pub kept: BTreeSet<String>,
     /// Units that have failed.
     pub failed: BTreeSet<String>,
 }
@@ -162,6 +164,9 @@ impl NodeState {
                 }
                 ["failed", unit] => {
                     state.failed.insert(unit.to_owned());
+                }
+                ["kept", ref path @ ..] => {
+                    state.kept.insert(path.join(" "));
                 }
                 ["written", _] => state.written = number(1).unwrap_or(0),
                 _ => state.protection.read(&words).ok_or_else(wrong)?,

@@ -13,8 +13,9 @@ use imgbuild_base::NodeName;
 pub(crate) static FILE: Section = Section {
     name: "file",
     doc: "A file, a tree of files or a link, from one of `content`, `source`, `template` and `link`. \
-          It is part of the node's layer, so every reboot restores it. /var, /run, /tmp and /boot \
-          cannot contain such files, because other file systems are mounted there.",
+          It is part of the node's layer, so every reboot restores it. Below /var and /home, and in \
+          a persistent directory, it follows the image unless the node has changed it. /run, /tmp \
+          and /boot cannot contain such files.",
     overrides: None,
     own: &[
         &PATH.spec,

@@ -7,11 +7,13 @@ pub(crate) mod admin;
 pub(crate) mod artifact;
 pub(crate) mod cluster;
 pub(crate) mod container_image;
+pub(crate) mod directory;
 pub(crate) mod download;
 pub(crate) mod etcd;
 pub(crate) mod file;
 pub(crate) mod firewall;
 mod forms;
+pub(crate) mod group;
 pub(crate) mod image;
 pub(crate) mod kernel;
 pub(crate) mod network;
@@ -58,6 +60,8 @@ pub static RECIPE: Section = Section {
         &USER.spec,
         &DOWNLOAD.spec,
         &PROGRAM.spec,
+        &GROUP.spec,
+        &DIRECTORY.spec,
         &VARS.spec,
         &CONTAINER_IMAGE.spec,
         &FILE.spec,
@@ -238,6 +242,23 @@ pub(crate) static CONTAINER_IMAGE: TablesKey = TablesKey::new(
     "container_images",
     "container-image",
 ]);
+
+pub(crate) static GROUP: TablesKey = TablesKey::new(
+    "group",
+    &Many(&group::GROUP),
+    Depends("none"),
+    "Groups on all nodes.",
+)
+.never_of_nodes("a group has the same number on all nodes")
+.aka(&["groups"]);
+
+pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
+    "directory",
+    &Many(&directory::DIRECTORY),
+    Depends("none"),
+    "Directories on the nodes.",
+)
+.aka(&["directories", "dir", "dirs", "folder", "volume", "persist"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

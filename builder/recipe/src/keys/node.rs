@@ -1,6 +1,7 @@
 //! Keys of `[[node]]`.
 
 use super::access::NODE_ACCESS;
+use super::directory::NODE_DIRECTORY;
 use super::etcd::NODE_ETCD;
 use super::file::NODE_FILE;
 use super::firewall::NODE_FIREWALL;
@@ -42,6 +43,7 @@ pub(crate) static NODE: Section = Section {
         &KERNEL.spec,
         &PACKAGE.spec,
         &VARS.spec,
+        &DIRECTORY.spec,
         &FILE.spec,
         &UNIT.spec,
     ],
@@ -184,6 +186,14 @@ pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
     "This node's variables for templates, where they differ. Tables are merged key by key.",
 )
 .aka(&["var", "variables", "values"]);
+
+pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
+    "directory",
+    &Many(&NODE_DIRECTORY),
+    DefaultSpec::Depends("those of `[[directory]]`"),
+    "Additional directories of this node.",
+)
+.aka(&["directories"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

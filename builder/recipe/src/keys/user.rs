@@ -1,7 +1,7 @@
 //! Keys of `[[user]]`.
 
 use super::forms::{ACCOUNT, HASH, PATH, SSH_KEY};
-use crate::checker::{Between, Key, ListOf, Located, Optional, Required};
+use crate::checker::{Between, Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::values::{AccountName, PasswordHash, SshKey};
@@ -19,6 +19,7 @@ pub(crate) static USER: Section = Section {
         &HOME.spec,
         &SSH_KEYS.spec,
         &PASSWORD_HASH.spec,
+        &LINGER.spec,
     ],
 };
 
@@ -42,8 +43,8 @@ pub(crate) static GROUPS: Key<Vec<Located<AccountName>>, Required> = Key::defaul
     "groups",
     &ListOf(&ACCOUNT),
     "[]",
-    "Additional groups, from the base system, a package or another user. Members of \
-     `systemd-journal` can read all logs, members of `sudo` can become root with that package.",
+    "Additional groups, from the base system, a package, a `[[group]]` or another user. Members of \
+     `adm` can read all logs. Members of `sudo` can become root, with their password if they have one.",
 )
 .aka(&[
     "group",
@@ -64,7 +65,7 @@ pub(crate) static HOME: Key<AbsolutePath, Optional> = Key::optional(
     "home",
     &PATH,
     "/var/home/NAME",
-    "Its home directory, below /var, where files survive a reboot. It is created at boot.",
+    "Its home directory, below /var or /home, where files survive a reboot. It is created at boot.",
 )
 .aka(&["home_dir", "homedir", "home_directory", "dir"]);
 
@@ -84,3 +85,11 @@ pub(crate) static PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optional(
      prints. It is stored only in the node's layer; the ssh server accepts only keys.",
 )
 .aka(&["password", "passwd", "hashed_passwd", "hashed_password", "hashedpassword"]);
+
+pub(crate) static LINGER: Key<bool, Required> = Key::default(
+    "linger",
+    &Flag,
+    "false",
+    "Run its own systemd from boot to shutdown, for `systemctl --user` services and rootless containers.",
+)
+.aka(&["lingering", "enable_linger"]);

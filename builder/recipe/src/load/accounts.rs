@@ -1,6 +1,6 @@
 //! Reads `[[user]]`, the accounts on all nodes.
 
-use super::paths::not_hidden;
+use super::paths::{not_hidden, resolve_home};
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::user as keys;
 use crate::resolved::Account;
@@ -63,6 +63,7 @@ fn read_one(
     });
     let ssh_keys = table.list(&keys::SSH_KEYS);
     let password = table.given(&keys::PASSWORD_HASH);
+    let linger = table.get(&keys::LINGER);
     let name = name?;
     let home = match home? {
         Some(home) => home,
@@ -77,6 +78,7 @@ fn read_one(
         home,
         ssh_keys: ssh_keys?.into_iter().map(|found| found.value).collect(),
         password: password?.map(|found| found.value),
+        linger: linger?.value,
     })
 }
 
@@ -138,10 +140,10 @@ fn check_home(
     found: &Located<crate::keys::texts::AbsolutePath>,
 ) -> Result<TreePath, Reported> {
     const LOST: [&str; 3] = ["var/run", "var/lock", "var/tmp"];
-    let path = found.value.tree_path();
+    let path = resolve_home(found.value.tree_path());
     let lasts = path.is_within("var") && !LOST.iter().any(|dir| path.is_within(dir));
     if lasts && path.as_str() != "var" {
-        return Ok(path.clone());
+        return Ok(path);
     }
     let message = format!(
         "`{}`: files in {} would be lost",

@@ -1,6 +1,6 @@
 //! Reads `[[file]]` and `[[node.file]]`.
 
-use super::paths::not_hidden;
+use super::paths::{file_location, resolve_home};
 use super::selection::Selection;
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::content;
@@ -13,7 +13,7 @@ use std::ops::Range;
 
 /// Directories that are symlinks into /usr (Debian's merged /usr). A file below one of them would
 /// shadow the link and everything under it.
-const MERGED: [&str; 6] = ["bin", "sbin", "lib", "lib32", "lib64", "libx32"];
+pub(super) const MERGED: [&str; 6] = ["bin", "sbin", "lib", "lib32", "lib64", "libx32"];
 
 /// Paths managed by imgbuild, each with a hint about how to configure it instead.
 const OWNED: [(&str, &str); 14] = [
@@ -23,13 +23,13 @@ const OWNED: [(&str, &str); 14] = [
     ),
     (
         "etc/group",
-        "each [[user]] has its own group, and `groups`; others are created by packages",
+        "groups are sections [[group]], or are created by packages",
     ),
     (
         "etc/shadow",
         "passwords are `access.root_password_hash` and `user.password_hash`",
     ),
-    ("etc/gshadow", "groups are created by packages"),
+    ("etc/gshadow", "groups are sections [[group]]"),
     ("etc/hostname", "the host name is `node.hostname`"),
     ("etc/hosts", "it lists the nodes from `[[node]]`"),
     ("etc/machine-id", "it is derived from the cluster's secret"),
@@ -223,7 +223,14 @@ pub(super) fn check_destination(
             instead.to_owned(),
         );
     }
-    not_hidden(table, key, path, span).map(drop)
+    if path.is_within("home") {
+        return report(
+            format!("`{name}`: /home is a link to /var/home"),
+            "through a link".to_owned(),
+            format!("did you mean \"/var/{path}\"?"),
+        );
+    }
+    file_location(table, key, path, span).map(drop)
 }
 
 fn check_path(
@@ -233,6 +240,7 @@ fn check_path(
 ) -> Result<Located<TreePath>, Reported> {
     let span = found.span.clone();
     let path = found.value.0;
+    let path = resolve_home(&path);
     check_destination(table, &keys::PATH, &path, &span)?;
     let key = table.path(&keys::PATH);
     if let Some(first) = seen.iter().find(|first| first.value == path) {

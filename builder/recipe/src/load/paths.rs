@@ -38,6 +38,47 @@ pub(super) fn not_hidden(
     }
 }
 
+/// Resolves the link from /home to /var/home.
+pub(super) fn resolve_home(path: &TreePath) -> TreePath {
+    let moved = TreePath::new(&format!("var/{path}")).ok();
+    let moved = moved.filter(|_| path.is_within("home"));
+    moved.unwrap_or_else(|| path.clone())
+}
+
+/// Validates the path of one of the recipe's files, and returns its place in the layer. Unlike
+/// generated files, these can be below /var and /home: nodes copy them to the state partition.
+pub(super) fn file_location(
+    table: &Table<'_>,
+    key: &'static dyn KeyDeclaration,
+    path: &TreePath,
+    span: &Range<usize>,
+) -> Result<TreePath, Reported> {
+    const RESERVED: [(&str, &str); 6] = [
+        ("var/run", "it is a link to /run"),
+        ("var/lock", "it is a link to /run/lock"),
+        ("var/tmp", "old files are deleted there"),
+        ("var/lib/dpkg", "it describes the image's packages"),
+        ("var/lib/imgbuild", "imgbuild keeps its own state there"),
+        (
+            "var/persist",
+            "it holds the directories with `persist = true`",
+        ),
+    ];
+    let path = resolve_home(path);
+    if !path.is_within("var") || path.as_str() == "var" {
+        return not_hidden(table, key, &path, span);
+    }
+    let Some((dir, why)) = RESERVED.iter().find(|(dir, _)| path.is_within(dir)) else {
+        return Ok(path);
+    };
+    let message = format!("`{}` cannot be below /{dir}: {why}", table.path(key));
+    Err(table.checker().report(
+        mistake(span.clone(), message)
+            .label(format!("below /{dir}"))
+            .help("choose a separate directory, such as \"/var/lib/app\""),
+    ))
+}
+
 pub(super) fn below_var(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,

@@ -3,12 +3,16 @@
 
 use super::image::ClusterImage;
 use super::selection::{self, Selection};
-use super::{access, accounts, base, config_txt, files, kernel, repositories, units};
+use super::{
+    access, accounts, base, config_txt, directories, files, groups, homes, kernel, repositories,
+    units,
+};
 use crate::checker::{Reported, Table};
 use crate::keys as all;
 use crate::keys::node as keys;
 use crate::resolved::{
-    Access, Account, BaseSpec, Board, KernelSettings, Repository, Ssh, System, UnitChange, UserFile,
+    Access, Account, BaseSpec, Board, Directory, Group, KernelSettings, Repository, Ssh, System,
+    UnitChange, UserFile,
 };
 use crate::values::{ConfigLine, Vars};
 
@@ -19,6 +23,8 @@ pub(super) struct ClusterSystem {
     config_txt: Result<Vec<ConfigLine>, Reported>,
     kernel: Result<KernelSettings, Reported>,
     accounts: Result<Vec<Account>, Reported>,
+    groups: Result<Vec<Group>, Reported>,
+    directories: Result<Vec<(Directory, Selection)>, Reported>,
     files: Result<Vec<(UserFile, Selection)>, Reported>,
     units: Result<Vec<(UnitChange, Selection)>, Reported>,
     vars: Result<Vars, Reported>,
@@ -46,6 +52,9 @@ impl ClusterSystem {
         let config_txt =
             image.and_then(|(table, cluster)| config_txt::read(table, cluster.image.board));
         let known = selection::node_names(root);
+        let accounts = root.sections(&all::USER);
+        let accounts = accounts.and_then(|tables| accounts::read(&tables));
+        let users = accounts.as_deref().unwrap_or_default();
         Self {
             repositories,
             base,
@@ -53,12 +62,17 @@ impl ClusterSystem {
             kernel: root
                 .section(&all::KERNEL)
                 .and_then(|table| kernel::read(&table)),
-            accounts: root
-                .sections(&all::USER)
-                .and_then(|tables| accounts::read(&tables)),
-            files: root
-                .sections(&all::FILE)
-                .and_then(|tables| files::read(&tables, known.as_deref())),
+            groups: root
+                .sections(&all::GROUP)
+                .and_then(|tables| groups::read(&tables, users)),
+            directories: root
+                .sections(&all::DIRECTORY)
+                .and_then(|tables| directories::read(&tables, users, known.as_deref())),
+            files: root.sections(&all::FILE).and_then(|tables| {
+                let files = files::read(&tables, known.as_deref())?;
+                Ok(homes::adopt(&tables, files, users))
+            }),
+            accounts,
             units: root
                 .sections(&all::UNIT)
                 .and_then(|tables| units::read(&tables, known.as_deref())),
@@ -103,9 +117,13 @@ impl ClusterSystem {
         let kernel = table
             .section(&keys::KERNEL)
             .and_then(|own| kernel::read_node(&own, inherited(&self.kernel)));
+        let users = self.accounts.as_deref().unwrap_or_default();
+        let directories = table
+            .sections(&keys::DIRECTORY)
+            .and_then(|own| directories::read_node(&own, users));
         let files = table
             .sections(&keys::FILE)
-            .and_then(|own| files::read(&own, None));
+            .and_then(|own| Ok(homes::adopt(&own, files::read(&own, None)?, users)));
         let units = table
             .sections(&keys::UNIT)
             .and_then(|own| units::read(&own, None));
@@ -121,12 +139,17 @@ impl ClusterSystem {
         );
         let shared_files = selection::of_node(inherited(&self.files)?, &name);
         let shared_units = selection::of_node(inherited(&self.units)?, &name);
+        let shared_directories = selection::of_node(inherited(&self.directories)?, &name);
         let system = System {
             base: base?,
             config_txt: config_txt?,
             kernel: kernel?,
             artifacts: Vec::new(),
             accounts: inherited(&self.accounts)?.clone(),
+            groups: inherited(&self.groups)?.clone(),
+            directories: over(&shared_directories, directories?, |one, other| {
+                one.path == other.path
+            }),
             files: over(&shared_files, files, |one, other| one.path == other.path),
             units: over(&shared_units, units, units::same),
             vars: vars?

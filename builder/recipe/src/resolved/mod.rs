@@ -7,6 +7,7 @@ mod access;
 mod artifact;
 mod base;
 mod bundle;
+mod directory;
 mod etcd;
 mod file;
 mod firewall;
@@ -33,6 +34,7 @@ pub use artifact::{
 pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};
+pub use directory::{Directory, Lifetime};
 pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
@@ -60,7 +62,7 @@ pub use rights::{
     API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, Permission, ROOT, Role,
 };
 pub use snapshots::{Period, Snapshots, Upload};
-pub use system::{Account, KernelSettings, Start, System, UnitAction, UnitChange};
+pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
 pub use updates::{BeforeRestart, UpdateSettings};
 pub use warning::{Warning, majority};
 

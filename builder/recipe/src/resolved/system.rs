@@ -1,7 +1,7 @@
 //! Customizations of a node's operating system: packages, files, units and kernel settings.
 
 use super::artifact::Artifact;
-use super::{BaseSpec, ContentSource, FileContent, UserFile};
+use super::{BaseSpec, ContentSource, Directory, FileContent, UserFile};
 use crate::values::{
     AccountName, ConfigLine, DropInName, KernelArg, ModuleName, PasswordHash, SourcePath, SshKey,
     SysctlName, SysctlValue, UnitName, Vars,
@@ -27,6 +27,12 @@ pub struct System {
     /// Downloads, programs and container images.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub artifacts: Vec<Artifact>,
+    /// Groups, with unique names and GIDs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Group>,
+    /// Directories, with unique paths.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub directories: Vec<Directory>,
     /// Files, with unique paths.
     pub files: Vec<UserFile>,
     /// Unit changes, unique by unit name and drop-in name.
@@ -78,6 +84,9 @@ pub struct Account {
     pub home: TreePath,
     pub ssh_keys: Vec<SshKey>,
     pub password: Option<PasswordHash>,
+    /// Whether the user's own systemd runs without a login.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub linger: bool,
 }
 
 impl Account {
@@ -85,6 +94,25 @@ impl Account {
     pub fn can_log_in(&self) -> bool {
         !self.ssh_keys.is_empty() || self.password.is_some()
     }
+
+    pub fn is_sudoer(&self) -> bool {
+        self.groups.iter().any(|group| group.as_str() == "sudo")
+    }
+
+    /// Returns the user with the innermost home directory that contains `path`.
+    pub fn owner_of<'a>(accounts: &'a [Self], path: &TreePath) -> Option<&'a Self> {
+        accounts
+            .iter()
+            .filter(|account| path.is_within(account.home.as_str()))
+            .max_by_key(|account| &account.home)
+    }
+}
+
+/// A group defined by the recipe.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Group {
+    pub name: AccountName,
+    pub gid: Option<u32>,
 }
 
 /// A node's kernel settings.

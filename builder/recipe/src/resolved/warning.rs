@@ -221,6 +221,16 @@ pub enum Warning {
         instead: &'static str,
     },
     #[error(
+        "{node}: {package} keeps {content} in {directory}, which every reboot resets: add a \
+         [[directory]] with `path = \"{directory}\"` and `persist = true`"
+    )]
+    LostState {
+        node: NodeName,
+        package: PackageName,
+        content: &'static str,
+        directory: String,
+    },
+    #[error(
         "{node}: nothing starts {unit}: add `enable = true` to its [[unit]], or `enable = false` where \
          it is started by hand"
     )]

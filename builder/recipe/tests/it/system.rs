@@ -340,7 +340,7 @@ mistakes! {
     file_without_path: "[[file]]\ncontent = \"x\"";
     file_with_two_contents: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\nsource = \"motd\"";
     file_path_form: "[[file]]\npath = \"etc/motd\"\ncontent = \"x\"\n[[file]]\npath = \"/etc/a file\"\ncontent = \"\"";
-    file_hidden: "[[file]]\npath = \"/var/lib/x\"\ncontent = \"x\"\n[[file]]\npath = \"/run/x\"\ncontent = \"x\"\n[[file]]\npath = \"/proc/x\"\ncontent = \"x\"";
+    file_hidden: "[[file]]\npath = \"/var/run/x\"\ncontent = \"x\"\n[[file]]\npath = \"/run/x\"\ncontent = \"x\"\n[[file]]\npath = \"/proc/x\"\ncontent = \"x\"";
     file_behind_a_link: "[[file]]\npath = \"/bin/tool\"\ncontent = \"x\"";
     file_of_the_builder: "[[file]]\npath = \"/etc/hostname\"\ncontent = \"x\"\n[[file]]\npath = \"/etc/systemd/system/a.service\"\ncontent = \"x\"\n[[file]]\npath = \"/etc/shadow\"\ncontent = \"x\"\nreplace = true";
     file_twice: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\n[[file]]\npath = \"/etc//motd\"\ncontent = \"y\"";
@@ -368,7 +368,11 @@ mistakes! {
     unit_twice: "[[unit]]\nname = \"a.service\"\nmask = true\n[[unit]]\nname = \"a.service\"\nenable = true\n[[unit]]\nname = \"b.service\"\ndrop_in = \"x\"\ncontent = \"[Unit]\\n\"\n[[unit]]\nname = \"b.service\"\ndrop_in = \"x\"\ncontent = \"[Unit]\\n\"";
     user_names: "[[user]]\nname = \"root\"\n[[user]]\nname = \"anna b\"\n[[user]]\nname = \"bo\"\n[[user]]\nname = \"bo\"";
     user_numbers: "[[user]]\nname = \"a\"\nuid = 1001\n[[user]]\nname = \"b\"\n[[user]]\nname = \"c\"\nuid = 5";
-    user_home: "[[user]]\nname = \"a\"\nhome = \"/home/a\"\n[[user]]\nname = \"b\"\nhome = \"/var/run/b\"";
+    directory_breaks_the_node: "[[directory]]\npath = \"/etc\"\npersist = true\n[[directory]]\npath = \"/etc/systemd/network\"\npersist = true\n[[directory]]\npath = \"/etc/ssh\"\npersist = true\n[[directory]]\npath = \"/run/x\"\npersist = true\n[[directory]]\npath = \"/boot/x\"";
+    directory_twice: "[[directory]]\npath = \"/home/x\"\n[[directory]]\npath = \"/var/home/x/\"";
+    directory_mode: "[[directory]]\npath = \"/srv/x\"\nmode = \"0640\"";
+    group_taken: "[[user]]\nname = \"a\"\n[[group]]\nname = \"a\"\n[[group]]\nname = \"b\"\ngid = 1000\n[[group]]\nname = \"c\"\n[[group]]\nname = \"c\"";
+    user_home: "[[user]]\nname = \"a\"\nhome = \"/srv/a\"\n[[user]]\nname = \"b\"\nhome = \"/var/run/b\"";
     user_of_cloud_init: "[[users]]\nname = \"a\"\nssh_authorized_keys = []";
     user_keys: "[[user]]\nusername = \"a\"\nssh_authorized_keys = []\nhashed_passwd = \"x\"\nextraGroups = []";
     user_password: "[[user]]\nname = \"a\"\npassword_hash = \"hunter2\"\nshell = \"/var/sh\"";

@@ -8,10 +8,9 @@ use std::collections::BTreeSet;
 /// Creates directories that no package ships or that pruning removed, and the symlinks for `/var`
 /// and `/boot`.
 pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
-    const FOLDERS: [(&str, u16); 15] = [
+    const FOLDERS: [(&str, u16); 14] = [
         ("dev", 0o755),
         ("etc", 0o755),
-        ("home", 0o755),
         ("mnt", 0o755),
         ("opt", 0o755),
         ("proc", 0o555),

@@ -104,7 +104,9 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     // remove Debian's legal notice rather than make them declare an override.
     tree.remove(&known("etc/motd"));
     layout::drop_hardware_names(&mut tree, packages);
+    services::remove_generators(&mut tree);
     layout::make_directories(&mut tree, epoch);
+    state::link_home(&mut tree, epoch);
     put_own(&mut tree, overlays.base(epoch), &named);
     if request.board == Board::RaspberryPi {
         put_own(&mut tree, overlays.raspberry_pi(epoch), &named);

@@ -33,6 +33,18 @@ pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mu
     }
 }
 
+/// Removes the generators that add ssh listeners and mounts which the recipe does not describe.
+/// They come with the whole of systemd, as soon as a requested package depends on it.
+pub(super) fn remove_generators(tree: &mut Tree) {
+    tree.retain(|path, _| {
+        !path.is_within("usr/lib/systemd/system-generators")
+            || !matches!(
+                path.name(),
+                "systemd-ssh-generator" | "systemd-gpt-auto-generator"
+            )
+    });
+}
+
 /// Returns the units enabled so far, excluding those that packages enable statically.
 pub(super) fn enabled(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
     units::started(tree)

@@ -21,6 +21,7 @@ mod names;
 mod one_node;
 mod options;
 mod packages;
+mod persistence;
 mod places;
 mod rights;
 mod routes;
@@ -73,6 +74,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         names::check(&one, &mut warnings);
         packages::check(&one, &mut warnings);
         container_images::check(&one, &mut warnings);
+        persistence::check(&one, &mut warnings);
         device_trees::check(&one, &mut warnings);
         idle_units::check(&one, &mut warnings);
     }

@@ -1,0 +1,56 @@
+//! Directories and files that outlive a reboot: those in /var, in home directories, and in
+//! directories with `persist = true`.
+//!
+//! The layer contains them at their usual paths. At boot, `sync-state` in `overlays/base` copies
+//! them to the state partition, and keeps them up to date unless the node has changed them.
+
+mod directories;
+mod homes;
+mod persist;
+
+pub(crate) use directories::create_all;
+
+use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
+use crate::lower_layers::LowerLayers;
+use imgbuild_base::{Kind, Meta, TreePath};
+use imgbuild_recipe::resolved::System;
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+/// Describes the recipe's files that are copied at boot. Nothing reads it: it makes `deploy`
+/// restart the node for any change to them, even of a mode or a certificate.
+const INVENTORY: &str = "usr/lib/imgbuild/state-files";
+
+/// Adds directories, home directories and mounts. Must run after the recipe's files have been
+/// added; `generated` has the paths that the layer had before.
+pub(crate) fn add(
+    layer: &mut LayerTree,
+    system: &System,
+    below: &LowerLayers,
+    generated: &BTreeSet<TreePath>,
+) -> Result<(), ComposeNodeError> {
+    directories::create(layer, &system.directories, below)?;
+    homes::add(layer, system, below)?;
+    directories::set_permissions(layer, &system.directories, below)?;
+    let mounts = persist::mount_points(&system.directories);
+    persist::add(layer, &mounts, generated)?;
+
+    let mut inventory = String::new();
+    for (path, entry) in layer.entries() {
+        let is_copied =
+            path.is_within("var") || mounts.iter().any(|dir| path.is_within(dir.as_str()));
+        if is_copied && !generated.contains(path) {
+            let Meta { mode, uid, gid, .. } = entry.meta;
+            let content = match &entry.kind {
+                Kind::File(body) => body.digest().to_string(),
+                _ => "-".to_owned(),
+            };
+            let _ = writeln!(inventory, "{mode:04o} {uid} {gid} {content} /{path}");
+        }
+    }
+    if inventory.is_empty() {
+        return Ok(());
+    }
+    layer.file(INVENTORY, 0o600, Owner::ROOT, inventory)
+}

@@ -1,0 +1,62 @@
+//! Bind mounts for directories with `persist = true`. Rendered from `overlays/node/persist.*`.
+
+use crate::ComposeNodeError;
+use crate::layer::LayerTree;
+use crate::template::{Template, overlay};
+use imgbuild_base::{Kind, TreePath};
+use imgbuild_recipe::resolved::{Directory, Lifetime};
+use imgbuild_systemd::{ADMIN_DIR, escaped};
+use minijinja::context;
+use std::collections::BTreeSet;
+
+const MOUNT: Template = overlay!("node/persist.mount");
+const SERVICE: &str = include_str!("../../../../overlays/node/persist.service");
+
+/// The directory of the lists that `sync-state` reads.
+const LISTS: &str = "usr/lib/imgbuild/persist";
+
+/// Returns the persistent directories that are not inside another one.
+pub(super) fn mount_points(directories: &[Directory]) -> BTreeSet<&TreePath> {
+    let all: BTreeSet<&TreePath> = directories
+        .iter()
+        .filter(|directory| directory.lifetime == Lifetime::Persistent)
+        .map(|directory| &directory.path)
+        .collect();
+    let is_outermost = |path: &&TreePath| !path.ancestors().any(|dir| all.contains(&dir));
+    all.iter().copied().filter(is_outermost).collect()
+}
+
+/// Adds the mounts. Files in them that imgbuild has `generated`, such as certificates, always
+/// follow the image.
+pub(super) fn add(
+    layer: &mut LayerTree,
+    mounts: &BTreeSet<&TreePath>,
+    generated: &BTreeSet<TreePath>,
+) -> Result<(), ComposeNodeError> {
+    if mounts.is_empty() {
+        return Ok(());
+    }
+    let managed = generated.iter().filter(|path| {
+        mounts.iter().any(|dir| path.is_within(dir.as_str()))
+            && layer.kind(path) != Some(&Kind::Directory)
+    });
+    let managed = list(managed);
+    layer.text(&format!("{LISTS}/managed"), managed)?;
+    let directories = list(mounts.iter().copied());
+    layer.text(&format!("{LISTS}/directories"), directories)?;
+    let service = format!("{ADMIN_DIR}/imgbuild-persist.service");
+    layer.text(&service, SERVICE.to_owned())?;
+    for path in mounts {
+        let unit = format!("{}.mount", escaped(path.as_str()));
+        let file = format!("{ADMIN_DIR}/{unit}");
+        layer.text(&file, MOUNT.render(context! { path => path.absolute() })?)?;
+        // Only wanted: a failure should make the node unhealthy, not unreachable.
+        let link = format!("{ADMIN_DIR}/local-fs.target.wants/{unit}");
+        layer.link(&link, &format!("/{file}"))?;
+    }
+    Ok(())
+}
+
+fn list<'a>(paths: impl Iterator<Item = &'a TreePath>) -> String {
+    paths.map(|path| format!("./{path}\n")).collect()
+}

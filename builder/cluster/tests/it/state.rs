@@ -1,0 +1,114 @@
+//! Tests for directories, home directories and what users get with their accounts.
+use crate::common::*;
+use imgbuild_base::{Classified as _, Tree};
+use imgbuild_recipe::{Recipe, load};
+
+fn recipe(rest: &str) -> Recipe {
+    let text = format!(
+        "cluster.name = \"home\"\nimage.board = \"vm\"\nnetwork.subnet = \"10.0.0.0/24\"\n\
+         node = [{{ name = \"a\", address = \"10.0.0.10\" }}, \
+         {{ name = \"b\", address = \"10.0.0.11\" }}]\n{rest}"
+    );
+    load(&text, "test.toml").unwrap_or_else(|errors| panic!("{errors:?}"))
+}
+
+fn layer(rest: &str, node: usize) -> Tree {
+    let recipe = recipe(rest);
+    let below = below_with(&[("anna", 1000), ("app", 1007)]);
+    with(&recipe, |composer| {
+        composer.node(&recipe.nodes[node], &below).unwrap()
+    })
+}
+
+fn permissions(tree: &Tree, path: &str) -> String {
+    let meta = tree.at(path).unwrap().meta;
+    format!("{:o} {}:{}", meta.mode, meta.uid, meta.gid)
+}
+
+#[test]
+fn mounts_the_outermost_persistent_directories_of_a_node() {
+    let text_of_recipe = r#"directory = [
+        { path = "/etc/kubernetes", persist = true, nodes = ["a"] },
+        { path = "/etc/kubernetes/own", persist = true, user = "app", nodes = ["a"] },
+        { path = "/root", persist = true },
+        { path = "/var/lib/app", persist = true, mode = "0750" },
+    ]
+    file = [{ path = "/etc/kubernetes/own/file", content = "x" }]"#;
+    let tree = layer(text_of_recipe, 0);
+    let list = |tree, name: &str| text(tree, &format!("usr/lib/imgbuild/persist/{name}"));
+    assert_eq!(list(&tree, "directories"), "./etc/kubernetes\n./root\n");
+    let managed = list(&tree, "managed");
+    assert!(managed.contains("./etc/kubernetes/pki/etcd/ca.crt\n"));
+    assert!(!managed.contains("own"), "{managed}");
+    assert_eq!(permissions(&tree, "root"), "700 0:0");
+    assert_eq!(permissions(&tree, "etc/kubernetes/own"), "755 1007:1007");
+    assert_eq!(permissions(&tree, "var/lib/app"), "750 0:0");
+    let other = layer(text_of_recipe, 1);
+    assert_eq!(list(&other, "directories"), "./root\n");
+}
+
+#[test]
+fn files_in_a_home_directory_belong_to_its_user() {
+    let tree = layer(
+        r#"user = [
+            { name = "anna", ssh_keys = ["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"] },
+            { name = "app", home = "/var/lib/app", uid = 1007 },
+        ]
+        file = [
+            { path = "/etc/skel/.profile", content = "skeleton" },
+            { path = "/etc/skel/.bashrc", content = "skeleton" },
+            { path = "/home/anna/.bashrc", content = "own" },
+            { path = "/home/anna/.ssh/config", content = "", user = "root" },
+            { path = "/home/app/config", content = "" },
+        ]"#,
+        0,
+    );
+    for (path, expected) in [
+        ("var/home/anna", "700 1000:1000"),
+        ("var/home/anna/.profile", "644 1000:1000"),
+        ("var/home/anna/.bashrc", "644 1000:1000"),
+        ("var/home/anna/.ssh", "700 1000:1000"),
+        ("var/home/anna/.ssh/config", "644 0:0"),
+        ("var/lib/app/config", "644 1007:1007"),
+    ] {
+        assert_eq!(permissions(&tree, path), expected, "{path}");
+    }
+    assert_eq!(text(&tree, "var/home/anna/.bashrc"), "own");
+    assert!(tree.at("home").is_none());
+    assert!(tree.at("var/lib/app/.profile").is_none());
+    assert_eq!(
+        text(&tree, "etc/subuid"),
+        "anna:100000:65536\napp:558752:65536\n"
+    );
+}
+
+#[test]
+fn recipe_replaces_the_default_subordinate_ids() {
+    let own =
+        "user = [{ name = \"anna\" }]\nfile = [{ path = \"/etc/subuid\", content = \"anna:5:6\" }]";
+    assert_eq!(text(&layer(own, 0), "etc/subuid"), "anna:5:6");
+}
+
+#[test]
+fn missing_groups_are_created_as_the_hint_says() {
+    let lines = |groups: &str| {
+        let user = "user = [{ name = \"anna\", groups = [\"gpio\", \"shadow\", \"spi\"] }]";
+        let recipe = recipe(&format!("{user}\ngroup = [{groups}]"));
+        with(&recipe, |composer| {
+            composer.accounts(&recipe.nodes[0], &below())
+        })
+    };
+    assert_eq!(
+        lines("{ name = \"other\" }")
+            .unwrap_err()
+            .class()
+            .hint
+            .unwrap(),
+        "add a [[group]] with `name = \"gpio\"`, a [[group]] with `name = \"spi\"`"
+    );
+    let created =
+        lines("{ name = \"gpio\" }, { name = \"shadow\" }, { name = \"spi\", gid = 800 }");
+    assert!(created.unwrap().starts_with("g gpio -\ng spi 800\nu anna"));
+    let error = lines("{ name = \"shadow\", gid = 800 }").unwrap_err();
+    assert!(error.to_string().contains("shadow has the number 42"));
+}

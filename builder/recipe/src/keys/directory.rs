@@ -1,0 +1,67 @@
+//! Keys of `[[directory]]` and `[[node.directory]]`.
+
+use super::file::NODES;
+use super::forms::{ACCOUNT, MODE as MODE_FORM, PATH as PATH_FORM};
+use crate::checker::{Flag, Key, Optional, Required};
+use crate::keys::texts::AbsolutePath;
+use crate::language::Section;
+use crate::values::{AccountName, FileMode};
+
+pub(crate) static DIRECTORY: Section = Section {
+    name: "directory",
+    doc: "A directory on the nodes. Below /var and /home, and with `persist`, its content survives \
+          reboots and deploys.",
+    overrides: None,
+    own: &[
+        &PATH.spec,
+        &USER.spec,
+        &GROUP.spec,
+        &MODE.spec,
+        &PERSIST.spec,
+        &NODES.spec,
+    ],
+};
+
+pub(crate) static NODE_DIRECTORY: Section = Section {
+    name: "node.directory",
+    doc: "A directory on this node. It replaces the cluster's directory at the same path.",
+    overrides: None,
+    own: &[
+        &PATH.spec,
+        &USER.spec,
+        &GROUP.spec,
+        &MODE.spec,
+        &PERSIST.spec,
+    ],
+};
+
+pub(crate) static PATH: Key<AbsolutePath, Required> =
+    Key::required("path", &PATH_FORM, "Its path on the node.").aka(&["name", "dir", "dest"]);
+
+pub(crate) static USER: Key<AccountName, Optional> = Key::optional(
+    "user",
+    &ACCOUNT,
+    "that of a package's directory or of the home directory, otherwise root",
+    "Its owner.",
+)
+.aka(&["owner", "uid"]);
+
+pub(crate) static GROUP: Key<AccountName, Optional> =
+    Key::optional("group", &ACCOUNT, "the owner's group", "Its group.").aka(&["gid"]);
+
+pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
+    "mode",
+    &MODE_FORM,
+    "that of a package's directory, otherwise \"0755\"",
+    "Its permissions, in octal digits.",
+)
+.aka(&["permissions", "chmod"]);
+
+pub(crate) static PERSIST: Key<bool, Required> = Key::default(
+    "persist",
+    &Flag,
+    "false",
+    "Keep what the node writes there. The directory is mounted from /var/persist, and filled from the \
+     image. Files that the node has not changed follow later images.",
+)
+.aka(&["persistent", "keep", "state", "writable"]);

@@ -1,0 +1,28 @@
+//! Keys of `[[group]]`.
+
+use super::forms::ACCOUNT;
+use crate::checker::{Between, Key, Optional, Required};
+use crate::language::Section;
+use crate::values::AccountName;
+
+pub(crate) static GROUP: Section = Section {
+    name: "group",
+    doc: "A group on all nodes. Users join it with `groups` in their `[[user]]`.",
+    overrides: None,
+    own: &[&NAME.spec, &GID.spec],
+};
+
+pub(crate) static NAME: Key<AccountName, Required> = Key::required(
+    "name",
+    &ACCOUNT,
+    "Its name. If a package has a group of this name, that one is used.",
+)
+.aka(&["groupname"]);
+
+pub(crate) static GID: Key<u32, Optional> = Key::optional(
+    "gid",
+    &Between(100, 59_999),
+    "a free number below 1000 that follows from its name",
+    "Its number.",
+)
+.aka(&["id", "group_id"]);

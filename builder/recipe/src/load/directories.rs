@@ -1,0 +1,167 @@
+//! Reads `[[directory]]` and `[[node.directory]]`.
+
+use super::files::{MERGED, builders};
+use super::homes;
+use super::paths::file_location;
+use super::selection::Selection;
+use crate::checker::{Located, Reported, Table, mistake};
+use crate::keys::directory as keys;
+use crate::keys::file::NODES;
+use crate::resolved::{Account, Directory, Lifetime};
+use imgbuild_base::{NodeName, TreePath};
+
+/// Directories that the whole system shares, separated by spaces.
+const SHARED: &str = "etc run tmp usr usr/bin usr/lib usr/lib64 usr/libexec usr/sbin usr/share var \
+                      var/cache var/lib var/log var/spool var/tmp";
+
+/// Directories that cannot persist, nor can those in them, and the reason.
+const FROM_IMAGE: [(&str, &str); 2] = [
+    (
+        "etc/modprobe.d etc/modules-load.d etc/sysctl.d etc/systemd etc/sysusers.d etc/tmpfiles.d \
+         etc/udev usr/lib/firmware usr/lib/modprobe.d usr/lib/modules-load.d usr/lib/sysctl.d \
+         usr/lib/systemd usr/lib/tmpfiles.d usr/lib/udev usr/lib/aarch64-linux-gnu \
+         usr/lib/arm-linux-gnueabihf usr/lib/x86_64-linux-gnu",
+        "the node needs it to boot, before it can be mounted",
+    ),
+    (
+        "etc/alternatives etc/pam.d etc/ssh usr/lib/imgbuild usr/lib/openssh",
+        "a change there could lock out logins and deploys, and no reboot or rollback would undo it",
+    ),
+];
+
+/// Reads the cluster's directories. `known` has the names of its nodes.
+pub(super) fn read(
+    tables: &[Table<'_>],
+    accounts: &[Account],
+    known: Option<&[NodeName]>,
+) -> Result<Vec<(Directory, Selection)>, Reported> {
+    read_all(tables, accounts, |table| {
+        Selection::read(table, &NODES, known)
+    })
+}
+
+pub(super) fn read_node(
+    tables: &[Table<'_>],
+    accounts: &[Account],
+) -> Result<Vec<Directory>, Reported> {
+    let all = read_all(tables, accounts, |_| Ok(Selection::All))?;
+    Ok(all.into_iter().map(|(directory, _)| directory).collect())
+}
+
+fn read_all(
+    tables: &[Table<'_>],
+    accounts: &[Account],
+    nodes: impl Fn(&Table<'_>) -> Result<Selection, Reported>,
+) -> Result<Vec<(Directory, Selection)>, Reported> {
+    let mut seen: Vec<(Located<Directory>, Selection)> = Vec::new();
+    let mut results = Vec::new();
+    for table in tables {
+        let (directory, nodes) = (read_one(table, accounts), nodes(table));
+        results.push(directory.and_then(|directory| {
+            let (path, nodes) = (&directory.value.path, nodes?);
+            let first = seen
+                .iter()
+                .find(|(first, its)| first.value.path == *path && its.overlaps(&nodes));
+            if let Some((first, _)) = first {
+                let key = table.path(&keys::PATH);
+                return Err(table.repeated(
+                    format!("`{key}`: {} is defined twice", path.absolute()),
+                    directory.span,
+                    first.span.clone(),
+                    "leave one of them out",
+                ));
+            }
+            seen.push((directory, nodes));
+            Ok(())
+        }));
+    }
+    results.into_iter().collect::<Result<(), _>>()?;
+    let all = seen.into_iter().map(|(found, nodes)| (found.value, nodes));
+    Ok(all.collect())
+}
+
+/// Returns the directory with the span of its path.
+fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory>, Reported> {
+    let path = table.get(&keys::PATH);
+    let user = table.given(&keys::USER);
+    let group = table.given(&keys::GROUP);
+    let mode = table.given(&keys::MODE);
+    let persist = table.get(&keys::PERSIST);
+    let (written, persist) = (path?, persist?.value);
+    let path = written.value.tree_path();
+    let is_temporary = path.is_within("run") || path.is_within("tmp");
+    if let Some((problem, help)) = refusal(path, persist, is_temporary) {
+        let key = table.path(&keys::PATH);
+        let message = format!("`{key}`: {} {problem}", path.absolute());
+        let error = mistake(written.span.clone(), message).label("not allowed");
+        return Err(table.checker().report(error.help(help)));
+    }
+    let path = if is_temporary {
+        path.clone()
+    } else {
+        let path = file_location(table, &keys::PATH, path, &written.span)?;
+        homes::relocate(&path, accounts)
+    };
+    let lifetime = if is_temporary {
+        Lifetime::Temporary
+    } else if path.is_within("var") {
+        Lifetime::State
+    } else if persist {
+        Lifetime::Persistent
+    } else {
+        Lifetime::Image
+    };
+    let mode = mode?;
+    if let Some(mode) = mode.as_ref().filter(|mode| !mode.value.is_executable()) {
+        let key = table.path(&keys::MODE);
+        let message = format!("`{key}`: its owner could not enter the directory");
+        let bits = mode.value.bits();
+        let searchable = bits | 0o100 | ((bits & 0o044) >> 2);
+        return Err(table.checker().report(
+            mistake(mode.span.clone(), message)
+                .label("a mode for files")
+                .help(format!("did you mean \"{searchable:04o}\"?")),
+        ));
+    }
+    Ok(written.with(Directory {
+        path,
+        user: user?.map(|found| found.value),
+        group: group?.map(|found| found.value),
+        mode: mode.map(|found| found.value),
+        lifetime,
+    }))
+}
+
+/// Returns the problem with a path and a hint, if it cannot be used.
+fn refusal(path: &TreePath, persist: bool, is_temporary: bool) -> Option<(String, String)> {
+    if SHARED.split(' ').any(|dir| dir == path.as_str()) {
+        return Some((
+            "is shared by the whole system".to_owned(),
+            "name the directory of one program in it".to_owned(),
+        ));
+    }
+    if let Some(dir) = MERGED.iter().find(|dir| path.is_within(dir)) {
+        return Some((
+            format!("is reached through /{dir}, a link to /usr/{dir}"),
+            format!("name a program's own directory below /usr/{dir}"),
+        ));
+    }
+    if let Some((_, instead)) = builders(path) {
+        return Some(("is created by imgbuild".to_owned(), instead.to_owned()));
+    }
+    if !persist {
+        return None;
+    }
+    if is_temporary {
+        return Some((
+            "cannot persist: programs expect it to be empty after a reboot".to_owned(),
+            "remove `persist`, or choose a directory below /var/lib".to_owned(),
+        ));
+    }
+    let contains = |dirs: &str| dirs.split(' ').any(|dir| path.is_within(dir));
+    let (_, why) = FROM_IMAGE.iter().find(|(dirs, _)| contains(dirs))?;
+    Some((
+        format!("cannot persist: {why}"),
+        "remove `persist`, and write its files as [[file]] or [[unit]]".to_owned(),
+    ))
+}

@@ -1,0 +1,41 @@
+//! Places files in home directories, which are on the state partition.
+
+use super::selection::Selection;
+use crate::checker::Table;
+use crate::keys::file as keys;
+use crate::resolved::{Account, UserFile};
+use imgbuild_base::TreePath;
+
+/// Moves a path below /var/home/NAME into the user's home directory, if that is elsewhere.
+pub(super) fn relocate(path: &TreePath, accounts: &[Account]) -> TreePath {
+    let moved = |account: &Account| {
+        let usual = format!("var/home/{}", account.name);
+        let rest = path.as_str().strip_prefix(&usual)?;
+        let is_in_home = path.is_within(&usual) && Account::owner_of(accounts, path).is_none();
+        account.home.join(rest).ok().filter(|_| is_in_home)
+    };
+    let moved = accounts.iter().find_map(moved);
+    moved.unwrap_or_else(|| path.clone())
+}
+
+/// Gives the files in a home directory to its user, unless their sections name an owner. `files`
+/// were read from `tables`, one from each.
+pub(super) fn adopt(
+    tables: &[Table<'_>],
+    mut files: Vec<(UserFile, Selection)>,
+    accounts: &[Account],
+) -> Vec<(UserFile, Selection)> {
+    for (table, (file, _)) in tables.iter().zip(&mut files) {
+        file.path = relocate(&file.path, accounts);
+        let Some(account) = Account::owner_of(accounts, &file.path) else {
+            continue;
+        };
+        if table.written_at(&keys::USER).is_none() {
+            file.user = account.name.clone();
+        }
+        if table.written_at(&keys::GROUP).is_none() && file.user == account.name {
+            file.group = account.name.clone();
+        }
+    }
+    files
+}

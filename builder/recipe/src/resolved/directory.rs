@@ -1,0 +1,35 @@
+//! The recipe's own directories.
+
+use crate::values::{AccountName, FileMode};
+use imgbuild_base::TreePath;
+use serde::{Serialize, Serializer};
+
+/// A directory from the recipe. Without `user`, `group` or `mode`, an existing directory keeps its
+/// own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Directory {
+    #[serde(serialize_with = "absolute")]
+    pub path: TreePath,
+    pub user: Option<AccountName>,
+    pub group: Option<AccountName>,
+    pub mode: Option<FileMode>,
+    pub lifetime: Lifetime,
+}
+
+/// How long the content of a directory lasts, and why.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lifetime {
+    /// Below /run or /tmp: empty at every boot.
+    Temporary,
+    /// Reset to the image at every boot.
+    Image,
+    /// Below /var.
+    State,
+    /// Mounted from the state partition.
+    Persistent,
+}
+
+fn absolute<S: Serializer>(path: &TreePath, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(&path.absolute())
+}
