@@ -59,6 +59,7 @@ fn bom() -> Bom {
         })
         .collect();
     let content = ImageContent {
+        files: Default::default(),
         name: "vm-3node",
         arch: Arch::Amd64,
         epoch: EPOCH,

@@ -126,6 +126,8 @@ pub enum ComposeNodeError {
     Taken(TreePath, &'static str),
     #[error("/{0} is written by imgbuild: a [[file]] or [[unit]] cannot replace it")]
     BuildersFile(TreePath),
+    #[error("/{0} contains a private key, so it cannot be public")]
+    PublicKeyFile(TreePath),
     #[error("/{0} is a directory: a [[file]] needs its own path")]
     IsDirectory(TreePath),
     #[error("/{0} cannot be created: /{1} is {2}, not a directory")]

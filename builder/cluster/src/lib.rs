@@ -45,6 +45,7 @@ pub mod network;
 pub mod overlay;
 mod peer_port;
 pub mod pod;
+mod public;
 pub mod quorum;
 mod quote;
 mod reload;
@@ -71,6 +72,7 @@ pub use issuance::{BootKeyGeneration, Exchange, HostKeyGenerations, Issuance, Ke
 pub use layer::{Owner, SystemIds};
 pub use lower_layers::{LowerLayers, users};
 pub use network::{Passphrase, PassphraseError, Passphrases};
+pub use public::PublicFiles;
 pub use quorum::Quorum;
 pub use render::context::Scope;
 pub use rights::ETCD_USERS;

@@ -65,6 +65,30 @@ pub(crate) fn add(
     units.iter().try_for_each(|unit| units_of.loads(&unit.name))
 }
 
+/// Applies the sections of a public layer. Their drop-ins may extend units of the node layer.
+pub(crate) fn add_public(
+    layer: &mut LayerTree,
+    units: &[UnitChange],
+    below: &LowerLayers,
+    contents: &Contents<'_>,
+) -> Result<(), ComposeNodeError> {
+    let mut others = Vec::new();
+    for unit in units {
+        let UnitAction::DropIn { name, content } = &unit.action else {
+            others.push(unit.clone());
+            continue;
+        };
+        let path = format!("{ADMIN_DIR}/{}.d/{name}.conf", unit.name);
+        let mut units_of = NodeUnits {
+            layer,
+            below,
+            contents,
+        };
+        units_of.add_text(&path, &unit.name, content, false)?;
+    }
+    add(layer, &others, below, contents)
+}
+
 /// Rejects references from elsewhere in the recipe to units that do not exist.
 pub(crate) fn check_named<'a>(
     layer: &mut LayerTree,

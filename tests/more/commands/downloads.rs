@@ -314,3 +314,102 @@ fn errors_in_downloads_and_programs_are_underlined() {
         &["`download.extract`", "did you mean \"top/tool\"?"],
     );
 }
+
+#[test]
+fn public_files_are_released_and_private_ones_are_not() {
+    let dir = scratch();
+    let shop = Workshop::new(dir.path());
+    shop.sh(
+        "mkdir www && echo page >www/index.html && echo hunter2 >password
+        echo '{{ vars.greeting }}' >motd.j2 && echo '{{ node.address }}' >own.j2
+        openssl genpkey -algorithm ed25519 -out own.key",
+    );
+    let sections = r#"
+[vars]
+greeting = "Hello"
+unused = "hunter2"
+
+[[file]]
+path = "/srv/www"
+source = "www/"
+public = true
+
+[[file]]
+path = "/etc/greeting"
+template = "motd.j2"
+public = true
+
+[[file]]
+path = "/srv/www/password"
+source = "password"
+
+[[unit]]
+name = "site.service"
+content = "[Service]\nExecStart=/usr/bin/true\n[Install]\nWantedBy=multi-user.target\n"
+enable = true
+public = true
+
+[[unit]]
+name = "etcd.service"
+drop_in = "nice"
+content = "[Service]\nNice=-1\n"
+public = true
+"#;
+    shop.write(sections);
+    must(&mut shop.lock());
+    shop.build();
+    let (public, own) = (shop.layer("15-files-"), shop.layer("20-"));
+    for path in [
+        "srv/www/index.html",
+        "etc/greeting",
+        "etc/systemd/system/site.service",
+        "etc/systemd/system/multi-user.target.wants/site.service",
+        "etc/systemd/system/etcd.service.d/nice.conf",
+    ] {
+        let has = |layer: &Path| fs_err::symlink_metadata(layer.join(path)).is_ok();
+        assert!(has(&public) && !has(&own), "{path}");
+    }
+    assert!(own.join("srv/www/password").exists() && !public.join("srv/www/password").exists());
+    assert_eq!(
+        fs_err::read_to_string(public.join("etc/greeting")).unwrap(),
+        "Hello\n"
+    );
+
+    // A release needs only the public sources, and a rebuild needs none.
+    shop.sh("rm password");
+    let release = shop.release("release");
+    shop.sh("! grep -rq hunter2 release");
+    let sbom = fs_err::read_to_string(release.join("sbom-amd64.cdx.json")).unwrap();
+    assert_says(
+        &sbom,
+        &[
+            "/srv/www/index.html",
+            &sha256(&dir.path().join("www/index.html")),
+        ],
+    );
+    let mut verify = imgbuild();
+    verify
+        .arg("verify")
+        .arg(&release)
+        .args(["--rebuild", "--key"]);
+    let verified = printed(verify.arg(dir.path().join("key.pub")));
+    assert_says(&verified, &["public files was only repacked"]);
+
+    for (rest, expected) in [
+        ("template = \"own.j2\"", ["own.j2:", "a node's value"]),
+        (
+            "source = \"own.key\"",
+            ["updates.toml:", "contains a private key"],
+        ),
+        (
+            "content = \"\"\nmode = \"0600\"",
+            ["`file.mode`", "readable by all users"],
+        ),
+    ] {
+        shop.write(&format!(
+            "[[file]]\npath = \"/etc/x\"\npublic = true\n{rest}\n"
+        ));
+        let error = must_fail(&mut shop.imgbuild("release"), 3);
+        assert_says(&unwrapped(&error), &expected);
+    }
+}

@@ -32,6 +32,8 @@ pub struct ImageContent<'a> {
     /// Debian's major version.
     pub debian: &'a str,
     pub embedded: BTreeSet<EmbeddedModule>,
+    /// The recipe's public files, with their SHA-256.
+    pub files: BTreeSet<(String, Digest)>,
 }
 
 /// Go code embedded in a downloaded binary. It has no hash in the SBOM, because the lock pins only
@@ -109,6 +111,12 @@ impl Bom {
                 components.push(module);
             }
         }
+        components.extend(
+            content
+                .files
+                .iter()
+                .map(|(path, digest)| file((path, digest))),
+        );
         components.push(scanners::debian(content.debian));
         let builder = Builder::this();
         let mut bom = Self {
@@ -156,6 +164,7 @@ impl Bom {
     pub fn contents(&self) -> BTreeMap<String, Digest> {
         self.components
             .iter()
+            .filter(|part| part.kind != "file")
             .filter_map(|part| Some((identity(&part.purl), part.hashes.first()?.content)))
             .collect()
     }

@@ -90,27 +90,31 @@ impl Stack {
         }
     }
 
-    /// Returns the paths of an artifact that already exist in the base, the etcd layer or `earlier`.
+    /// Returns the paths of `part` that already exist in the base, the etcd layer or `earlier`. Public
+    /// files were checked against the base when their layer was written.
     fn collisions(
         &self,
         node: &Node,
         part: &PartOutline,
         earlier: &[PartOutline],
     ) -> Vec<NodeMistake> {
-        let PartOrigin::Artifact(_) = part.origin else {
-            return Vec::new();
+        let is_public = match part.origin {
+            PartOrigin::Artifact(_) => false,
+            PartOrigin::PublicFiles => true,
+            PartOrigin::Release => return Vec::new(),
         };
         let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
         let collision = |(path, entry): (&TreePath, &Entry)| {
             let other = |tree: &Tree| {
                 let other = &tree.get(path)?.kind;
                 let can_merge = *other == Kind::Directory && entry.kind == Kind::Directory;
-                (!can_merge).then(|| other.describe())
+                let replaces = is_public && *other != Kind::Directory && is_replaced(node, path);
+                (!can_merge && !replaces).then(|| other.describe())
             };
             let is_etcd = PROGRAMS.contains(&path.name()) && path.parent().as_ref() == bin_dir;
             let (kind, owner) = if is_etcd {
                 ("a file", "etcd's layer".to_owned())
-            } else if let Some(kind) = other(&self.base) {
+            } else if let Some(kind) = other(&self.base).filter(|_| !is_public) {
                 (kind, "the base system or a package".to_owned())
             } else {
                 let mut earlier = earlier.iter();
@@ -205,16 +209,12 @@ impl Stack {
 
     /// Rejects files of artifacts that files generated for the node would hide.
     fn check_hidden(&self, project: &Project, node: &Node, layer: &Tree) -> Result<(), StepError> {
-        let is_replaced = |path: &TreePath| {
-            let mut files = node.system.files.iter();
-            files.any(|file| file.replace && path.is_within(file.path.as_str()))
-        };
         for (path, entry) in layer.iter() {
             let is_directory = |entry: &Entry| entry.kind == Kind::Directory;
             let can_merge = is_directory(entry) && self.outline.get(path).is_some_and(is_directory);
             if let Some(name) = self
                 .artifact_at(path)
-                .filter(|_| !can_merge && !is_replaced(path))
+                .filter(|_| !can_merge && !is_replaced(node, path))
             {
                 let found = NodeMistake {
                     path: path.clone(),
@@ -234,12 +234,22 @@ impl Stack {
 
 /// Removes the entries of the public layer from a node layer, except for directories that it needs.
 fn remove_public(layer: &mut Tree, public: &Tree) {
-    let paths: Vec<&TreePath> = public.iter().map(|(path, _)| path).collect();
-    for path in paths.into_iter().rev() {
-        if layer.below(path).next().is_none() {
+    let rights = |entry: &Entry| (entry.meta.mode, entry.meta.uid, entry.meta.gid);
+    let entries: Vec<_> = public.iter().collect();
+    for (path, entry) in entries.into_iter().rev() {
+        let is_same = layer
+            .get(path)
+            .is_some_and(|own| rights(own) == rights(entry));
+        if is_same && layer.below(path).next().is_none() {
             layer.remove(path);
         }
     }
+}
+
+/// Whether a `[[file]]` with `replace = true` provides `path`.
+fn is_replaced(node: &Node, path: &TreePath) -> bool {
+    let mut files = node.system.files.iter();
+    files.any(|file| file.replace && file.covers(path))
 }
 
 fn label(origin: &PartOrigin) -> String {

@@ -14,6 +14,7 @@ use crate::steps::content_layer::{ContentPart, LayerSource, PartOrigin, WriteCon
 use crate::steps::download::{DownloadedFiles, FetchDownload};
 use crate::steps::layer::{LayerName, PlannedLayer};
 use crate::steps::program::InstalledProgram;
+use crate::steps::public_files::PublicSections;
 use crate::steps::released_layer::ReleasedLayer;
 use crate::steps::squash::Squash;
 use imgbuild_base::{ByteSize, Digest};
@@ -67,6 +68,18 @@ pub(super) fn layers(
             None => parts(graph, input, artifacts)?,
         };
         layers.push((name, is_local, parts));
+    }
+    if node.system.has_public() {
+        let own = input.local.public.get(&node.name).map(|files| ContentPart {
+            origin: PartOrigin::PublicFiles,
+            source: Arc::new(PublicSections {
+                files: Arc::clone(files),
+                base: base.clone(),
+            }),
+        });
+        let name = LayerName::PUBLIC_FILES;
+        let part = released(input, node, &name).transpose()?.or(own);
+        layers.push((name, true, Vec::from_iter(part)));
     }
     let plan = |(name, is_local, parts): (LayerName, bool, Vec<ContentPart>)| {
         let base = base.clone();

@@ -1,6 +1,7 @@
 //! The inputs of content layers that come from next to the recipe.
 
 use imgbuild_base::{Body, NodeName};
+use imgbuild_cluster::PublicFiles;
 use imgbuild_golang::LocalModule;
 use imgbuild_recipe::values::{ModuleDirectory, SourcePath};
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ pub type ReleasedLayers = BTreeMap<NodeName, BTreeMap<String, Body>>;
 #[derive(Clone, Debug, Default)]
 pub struct LocalContent {
     pub(crate) go_modules: BTreeMap<ModuleDirectory, Arc<LocalModule>>,
+    pub(crate) public: BTreeMap<NodeName, Arc<PublicFiles>>,
     /// Set when a release is rebuilt. It has no local files, so its layers stand in for them.
     pub(crate) released: Option<ReleasedLayers>,
     /// The archives of container images.

@@ -1,5 +1,6 @@
 //! Reads the local inputs of content layers.
 
+use super::public_files;
 use crate::plan::LocalContent;
 use crate::project::Project;
 use crate::steps::container_image::image_mistake;
@@ -14,7 +15,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
-    let mut local = LocalContent::default();
+    let mut local = LocalContent {
+        public: public_files::read(project)?,
+        ..LocalContent::default()
+    };
     for artifact in project.recipe.artifacts() {
         if let ArtifactSource::ContainerImage(image) = &artifact.source
             && let ImageOrigin::Archive(path) = &image.origin

@@ -8,6 +8,7 @@ pub mod epoch;
 pub mod formats;
 pub(crate) mod local_content;
 pub mod passphrase;
+mod public_files;
 pub mod request;
 pub mod secret;
 pub mod secret_record;
@@ -332,20 +333,7 @@ impl Project {
                     .filter_map(|file| file.content.source()),
             )
             .collect();
-        let mut read = BTreeMap::new();
-        for path in named {
-            let Some(dir) = self.source_dir() else {
-                return Err(ProjectError::NoDirectory {
-                    name: self.name().to_owned(),
-                    path: path.clone(),
-                });
-            };
-            let bytes = read_source(&path.below(dir)).map_err(|source| ProjectError::Source {
-                path: path.clone(),
-                source,
-            })?;
-            read.insert(path.clone(), bytes.into());
-        }
+        let mut read = self.files(named)?;
         // Device tree overlays are optional here, since Debian may provide them.
         let nodes = self.recipe.nodes.iter();
         for path in nodes.flat_map(|node| node.system.overlay_files()) {
@@ -361,16 +349,46 @@ impl Project {
                 Err(source) => return Err(ProjectError::Source { path, source }),
             };
         }
-        let sources = RecipeFiles::new(read).with_trees(self.trees()?);
+        let sources = RecipeFiles::new(read).with_trees(self.trees(&self.recipe.nodes)?);
         sources
             .check_templates(&self.recipe)
             .map_err(ProjectError::Template)?;
         Ok(sources)
     }
 
+    /// Reads only the files and directories of the `[[file]]` and `[[unit]]` sections of `nodes`.
+    fn sources_of(&self, nodes: &[resolved::Node]) -> Result<RecipeFiles, ProjectError> {
+        let named = nodes.iter().flat_map(|node| node.system.sources());
+        Ok(RecipeFiles::new(self.files(named.collect())?).with_trees(self.trees(nodes)?))
+    }
+
+    fn files(
+        &self,
+        named: BTreeSet<&SourcePath>,
+    ) -> Result<BTreeMap<SourcePath, bytes::Bytes>, ProjectError> {
+        let mut read = BTreeMap::new();
+        for path in named {
+            let Some(dir) = self.source_dir() else {
+                return Err(ProjectError::NoDirectory {
+                    name: self.name().to_owned(),
+                    path: path.clone(),
+                });
+            };
+            let bytes = read_source(&path.below(dir)).map_err(|source| ProjectError::Source {
+                path: path.clone(),
+                source,
+            })?;
+            read.insert(path.clone(), bytes.into());
+        }
+        Ok(read)
+    }
+
     /// Reads the local directories referenced by the recipe.
-    fn trees(&self) -> Result<BTreeMap<SourcePath, Vec<SourceEntry>>, ProjectError> {
-        let nodes = self.recipe.nodes.iter();
+    fn trees(
+        &self,
+        nodes: &[resolved::Node],
+    ) -> Result<BTreeMap<SourcePath, Vec<SourceEntry>>, ProjectError> {
+        let nodes = nodes.iter();
         let named: BTreeSet<&SourcePath> = nodes.flat_map(|node| node.system.trees()).collect();
         let read = |path: &SourcePath| {
             let path = path.clone();

@@ -4,8 +4,9 @@ use super::Project;
 use crate::realise::StepError;
 use crate::steps::program;
 use imgbuild_base::AnyError;
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::ArtifactName;
+use imgbuild_recipe::{ArtifactMistake, NodeMistake};
 
 impl Project {
     /// Returns an error that underlines each problem in its artifact's section.
@@ -30,7 +31,7 @@ impl Project {
         }
     }
 
-    /// Underlines the cause of a failed step, if it is a problem with an artifact.
+    /// Underlines the cause of a failed step, if it is a problem with an artifact or a public file.
     pub(crate) fn underline_step(&self, error: StepError) -> StepError {
         let mut cause = &error;
         while let StepError::Doing { source, .. } = cause {
@@ -38,7 +39,27 @@ impl Project {
         }
         match cause {
             StepError::Artifact(mistake) => self.underline_artifacts(vec![(**mistake).clone()]),
+            StepError::Public(cause) => self.underline_public(cause).unwrap_or(error),
             _ => error,
         }
+    }
+
+    fn underline_public(&self, error: &ComposeNodeError) -> Option<StepError> {
+        let (path, instead) = match error {
+            ComposeNodeError::FileContent { path, problem, .. } => (path, &*problem.instead),
+            ComposeNodeError::PublicKeyFile(path) => {
+                (path, "replace `public = true` with `mode = \"0600\"`")
+            }
+            _ => return None,
+        };
+        let found = [NodeMistake {
+            path: path.clone(),
+            problem: error.to_string(),
+            instead: instead.to_owned(),
+        }];
+        let mut nodes = self.recipe.nodes.iter();
+        nodes
+            .find_map(|node| self.underline(&node.name, &found))
+            .map(StepError::Recipe)
     }
 }

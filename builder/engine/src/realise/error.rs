@@ -121,6 +121,9 @@ pub enum StepError {
     NotPlanned { node: NodeName },
     #[error("the base system")]
     Node(#[from] imgbuild_cluster::ComposeNodeError),
+    /// A public file or unit is invalid.
+    #[error(transparent)]
+    Public(imgbuild_cluster::ComposeNodeError),
     #[error("the stored {what} of {step} is damaged each time that it is read")]
     KeepsBreaking { step: String, what: String },
     #[error("the stored result of {step} has no {what}")]
@@ -196,6 +199,7 @@ impl Classified for StepError {
                 })
             }
             Self::Artifact(mistake) => Failure::Recipe.hint(&mistake.instead),
+            Self::Public(error) => error.class(),
             Self::Recipe(errors) => errors.class(),
             Self::Files(found) => match found.first() {
                 Some(first) => Failure::Recipe.hint(&first.instead),

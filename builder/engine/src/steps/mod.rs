@@ -19,6 +19,7 @@ pub mod modules_layer;
 pub mod node;
 pub(crate) mod packed_tree;
 pub mod program;
+pub(crate) mod public_files;
 pub(crate) mod released_layer;
 pub mod reproduce;
 pub mod squash;

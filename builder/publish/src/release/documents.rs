@@ -119,6 +119,7 @@ impl Documents<'_> {
             parts: materials::contained(&build.lock, arch, &packages, &boots),
             debian: build.project.recipe.image.suite.version(),
             embedded: go_programs::modules(self.assembly)?,
+            files: materials::public_files(self.assembly)?,
         })?)
     }
 

@@ -1,16 +1,20 @@
 //! The inputs of an image, as listed in SBOMs and provenance.
 
+use super::error::ReleaseError;
 use bytes::Bytes;
 use imgbuild_attest::licence::Licence;
 use imgbuild_attest::sbom::{SbomItem, SourcePackage};
 use imgbuild_attest::{Material, MaterialKind};
-use imgbuild_base::{Arch, Digest, Kind, PackageOrigin, Tree};
+use imgbuild_base::{Arch, Digest, Failure, Kind, PackageOrigin, Tree};
 use imgbuild_debian::copyright;
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
+use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::lock::{ContentLock, EtcdLock, Lock};
+use imgbuild_engine::steps::layer::LayerName;
+use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_golang::GoLock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Returns all materials pinned by a lock.
@@ -131,6 +135,23 @@ pub(super) fn contained(
             contained
         })
         .collect()
+}
+
+/// Returns the paths and digests of the regular files in the layers of public files.
+pub(super) fn public_files(
+    assembly: &Assembly<'_>,
+) -> Result<BTreeSet<(String, Digest)>, ReleaseError> {
+    let mut files = BTreeSet::new();
+    let layers = assembly.disk_layers().into_values();
+    for layer in layers.filter(|layer| LayerName::PUBLIC_FILES.is_of_file(&layer.name)) {
+        let tree = squashfs::read_with(assembly.read(layer)?.body.bytes(), &ReadLimits::GENEROUS)
+            .map_err(|error| Failure::Other.error(error))?;
+        files.extend(tree.iter().filter_map(|(path, entry)| match &entry.kind {
+            Kind::File(body) => Some((path.absolute(), body.digest())),
+            _ => None,
+        }));
+    }
+    Ok(files)
 }
 
 /// Returns the path and content of a package's copyright file. The doc directory may be a symlink

@@ -5,7 +5,7 @@ use super::ContentProblem;
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
 
-fn has_key(content: &[u8]) -> bool {
+pub fn has_key(content: &[u8]) -> bool {
     let is_key =
         |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b"PRIVATE KEY-----");
     content

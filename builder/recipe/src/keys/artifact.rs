@@ -1,10 +1,10 @@
 //! Keys that downloads, programs and container images have in common.
 
-use super::forms::HOST;
-use crate::checker::{Key, ListOf, Located, Optional};
+pub(crate) use super::file::NODES;
+
+use crate::checker::{Key, Optional};
 use crate::language::TextForm;
 use crate::values::ArtifactName;
-use imgbuild_base::NodeName;
 
 pub(super) static NAME_FORM: TextForm = TextForm {
     what: "name",
@@ -19,11 +19,3 @@ pub(crate) static NAME: Key<ArtifactName, Optional> = Key::optional(
     "the name of its first file",
     "Its name in messages, in the name of its layer, in the SBOM and for `imgbuild lock --update`.",
 );
-
-pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
-    "nodes",
-    &ListOf(&HOST),
-    "every node",
-    "The nodes that get it.",
-)
-.aka(&["node", "hosts", "only"]);

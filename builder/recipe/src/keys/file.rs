@@ -27,6 +27,7 @@ pub(crate) static FILE: Section = Section {
         &USER.spec,
         &GROUP.spec,
         &REPLACE.spec,
+        &PUBLIC.spec,
         &NODES.spec,
     ],
 };
@@ -45,6 +46,7 @@ pub(crate) static NODE_FILE: Section = Section {
         &USER.spec,
         &GROUP.spec,
         &REPLACE.spec,
+        &PUBLIC.spec,
     ],
 };
 
@@ -120,3 +122,12 @@ pub(crate) static REPLACE: Key<bool, Required> = Key::default(
     "Replace the file of a Debian package at this path. Without this, the build reports an error.",
 )
 .aka(&["overwrite", "force"]);
+
+pub(crate) static PUBLIC: Key<bool, Required> = Key::default(
+    "public",
+    &Flag,
+    "false",
+    "Put it into a shared layer, which releases and caches publish and automatic updates deliver. It \
+     then belongs to root, is readable by all users, and cannot contain a secret or a node's value.",
+)
+.aka(&["shared", "publish", "release"]);

@@ -1,6 +1,6 @@
 //! Keys of `[[unit]]` and `[[node.unit]]`.
 
-use super::file::{NODES, TEMPLATE};
+use super::file::{NODES, PUBLIC, TEMPLATE};
 use super::forms::{
     CONTENT as CONTENT_FORM, DROP_IN as DROP_IN_FORM, SOURCE as SOURCE_FORM, UNIT as UNIT_FORM,
 };
@@ -24,6 +24,7 @@ pub(crate) static UNIT: Section = Section {
         &WANTED_BY.spec,
         &MASK.spec,
         &REPLACE.spec,
+        &PUBLIC.spec,
         &NODES.spec,
     ],
 };
@@ -43,6 +44,7 @@ pub(crate) static NODE_UNIT: Section = Section {
         &WANTED_BY.spec,
         &MASK.spec,
         &REPLACE.spec,
+        &PUBLIC.spec,
     ],
 };
 

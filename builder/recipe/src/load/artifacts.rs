@@ -1,9 +1,10 @@
 //! Reads the sections of all artifacts, and assigns them to their nodes.
 
 use super::declaration::Declaration;
+use super::selection::{Selection, node_names};
 use super::{container_image, download, program};
 use crate::checker::{Located, Reported, Table, TablesKey, mistake};
-use crate::error::{nearest, one_of};
+use crate::error::nearest;
 use crate::keys;
 use crate::keys::artifact::{NAME, NODES};
 use crate::resolved::{Artifact, ArtifactSource, ImageOrigin, Node};
@@ -21,19 +22,12 @@ static KINDS: &[(&TablesKey, Reader)] = &[
 pub(crate) struct ArtifactSection<'a> {
     table: Table<'a>,
     pub(crate) name: Located<ArtifactName>,
-    /// `None` for all nodes.
-    nodes: Option<Located<Vec<Located<NodeName>>>>,
+    nodes: Selection,
     pub(crate) declaration: Declaration,
 }
 
-impl ArtifactSection<'_> {
-    fn is_for(&self, node: &NodeName) -> bool {
-        let nodes = self.nodes.as_ref();
-        nodes.is_none_or(|nodes| nodes.value.iter().any(|name| name.value == *node))
-    }
-}
-
 pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSection<'a>>, Reported> {
+    let known = node_names(root);
     let mut sections = Vec::new();
     for (key, reader) in KINDS {
         match root.sections(key) {
@@ -41,7 +35,7 @@ pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSecti
                 sections.extend(
                     tables
                         .into_iter()
-                        .map(|table| read_one(table, *reader, arch)),
+                        .map(|table| read_one(table, *reader, arch, known.as_deref())),
                 );
             }
             Err(reported) => sections.push(Err(reported)),
@@ -85,7 +79,12 @@ fn link_programs(sections: &mut [ArtifactSection<'_>]) -> Result<(), Reported> {
     checked
 }
 
-fn read_one(table: Table<'_>, reader: Reader, arch: Arch) -> Result<ArtifactSection<'_>, Reported> {
+fn read_one<'a>(
+    table: Table<'a>,
+    reader: Reader,
+    arch: Arch,
+    known: Option<&[NodeName]>,
+) -> Result<ArtifactSection<'a>, Reported> {
     // A kind may use `name` for something else.
     let has_name = table
         .written_keys()
@@ -95,7 +94,7 @@ fn read_one(table: Table<'_>, reader: Reader, arch: Arch) -> Result<ArtifactSect
     } else {
         Ok(None)
     };
-    let nodes = table.given(&NODES);
+    let nodes = Selection::read(&table, &NODES, known);
     let declaration = reader(&table, arch)?;
     let default = || Located::by_default(declaration.default_name.clone(), table.span());
     Ok(ArtifactSection {
@@ -110,48 +109,18 @@ fn read_one(table: Table<'_>, reader: Reader, arch: Arch) -> Result<ArtifactSect
 pub(super) fn assign(sections: &[ArtifactSection<'_>], nodes: &mut [Node]) -> Result<(), Reported> {
     let mut checked = Ok(());
     for (index, section) in sections.iter().enumerate() {
-        checked = checked.and(check_nodes(section, nodes)).and(check_name(
-            section,
-            &sections[..index],
-            nodes,
-        ));
+        checked = checked.and(check_name(section, &sections[..index], nodes));
     }
     for node in nodes {
-        let own = sections.iter().filter(|section| section.is_for(&node.name));
+        let own = sections
+            .iter()
+            .filter(|section| section.nodes.contains(&node.name));
         node.system.artifacts = own
             .map(|section| Artifact {
                 name: section.name.value.clone(),
                 source: section.declaration.source.clone(),
             })
             .collect();
-    }
-    checked
-}
-
-fn check_nodes(section: &ArtifactSection<'_>, nodes: &[Node]) -> Result<(), Reported> {
-    let Some(wanted) = &section.nodes else {
-        return Ok(());
-    };
-    let (key, checker) = (section.table.path(&NODES), section.table.checker());
-    if wanted.value.is_empty() {
-        return Err(checker.report(
-            mistake(wanted.span.clone(), format!("`{key}` is empty"))
-                .label("no node would get it")
-                .help("remove it to select all nodes"),
-        ));
-    }
-    let names = || nodes.iter().map(|node| node.name.as_str());
-    let mut checked = Ok(());
-    for Located { value, span, .. } in &wanted.value {
-        if names().any(|name| name == value.as_str()) {
-            continue;
-        }
-        let help = match nearest(value.as_str(), names()) {
-            Some(name) => format!("did you mean \"{name}\"?"),
-            None => format!("use {}", one_of(names())),
-        };
-        let unknown = mistake(span.clone(), format!("`{key}`: there is no node {value}"));
-        checked = Err(checker.report(unknown.label("unknown node").help(help)));
     }
     checked
 }
@@ -166,7 +135,8 @@ fn check_name(
         .iter()
         .filter(|first| first.name.value == name.value)
     {
-        let has_both = |node: &&Node| first.is_for(&node.name) && section.is_for(&node.name);
+        let has_both =
+            |node: &&Node| first.nodes.contains(&node.name) && section.nodes.contains(&node.name);
         if let Some(node) = nodes.iter().find(has_both) {
             return Err(section.table.repeated(
                 format!("two sections for {} are named {}", node.name, name.value),

@@ -86,6 +86,7 @@ fn read_one(
     let user = table.get(&keys::USER);
     let group = table.get(&keys::GROUP);
     let replace = table.get(&keys::REPLACE);
+    let public = table.get(&keys::PUBLIC);
     let path = path.map_err(|&reported| reported);
     let (path, content) = (path?, content?);
     let file = UserFile {
@@ -95,9 +96,38 @@ fn read_one(
         user: user?.value,
         group: group?.value,
         replace: replace?.value,
+        public: public?.value,
     };
+    check_public(table, &file)?;
     check_content(table, &file, &path.span, &content.span)?;
     Ok(file)
+}
+
+/// Rejects restrictions on a file that a release would show to anyone.
+fn check_public(table: &Table<'_>, file: &UserFile) -> Result<(), Reported> {
+    let restrictions: [(&'static dyn KeyDeclaration, bool); 3] = [
+        (&keys::MODE, !file.mode().is_public()),
+        (&keys::USER, file.user.as_str() != "root"),
+        (&keys::GROUP, file.group.as_str() != "root"),
+    ];
+    let restricted = restrictions
+        .into_iter()
+        .filter(|(_, is_set)| *is_set && file.public);
+    let mut written = restricted.filter_map(|(key, _)| Some((key, table.written_at(key)?)));
+    let (Some((key, span)), Some(public)) = (written.next(), table.written_at(&keys::PUBLIC))
+    else {
+        return Ok(());
+    };
+    let message = format!(
+        "`{}`: a public file belongs to root and is readable by all users",
+        table.path(key)
+    );
+    Err(table.checker().report(
+        mistake(span, message)
+            .label("only for private files")
+            .also(public, "published in releases")
+            .help("remove one of them"),
+    ))
 }
 
 /// Checks inline content. Content from a source file or a template is checked at build time.

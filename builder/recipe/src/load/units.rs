@@ -3,7 +3,7 @@
 use super::files::read_content;
 use super::selection::Selection;
 use crate::checker::{Located, Reported, Table, mistake};
-use crate::keys::file::NODES;
+use crate::keys::file::{NODES, PUBLIC};
 use crate::keys::unit as keys;
 use crate::resolved::{ContentSource, Start, UnitAction, UnitChange};
 use crate::values::{DropInName, UnitName};
@@ -92,6 +92,7 @@ fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
     let wanted_by = table.given(&keys::WANTED_BY);
     let mask = table.get(&keys::MASK);
     let replace = table.get(&keys::REPLACE);
+    let public = table.get(&PUBLIC);
     let written = UnitKeys {
         name: name?,
         content: content?,
@@ -104,7 +105,15 @@ fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
     let span = written.name.span.clone();
     let action = action(table, &written)?;
     let name = written.name.value;
-    Ok((UnitChange { name, action }, span))
+    let public = public?.value;
+    Ok((
+        UnitChange {
+            name,
+            action,
+            public,
+        },
+        span,
+    ))
 }
 
 fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported> {

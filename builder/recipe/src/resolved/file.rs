@@ -17,6 +17,8 @@ pub struct UserFile {
     pub group: AccountName,
     /// Whether it replaces a file from a package.
     pub replace: bool,
+    /// Whether it is in a shared layer.
+    pub public: bool,
 }
 
 impl UserFile {
@@ -63,6 +65,9 @@ impl Serialize for UserFile {
         fields.serialize_field("user", &self.user)?;
         fields.serialize_field("group", &self.group)?;
         fields.serialize_field("replace", &self.replace)?;
+        if self.public {
+            fields.serialize_field("public", &true)?;
+        }
         fields.end()
     }
 }

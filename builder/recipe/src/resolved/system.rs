@@ -43,6 +43,17 @@ pub struct System {
 }
 
 impl System {
+    /// Whether any file or unit is in a shared layer.
+    pub fn has_public(&self) -> bool {
+        self.files.iter().any(|file| file.public) || self.units.iter().any(|unit| unit.public)
+    }
+
+    /// Removes the files and units of the node layer.
+    pub fn retain_public(&mut self) {
+        self.files.retain(|file| file.public);
+        self.units.retain(|unit| unit.public);
+    }
+
     /// Returns the content of the units and single files.
     pub fn contents(&self) -> impl Iterator<Item = &ContentSource> {
         let files = self.files.iter().filter_map(|file| file.content.data());
@@ -132,6 +143,9 @@ pub struct KernelSettings {
 pub struct UnitChange {
     pub name: UnitName,
     pub action: UnitAction,
+    /// Whether it is in a shared layer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub public: bool,
 }
 
 /// The kind of change made to a unit.

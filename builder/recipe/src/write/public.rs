@@ -97,6 +97,7 @@ pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Er
     let mut document = public_keys(&text.parse()?, &RECIPE, "");
     add_modules(&mut document, recipe);
     add_placeholders(&mut document, recipe);
+    add_public_files(&mut document, recipe);
     let body = without_credentials(&print(&document, &KeyLocations::new()));
     Ok(format!("{MARKER}{EXPLANATION}\n{body}"))
 }
@@ -214,6 +215,22 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
         if is_needed {
             merge(document, placeholder);
         }
+    }
+}
+
+/// Adds a placeholder that gives nodes a layer of public files. Their sections are left out, since
+/// they may refer to private settings.
+fn add_public_files(document: &mut Table, recipe: &Recipe) {
+    let nodes = recipe.nodes.iter().filter(|node| node.system.has_public());
+    let nodes: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
+    let files = document.get_mut("file").and_then(Value::as_array_mut);
+    if let Some(files) = files.filter(|_| !nodes.is_empty()) {
+        files.push(Value::Table(toml! {
+            path = "/etc/public-placeholder"
+            content = ""
+            public = true
+            nodes = nodes
+        }));
     }
 }
 

@@ -357,6 +357,7 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         outputs: &[("etcd-0.img.zst".parse().unwrap(), digest)],
     });
     let bom = Bom::new(&ImageContent {
+        files: Default::default(),
         name: "home",
         arch: Arch::Amd64,
         epoch: TIME,
