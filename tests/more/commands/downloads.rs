@@ -295,11 +295,23 @@ fn errors_in_downloads_and_programs_are_underlined() {
         ),
     ] {
         shop.write(&sections);
-        let error = unwrapped(&must_fail(&mut shop.lock(), code));
-        eprintln!("{error}\n");
+        // Files alone do not affect the lock.
+        let mut command = if sections.starts_with("[[download]]") {
+            shop.lock()
+        } else {
+            shop.imgbuild("build")
+        };
+        let error = unwrapped(&must_fail(&mut command, code));
         assert_says(&error, &expected);
         assert_says(&error, &["updates.toml:"]);
     }
+
+    shop.sh(r"mkdir -p deb/DEBIAN && install -D site/arm deb/usr/bin/own
+        printf 'Package: own\nVersion: 1\nArchitecture: all\nDescription: x\n' >deb/DEBIAN/control
+        dpkg-deb --root-owner-group --build deb own.deb");
+    shop.write("packages = [\"own\"]\n[[package]]\nname = \"own\"\nsource = \"own.deb\"\n");
+    let error = must_fail(&mut shop.lock(), 3);
+    assert_says(&error, &["own.deb: /usr/bin/own is built for arm64"]);
 
     // `extract` does not affect the lock, so `build` checks it too.
     shop.write(&download("tool.tgz", tool));

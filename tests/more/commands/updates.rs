@@ -362,18 +362,39 @@ fn node_waits_when_the_cluster_cannot_grant_the_lock() {
 fn new_version_of_a_download_or_program_transfers_only_its_layer() {
     let dir = scratch_beside_store();
     let shop = Workshop::new(dir.path());
-    shop.sh("for v in 1 2; do printf '#!/bin/sh\\necho download %s\\n' $v >site/tool-$v; done");
-    let publish = |name: &str, download: u32| {
+    let publish = |[download, program, file]: [u32; 3]| {
+        shop.sh(&format!(
+            r#"mkdir -p app && printf 'module example.org/app\ngo 1.26\n' >app/go.mod
+            printf 'package main\nfunc main() {{ println({program}) }}\n' >app/main.go
+            printf '#!/bin/sh\necho {download}\n' >site/tool-{download}"#
+        ));
         shop.write(&format!(
-            "[[download]]\nurl = \"SITE/tool-{download}\"\npath = \"/usr/local/bin/tool\"\n"
+            r#"
+            [[download]]
+            url = "SITE/tool-{download}"
+            path = "/usr/local/bin/tool"
+            [[program]]
+            go = "./app"
+            [[file]]
+            path = "/etc/edition"
+            content = "{file}"
+            public = true
+            "#
         ));
         must(&mut shop.lock());
-        shop.release(name)
+        shop.release(&format!("release-{download}{program}{file}"))
     };
     shop.write("");
     must(&mut shop.lock());
     let image = shop.build().join("etcd-0.img");
-    let releases = [publish("first", 1), publish("second", 2)];
+    // The versions in each release, and the number of its new layers.
+    let steps = [
+        ([1, 1, 1], 3),
+        ([2, 1, 1], 1),
+        ([2, 2, 1], 1),
+        ([2, 2, 2], 1),
+    ];
+    let releases = steps.map(|(versions, _)| publish(versions));
 
     let publisher = Publisher {
         dir: dir.path().to_owned(),
@@ -385,8 +406,7 @@ fn new_version_of_a_download_or_program_transfers_only_its_layer() {
     nodes[0].start();
     nodes[0].wait();
     let _server = publisher.server(&site);
-    let expected = [(1, "download 1\n"), (1, "download 2\n")];
-    for (release, (new_layers, output)) in releases.iter().zip(expected) {
+    for (release, ([download, program, file], layers)) in releases.iter().zip(steps) {
         let before = nodes[0].stored();
         publisher.serve(release);
         let (printed, restarts) = run_update_round(&mut nodes, || {});
@@ -394,9 +414,12 @@ fn new_version_of_a_download_or_program_transfers_only_its_layer() {
         let stored = nodes[0].stored();
         let is_payload = |file: &&PathBuf| file.parent().unwrap().ends_with("store");
         let new: Vec<_> = stored.difference(&before).filter(is_payload).collect();
-        let is_layer = |file: &&&PathBuf| file.extension().unwrap() == "squashfs";
-        assert_eq!(new.iter().filter(is_layer).count(), new_layers, "{new:?}");
-        let answer = nodes[0].run(&["/usr/local/bin/tool"]);
-        assert_eq!(String::from_utf8_lossy(&answer.stdout), output);
+        assert_eq!(new.len(), layers, "{new:?}");
+        let script = "cd /usr/local/bin; ./tool; ./app 2>&1; cat /etc/edition";
+        let output = nodes[0].run(&["sh", "-c", script]).stdout;
+        assert_eq!(
+            String::from_utf8_lossy(&output),
+            format!("{download}\n{program}\n{file}")
+        );
     }
 }

@@ -9,8 +9,9 @@ use super::squash::{LAYER, Squash};
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
-use imgbuild_base::{Body, Entry, Epoch, Kind as EntryKind, Meta, Tree, TreePath};
+use imgbuild_base::{Body, Entry, Epoch, Hasher, Kind as EntryKind, Meta, Tree, TreePath};
 use imgbuild_recipe::values::ArtifactName;
+use imgbuild_store::{StepKey, StepKind, StepOutput, StepResult, VerifiedObject};
 use imgbuild_system::check::Binaries;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -137,10 +138,40 @@ impl StoredStep for WriteContentLayer {
                 .for_each(|(_, entry)| entry.meta.mtime = epoch);
         }
         Ok(Products::default()
-            .object(LAYER, &run.squash(&layer, self.squash)?)
+            .object(LAYER, &compress(&layer, self.squash, run)?)
             .object(OUTLINES, &run.put(&[&packed_tree::encode(&outlines)?])?)
             .object(BINARIES, &run.put(&[&serde_json::to_vec(&binaries)?])?))
     }
+}
+
+/// Writes a layer, unless the store has one with the same files. The step runs again for every new
+/// base layer, which rarely changes them.
+fn compress(files: &Tree, squash: Squash, run: &Realisation) -> Result<VerifiedObject, StepError> {
+    let mut facts = Facts::default();
+    facts
+        .text("version", WriteContentLayer::KIND.version)
+        .digest("files", files.digest());
+    squash.describe(&mut facts);
+    let inputs = facts.shown();
+    let mut hasher = Hasher::new();
+    for (name, value) in &inputs {
+        hasher.field(name).field(value);
+    }
+    let key = StepKey::new(StepKind::known("compressed-content"), hasher.finish());
+    if let Some(result) = run.store().result(&key)?
+        && let Some(layer) = run.store().output(&result, LAYER)?
+    {
+        return Ok(layer);
+    }
+    let layer = run.squash(files, squash)?;
+    let result = StepResult {
+        what: "compressed-content".to_owned(),
+        inputs,
+        outputs: [(LAYER.to_owned(), StepOutput::from(&layer))].into(),
+        ..StepResult::default()
+    };
+    run.store().record(&key, &result)?;
+    Ok(layer)
 }
 
 /// Adds `files` to a layer. overlayfs shows a directory's mode and owner from the topmost layer that
