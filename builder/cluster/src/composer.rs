@@ -1,21 +1,24 @@
+use crate::authorities::ServiceAuthorities;
 use crate::config::JoinMode;
 use crate::contents::Contents;
 use crate::layer::LayerTree;
-use crate::layout::{self, CertificateHolder, IssueContext};
+use crate::layout::{self, IssueContext};
 use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
 use crate::pod::Pod;
-use crate::render::context::{Scope, SecretRef};
+use crate::render::context::Scope;
+use crate::render::credentials::SecretRef;
+use crate::secrets::{SecretFiles, SecretValues};
 use crate::{
-    CLOCK_FLOOR, ComposeNodeError, Issuance, LowerLayers, Quorum, RecipeFiles, SystemIds, access,
-    accounts, admin, clock, config, etcdctl, files, first_start, identity, kernel, logins, network,
-    overlay, reload, rights, snapshots, state, trust, unit, units, updates,
+    CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
+    RecipeFiles, SystemIds, access, accounts, admin, clock, config, etcdctl, files, first_start,
+    identity, kernel, logins, network, overlay, reload, rights, snapshots, state, summary, trust,
+    unit, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, Kind, Tree};
+use imgbuild_base::{Digest, Epoch, HostName, Kind, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ClusterRole, LeafPki, MemberNode, Node, PeerFilter, RunMode};
-use minijinja::Value;
+use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
 
 /// Builds the node layers and the admin bundle of a cluster.
 ///
@@ -31,6 +34,8 @@ pub struct Composer<'a> {
     trusted: Vec<Certificate>,
     /// The trusted CAs and their parents, for clients.
     bundle: Vec<Certificate>,
+    services: ServiceAuthorities,
+    secrets: SecretValues,
     issuance: Issuance,
     lock_time: Epoch,
     sources: &'a RecipeFiles,
@@ -57,33 +62,12 @@ const CHECKS: &str = "usr/local/lib/imgbuild/checks";
 /// Deploys never change them.
 pub const CONFIG_TXT: &str = "usr/lib/imgbuild/config.txt";
 
-/// Summary information about a cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClusterSummary {
-    pub quorum: Quorum,
-    /// Earliest certificate expiry.
-    pub certificates_until: Epoch,
-    /// Expiry of the CA certificate.
-    pub authority_until: Epoch,
-    /// Non-fatal warnings for the user, as full sentences.
-    pub warnings: Vec<String>,
-}
-
 /// How the secrets in templates are rendered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Secrets {
     Revealed,
     /// As placeholders, so that an error about the rendered text is safe to show.
     Masked,
-}
-
-/// A user's request for a client certificate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientRequest<'a> {
-    pub common_name: &'a str,
-    pub organisation: Option<&'a str>,
-    /// Validity in days. Defaults to that of the recipe's certificates.
-    pub days: Option<u32>,
 }
 
 impl<'a> Composer<'a> {
@@ -116,22 +100,27 @@ impl<'a> Composer<'a> {
             for_clients: for_clients.transpose()?,
             bundle: trusted.clone(),
             trusted,
-            ..Self::with_authority(recipe, secret, issuance, sources, signing)
+            ..Self::with_authority(recipe, secret, issuance, sources, signing)?
         })
     }
 
     /// Creates a composer with a user-supplied CA.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::new`].
     pub fn with_authority(
         recipe: &'a Recipe,
         secret: &'a ClusterSecret,
         issuance: Issuance,
         sources: &'a RecipeFiles,
         authority: Authority,
-    ) -> Self {
+    ) -> Result<Self, ComposeNodeError> {
         let own = authority.certificate();
-        Self {
+        Ok(Self {
             recipe,
             secret,
+            services: ServiceAuthorities::derive(&recipe.pki, secret, issuance)?,
+            secrets: SecretValues::new(secret, SecretFiles::new()),
             trusted: vec![own.clone()],
             bundle: [std::slice::from_ref(own), authority.above()].concat(),
             for_clients: None,
@@ -141,7 +130,7 @@ impl<'a> Composer<'a> {
             sources,
             passphrases: Passphrases::new(),
             origin: JoinMode::Founds,
-        }
+        })
     }
 
     /// Sets the lock's timestamp, which predates any renewed certificates.
@@ -154,6 +143,14 @@ impl<'a> Composer<'a> {
     pub fn with_passphrases(self, passphrases: Passphrases) -> Self {
         Self {
             passphrases,
+            ..self
+        }
+    }
+
+    /// Sets the values of the secrets that the user brings.
+    pub fn with_secret_files(self, files: SecretFiles) -> Self {
+        Self {
+            secrets: SecretValues::new(self.secret, files),
             ..self
         }
     }
@@ -174,6 +171,8 @@ impl<'a> Composer<'a> {
             trusted: &self.trusted,
             secret: self.secret,
             issuance: self.issuance,
+            services: &self.services,
+            generation: self.issuance.keys.authority,
         }
     }
 
@@ -182,6 +181,7 @@ impl<'a> Composer<'a> {
         IssueContext {
             authority: self.for_clients.as_ref().unwrap_or(&self.authority),
             trusted: &self.bundle,
+            generation: self.issuance.keys.for_clients(),
             ..self.issuing()
         }
     }
@@ -240,7 +240,8 @@ impl<'a> Composer<'a> {
         trust::add(&mut layer, &self.trusted)?;
         layer.text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
         reload::add(&mut layer, self.recipe, node)?;
-        layer.text(CERTIFICATES_UNTIL, format!("{}\n", self.until(node)?))?;
+        let until = summary::node_until(self.recipe, node, &self.issuing())?;
+        layer.text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
         if !node.checks.is_empty() {
             let checks = node.checks.iter().map(|check| format!("{check}\n"));
             layer.text(CHECKS, checks.collect::<String>())?;
@@ -257,7 +258,7 @@ impl<'a> Composer<'a> {
         if let Some(wished) = &self.recipe.updates {
             updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
-        let reveal = |secret: &SecretRef| self.reveal(secret, Scope::Node(node));
+        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issuing());
         let contents = match secrets {
             Secrets::Revealed => self.masked(Scope::Node(node)).revealing(&reveal),
             Secrets::Masked => self.masked(Scope::Node(node)),
@@ -283,15 +284,9 @@ impl<'a> Composer<'a> {
         Contents::masked(self.sources, self.recipe, scope)
     }
 
-    /// Derives a secret that a template uses.
-    fn reveal(&self, secret: &SecretRef, _scope: Scope<'_>) -> Result<Value, ComposeNodeError> {
-        match *secret {}
-    }
-
     /// Whether any of the node's templates uses a secret.
     pub fn uses_secrets(&self, node: &Node) -> bool {
-        let masked = self.masked(Scope::Node(node));
-        let mut all = node.system.contents().map(|content| masked.data(content));
+        let mut all = self.masked(Scope::Node(node)).all_of(node);
         all.any(|data| data.is_ok_and(|data| data.uses_secrets))
     }
 
@@ -330,7 +325,7 @@ impl<'a> Composer<'a> {
         let mut files = layout::files(&node.pki)?;
         if let Some(rights) = &self.recipe.rights {
             (files.client_cert, files.client_key) = layout::administrator(&node.pki)?;
-            rights::add(layer, rights, node.etcd)?;
+            rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
         }
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
         let rendered = config::render(node.etcd, &settings)?;
@@ -423,7 +418,7 @@ impl<'a> Composer<'a> {
     pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
-        let reveal = |secret: &SecretRef| self.reveal(secret, Scope::Admin);
+        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issuing_for_clients());
         let contents = self.masked(Scope::Admin).revealing(&reveal);
         admin::add_files(&mut layer, self.recipe, &contents)?;
         Ok(layer.into_tree())
@@ -454,50 +449,21 @@ impl<'a> Composer<'a> {
             .max(self.authority.certificate().validity().not_before())
     }
 
-    /// Returns the earliest expiry among a node's certificates.
-    fn until(&self, node: &Node) -> Result<Epoch, ComposeNodeError> {
-        let mut until = self.authority.certificate().validity().not_after();
-        let clients = self.recipe.pki.clients.iter().filter(|client| {
-            let place = client.place.as_ref();
-            place.is_some_and(|place| place.nodes.contains(&node.name))
-        });
-        let own: Vec<LeafPki> = match node.part {
-            ClusterRole::None {} => clients.map(|client| client.leaf).collect(),
-            ClusterRole::Member(_) | ClusterRole::Client { .. } => vec![node.pki.leaf],
-        };
-        let services = self.recipe.pki.servers_of(&node.name);
-        for leaf in own.into_iter().chain(services.map(|server| server.leaf)) {
-            until = until.min(self.issuing().validity(leaf)?.not_after());
-        }
-        Ok(until)
-    }
-
     /// Returns the certificates that clients need to verify members: the CAs that members trust,
     /// and their parents.
     pub fn bundle(&self) -> &[Certificate] {
         &self.bundle
     }
 
+    /// Returns the trusted certificates of each `[[pki.authority]]`.
+    pub fn service_bundles(&self) -> impl Iterator<Item = (&HostName, &[Certificate])> {
+        self.services.certificates()
+    }
+
     /// Issues a client certificate that is not in the recipe. Its key depends only on the common
     /// name, so it can be reissued.
     pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeNodeError> {
-        for member in self.recipe.members() {
-            if let PeerFilter::CommonNames(names) = self.recipe.peer_filter(member)
-                && names.iter().any(|name| name == wanted.common_name)
-            {
-                return Err(ComposeNodeError::ClientAsPeer(wanted.common_name.into()));
-            }
-        }
-        let subject = CertificateHolder {
-            organisation: wanted.organisation,
-            ..CertificateHolder::client(
-                KeyLabel::new(["issued-client", wanted.common_name]),
-                wanted.common_name,
-            )
-        };
-        let mut leaf = self.recipe.pki.leaf;
-        leaf.days = wanted.days.unwrap_or(leaf.days);
-        self.issuing_for_clients().issue(subject, leaf)
+        wanted.issue(self.recipe, &self.issuing_for_clients())
     }
 
     /// Returns the cluster summary.
@@ -505,20 +471,6 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// Returns [`ComposeNodeError::Validity`] if a validity period extends beyond 2106.
     pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
-        let recipe = self.recipe;
-        let issuing = self.issuing();
-        let leaves = std::iter::once(recipe.pki.leaf)
-            .chain(recipe.nodes.iter().map(|node| node.pki.leaf))
-            .chain(recipe.pki.extra_leaves());
-        let mut until = self.authority.certificate().validity().not_after();
-        for leaf in leaves {
-            until = until.min(issuing.validity(leaf)?.not_after());
-        }
-        Ok(ClusterSummary {
-            quorum: Quorum::of(self.recipe.members().count()),
-            certificates_until: until,
-            authority_until: self.authority.certificate().validity().not_after(),
-            warnings: self.recipe.warned(),
-        })
+        ClusterSummary::of(self.recipe, &self.issuing())
     }
 }

@@ -1,14 +1,15 @@
 //! Produces the content of the recipe's files and units: renders templates and expands trees.
 
-use crate::render::context::{self, Scope, SecretRef};
-use crate::render::{Reveal, render};
+use crate::render::context::{self, Scope};
+use crate::render::credentials::SecretRef;
+use crate::render::{Reveal, placeholder, render};
 use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Kind, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::content::is_open_key;
-use imgbuild_recipe::resolved::{ContentSource, FileContent, UserFile};
-use imgbuild_recipe::values::{FileMode, SourcePath};
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
+use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
 use std::collections::BTreeSet;
 
 /// The recipe's files, as they are for one destination.
@@ -42,6 +43,7 @@ pub struct FileEntry {
     pub path: TreePath,
     pub kind: Kind,
     pub mode: FileMode,
+    pub uses_secrets: bool,
 }
 
 impl<'a> Contents<'a> {
@@ -67,6 +69,33 @@ impl<'a> Contents<'a> {
     /// # Errors
     /// Fails if its file was not read, or is a template with an error.
     pub fn data(&self, content: &ContentSource) -> Result<Data, ComposeNodeError> {
+        self.data_at(content, None)
+    }
+
+    /// Resolves the content of each of the node's units and single files.
+    pub(crate) fn all_of(
+        self,
+        node: &'a Node,
+    ) -> impl Iterator<Item = Result<Data, ComposeNodeError>> {
+        let system = &node.system;
+        let files = system
+            .files
+            .iter()
+            .map(|file| (file.content.data(), Some(&file.path)));
+        let units = system
+            .units
+            .iter()
+            .map(|unit| (unit.action.content(), None));
+        files
+            .chain(units)
+            .filter_map(move |(content, path)| Some(self.data_at(content?, path)))
+    }
+
+    fn data_at(
+        &self,
+        content: &ContentSource,
+        at: Option<&TreePath>,
+    ) -> Result<Data, ComposeNodeError> {
         let read = |path: &SourcePath| {
             let bytes = self.sources.get(path).cloned();
             bytes.ok_or_else(|| ComposeNodeError::Source(path.clone()))
@@ -74,8 +103,9 @@ impl<'a> Contents<'a> {
         let (bytes, uses_secrets) = match content {
             ContentSource::Text(text) => (text.clone().into(), false),
             ContentSource::Source(path) => (read(path)?, false),
+            ContentSource::Secret(name) => (self.secret(name)?, true),
             ContentSource::Template(path) => {
-                let context = context::of(self.recipe, self.scope);
+                let context = context::of(self.recipe, self.scope, at);
                 let rendered = render(&path.to_string(), &read(path)?, &context, self.reveal)?;
                 (rendered.text.into(), rendered.uses_secrets)
             }
@@ -86,25 +116,44 @@ impl<'a> Contents<'a> {
         })
     }
 
+    fn secret(&self, name: &SecretName) -> Result<Bytes, ComposeNodeError> {
+        if matches!(self.scope, Scope::Public) {
+            return Err(ComposeNodeError::PublicSecret(name.clone()));
+        }
+        let Some(reveal) = self.reveal else {
+            return Ok(placeholder(&format!("secret.{name}")).into());
+        };
+        let secret = self.recipe.secret(name.as_str()).cloned();
+        let secret = secret.ok_or_else(|| ComposeNodeError::NoSecret(name.to_string()))?;
+        let node = self.scope.node().map(|node| node.name.clone());
+        let value = reveal(&SecretRef::Value(secret, node))?;
+        Ok(Bytes::copy_from_slice(value.as_bytes().unwrap_or_default()))
+    }
+
     /// Returns everything that `file` creates, with parents before their entries.
     ///
     /// # Errors
     /// Fails like [`Contents::data`].
     pub fn entries(&self, file: &UserFile) -> Result<Vec<FileEntry>, ComposeNodeError> {
-        let (kind, mode) = match &file.content {
+        let (kind, mode, uses_secrets) = match &file.content {
             FileContent::Tree(source) => return self.tree(file, source),
-            FileContent::Link(target) => (Kind::Symlink(target.to_string()), file.mode()),
+            FileContent::Link(target) => (Kind::Symlink(target.to_string()), file.mode(), false),
             FileContent::Data(content) => {
-                let data = self.data(content)?;
+                let data = self.data_at(content, Some(&file.path))?;
                 let mode = match file.mode {
                     None if file.mode() == FileMode::DEFAULT => data.default_mode(),
                     _ => file.mode(),
                 };
-                (Kind::File(Body::new(data.bytes)), mode)
+                (Kind::File(Body::new(data.bytes)), mode, data.uses_secrets)
             }
         };
         let path = file.path.clone();
-        Ok(vec![FileEntry { path, kind, mode }])
+        Ok(vec![FileEntry {
+            path,
+            kind,
+            mode,
+            uses_secrets,
+        }])
     }
 
     fn tree(
@@ -125,7 +174,12 @@ impl<'a> Contents<'a> {
                 mode = mode.executable();
             }
             let kind = entry.kind.clone();
-            placed.push(FileEntry { path, kind, mode });
+            placed.push(FileEntry {
+                path,
+                kind,
+                mode,
+                uses_secrets: false,
+            });
         }
         Ok(placed)
     }
@@ -137,15 +191,12 @@ impl RecipeFiles {
     /// # Errors
     /// Returns the first error in a template.
     pub fn check_templates(&self, recipe: &Recipe) -> Result<(), ComposeNodeError> {
-        let of_nodes = recipe.nodes.iter().flat_map(|node| {
-            let contents = node.system.contents();
-            contents.map(move |content| (Scope::Node(node), content))
-        });
-        let of_admin = (recipe.admin_files.iter()).map(|file| (Scope::Admin, &file.content));
-        for (scope, content) in of_nodes.chain(of_admin) {
-            Contents::masked(self, recipe, scope).data(content)?;
-        }
-        Ok(())
+        let masked = |scope| Contents::masked(self, recipe, scope);
+        let of_nodes =
+            (recipe.nodes.iter()).flat_map(|node| masked(Scope::Node(node)).all_of(node));
+        let of_admin =
+            (recipe.admin_files.iter()).map(|file| masked(Scope::Admin).data(&file.content));
+        of_nodes.chain(of_admin).try_for_each(|data| data.map(drop))
     }
 
     /// Returns the paths of the recipe's private keys that would be world-readable on their nodes.

@@ -1,9 +1,9 @@
 use imgbuild_base::tree::Collision;
-use imgbuild_base::{Classified, ErrorClass, Failure, NodeName, PathError, TreePath};
+use imgbuild_base::{Classified, ErrorClass, Failure, HostName, NodeName, PathError, TreePath};
 use imgbuild_pki::{IssueError, PrivateKeyError, ValidityError};
 use imgbuild_recipe::RecipeErrors;
 use imgbuild_recipe::content::ContentProblem;
-use imgbuild_recipe::values::{AccountName, SourcePath, TimeZone, UnitName};
+use imgbuild_recipe::values::{AccountName, SecretName, SourcePath, TimeZone, UnitName};
 use imgbuild_systemd::EnableError;
 
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +40,23 @@ pub enum ComposeNodeError {
          name: choose a different name, or remove the option"
     )]
     ClientAsPeer(String),
+    #[error("the recipe has no [[pki.authority]] named {0}")]
+    NoAuthority(HostName),
+    #[error("the recipe has no [[secret]] named {0}")]
+    NoSecret(String),
+    #[error(
+        "the secret {0} cannot be in a public file, which releases publish: remove `public = true`"
+    )]
+    PublicSecret(SecretName),
+    #[error("the secret {0} differs between nodes, and no node was given")]
+    SecretPerNode(SecretName),
+    #[error("the file {1}, which the secret {0} names in `source`, does not exist")]
+    SecretFile(SecretName, String),
+    #[error(
+        "the secret {0} cannot be the password of an etcd user: expected one line of up to 72 ASCII \
+         characters without spaces"
+    )]
+    EtcdPassword(SecretName),
     #[error("the ssh host key of {0}: {1}")]
     HostKey(String, PrivateKeyError),
     #[error("the key of `imgbuild deploy`")]

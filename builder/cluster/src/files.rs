@@ -1,9 +1,9 @@
 //! Adds the recipe's `[[file]]` sections to a node's layer.
 
-use crate::ComposeNodeError;
 use crate::contents::{Contents, FileEntry};
 use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
+use crate::{ComposeNodeError, secrets};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::content::check;
 use imgbuild_recipe::resolved::{FileContent, Node, UserFile};
@@ -29,7 +29,12 @@ pub(crate) fn add(
             }
             check_place(layer, node, file, &entry, below)?;
             check_content(file, &entry)?;
-            let FileEntry { path, kind, mode } = entry;
+            if entry.uses_secrets {
+                secrets::mark(layer, entry.path.as_str())?;
+            }
+            let FileEntry {
+                path, kind, mode, ..
+            } = entry;
             // A directory in this layer hides the owner and mode of the lower one, so copy them.
             let itself = (kind == Kind::Directory).then(|| path.clone());
             for dir in path.ancestors().chain(itself) {
@@ -86,16 +91,11 @@ pub(crate) fn check_named(
     for name in certificates {
         paths.push(dir.join(&name.to_string())?);
     }
-    for client in &recipe.pki.clients {
-        let place = client.place.iter();
-        for place in place.filter(|place| place.nodes.contains(&node.name)) {
-            paths.push(place.dir.join(&format!("{}.crt", client.name))?);
-            paths.push(place.dir.join(&format!("{}.key", client.name))?);
-        }
+    for pair in recipe.pki.pairs_of(&node.name) {
+        paths.extend([TreePath::new(&pair.cert())?, TreePath::new(&pair.key())?]);
     }
-    for server in recipe.pki.servers_of(&node.name) {
-        paths.push(server.place.dir.join(&format!("{}.crt", server.name))?);
-        paths.push(server.place.dir.join(&format!("{}.key", server.name))?);
+    for authority in &recipe.pki.authorities {
+        paths.push(TreePath::new(&authority.bundle())?);
     }
     for path in paths {
         check_ancestors(&path, below)?;

@@ -13,19 +13,20 @@
 //! owned by etcd and the rest by root, all with mode 0600. File names, common names, organisations
 //! and usages match kubeadm's, or those of the walkthroughs that use one pair for everything.
 
+use crate::authorities::ServiceAuthorities;
 use crate::layer::{LayerTree, Owner, SystemIds, plain};
 use crate::lower_layers::KeyOwners;
 use crate::peer_port::{self, PEER_SAN};
 use crate::{ComposeNodeError, Issuance};
-use imgbuild_base::{Epoch, TreePath};
+use imgbuild_base::{Epoch, HostName, TreePath};
 use imgbuild_pki::{
-    AltName, Authority, AuthoritySpec, Certificate, CertificateUsage, ClusterSecret, Issued,
-    KeyLabel, LeafSpec, Validity,
+    AltName, Authority, AuthoritySpec, Certificate, CertificateUsage, ClusterSecret, IssueError,
+    Issued, KeyLabel, LeafSpec, PrivateText, Validity,
 };
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
-    API_SERVER, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki, PkiAuthority,
-    PkiClient, PkiLayout, PkiServer, ROOT,
+    API_SERVER, ClientPlace, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki,
+    PkiAuthority, PkiClient, PkiLayout, PkiServer, ROOT,
 };
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
 use std::net::{IpAddr, Ipv4Addr};
@@ -113,18 +114,22 @@ pub(crate) fn authority(
 }
 
 /// Shared context for issuing a cluster's certificates.
+#[derive(Clone, Copy)]
 pub(crate) struct IssueContext<'a> {
     pub(crate) authority: &'a Authority,
     /// The trusted CAs, which may or may not include `authority`.
     pub(crate) trusted: &'a [Certificate],
     pub(crate) secret: &'a ClusterSecret,
     pub(crate) issuance: Issuance,
+    pub(crate) services: &'a ServiceAuthorities,
+    /// The generation of the CAs that sign.
+    pub(crate) generation: u32,
 }
 
 /// The subject of a certificate.
 pub(crate) struct CertificateHolder<'a> {
     pub(crate) label: KeyLabel,
-    pub(crate) common_name: &'a str,
+    pub(crate) common_name: Option<&'a str>,
     pub(crate) organisation: Option<&'a str>,
     pub(crate) names: Vec<AltName>,
     pub(crate) usage: CertificateUsage,
@@ -135,7 +140,7 @@ impl<'a> CertificateHolder<'a> {
     pub(crate) const fn client(label: KeyLabel, common_name: &'a str) -> Self {
         Self {
             label,
-            common_name,
+            common_name: Some(common_name),
             organisation: None,
             names: Vec::new(),
             usage: CertificateUsage::Client,
@@ -143,7 +148,29 @@ impl<'a> CertificateHolder<'a> {
     }
 }
 
+/// Adds the signer to a label. Otherwise a certificate that moves to another CA would keep its key,
+/// with which its old certificate could still be used.
+pub(crate) fn signed_by(label: KeyLabel, authority: Option<&HostName>) -> KeyLabel {
+    match authority {
+        Some(name) => label.with("authority").with(name.as_str()),
+        None => label,
+    }
+}
+
 impl IssueContext<'_> {
+    /// Returns the context of an additional CA, or this one for `None`.
+    pub(crate) fn under(&self, name: Option<&HostName>) -> Result<Self, ComposeNodeError> {
+        let Some(name) = name else {
+            return Ok(*self);
+        };
+        let (authority, trusted) = self.services.get(name, self.generation)?;
+        Ok(Self {
+            authority,
+            trusted,
+            ..*self
+        })
+    }
+
     pub(crate) fn issue(
         &self,
         subject: CertificateHolder<'_>,
@@ -151,7 +178,7 @@ impl IssueContext<'_> {
     ) -> Result<Issued, ComposeNodeError> {
         let spec = LeafSpec {
             label: subject.label,
-            common_name: subject.common_name.to_owned(),
+            common_name: subject.common_name.map(str::to_owned),
             organisation: subject.organisation.map(str::to_owned),
             names: subject.names,
             usage: subject.usage,
@@ -170,16 +197,23 @@ impl IssueContext<'_> {
 
     /// Issues a client certificate defined in the recipe. It is identical wherever it is installed.
     pub(crate) fn client(&self, client: &PkiClient) -> Result<Issued, ComposeNodeError> {
-        let label = KeyLabel::new(["client", client.name.as_str()]);
+        let mut label = KeyLabel::new(["client", client.name.as_str()]);
+        if let Some(node) = &client.node {
+            label = label.with("node").with(node.as_str());
+        }
+        let authority = client.authority.as_ref();
         let subject = CertificateHolder {
+            label: signed_by(label, authority),
+            common_name: client.common_name.as_ref().map(SubjectName::as_str),
             organisation: client.organisation.as_ref().map(SubjectName::as_str),
-            ..CertificateHolder::client(label, client.common_name.as_str())
+            names: Vec::new(),
+            usage: CertificateUsage::Client,
         };
-        self.issue(subject, client.leaf)
+        self.under(authority)?.issue(subject, client.leaf)
     }
 
     /// Issues the certificate of a service on a node. It is not valid for client authentication,
-    /// because etcd trusts the same CA.
+    /// because etcd may trust the same CA.
     pub(crate) fn server(
         &self,
         server: &PkiServer,
@@ -194,14 +228,16 @@ impl IssueContext<'_> {
                 names.push(name);
             }
         }
+        let label = KeyLabel::new(["server", server.name.as_str(), node.name.as_str()]);
+        let authority = server.authority.as_ref();
         let subject = CertificateHolder {
-            label: KeyLabel::new(["server", server.name.as_str(), node.name.as_str()]),
-            common_name: common_name.unwrap_or(node.name.as_str()),
+            label: signed_by(label, authority),
+            common_name: common_name.or(Some(node.name.as_str())),
             organisation: server.organisation.as_ref().map(SubjectName::as_str),
             names,
             usage: CertificateUsage::Server,
         };
-        self.issue(subject, server.leaf)
+        self.under(authority)?.issue(subject, server.leaf)
     }
 }
 
@@ -224,7 +260,7 @@ pub(crate) fn add(
             let sharing = recipe.members().map(|member| member.node);
             let subject = CertificateHolder {
                 label: KeyLabel::new(["shared", "kubernetes"]),
-                common_name: "kubernetes",
+                common_name: Some("kubernetes"),
                 organisation: Some("Kubernetes"),
                 names: alt_names(sharing.filter(|node| shares(node))),
                 usage: CertificateUsage::ServerAndClient,
@@ -249,25 +285,41 @@ pub(crate) fn add(
             &issued.key,
         )?;
     }
-    for client in &recipe.pki.clients {
-        let here = client.place.as_ref();
-        let Some(place) = here.filter(|place| place.nodes.contains(&node.name)) else {
-            continue;
-        };
-        let issued = issuing.client(client)?;
+    add_for_services(layer, recipe, node, issuing, owners)
+}
+
+/// Adds the files of `[[pki.authority]]`, `[[pki.client]]` and `[[pki.server]]`.
+fn add_for_services(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    node: &Node,
+    issuing: &IssueContext<'_>,
+    owners: KeyOwners<'_>,
+) -> Result<(), ComposeNodeError> {
+    for authority in &recipe.pki.authorities {
+        let trusted = issuing.under(Some(&authority.name))?.trusted;
+        layer.certificates(&authority.bundle(), trusted)?;
+    }
+    let mut add = |name: &HostName, place: &ClientPlace, pem: String, key: &PrivateText| {
         let owner = owners.of(place.owner.as_str())?;
-        let at = format!("{}/{}", place.dir, client.name);
-        layer.text(&format!("{at}.crt"), issued.pem())?;
+        let at = format!("{}/{name}", place.dir);
+        layer.text(&format!("{at}.crt"), pem)?;
         let (path, mode) = (format!("{at}.key"), place.mode.bits());
-        layer.file(&path, mode, owner, issued.key.expose().to_owned())?;
+        layer.file(&path, mode, owner, key.expose().to_owned())
+    };
+    for (client, place) in recipe.pki.clients_of(&node.name) {
+        let issued = issuing.client(client)?;
+        add(&client.name, place, issued.pem(), &issued.key)?;
     }
     for server in recipe.pki.servers_of(&node.name) {
         let issued = issuing.server(server, node)?;
-        let owner = owners.of(server.place.owner.as_str())?;
-        let at = format!("{}/{}", server.place.dir, server.name);
-        layer.text(&format!("{at}.crt"), issued.pem())?;
-        let (path, mode) = (format!("{at}.key"), server.place.mode.bits());
-        layer.file(&path, mode, owner, issued.key.expose().to_owned())?;
+        add(&server.name, &server.place, issued.pem(), &issued.key)?;
+    }
+    for declared in recipe.pki.authorities_of(&node.name) {
+        let authority = issuing.under(Some(&declared.name))?.authority;
+        let pem = authority.certificate().pem().to_owned();
+        let key = authority.expose_key().map_err(IssueError::from)?;
+        add(&declared.name, &declared.place, pem, &key)?;
     }
     Ok(())
 }
@@ -324,7 +376,7 @@ fn add_kubeadm(
     for (label, common_name, names, usage, owner, files) in pairs {
         let subject = CertificateHolder {
             label: KeyLabel::new(["kubeadm", label, name]),
-            common_name,
+            common_name: Some(common_name),
             organisation: None,
             names,
             usage,

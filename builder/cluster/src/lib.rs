@@ -9,6 +9,7 @@
 //! - [`quorum`]: the number of members that may fail.
 //! - [`layout`]: the certificates and their paths on a node. [`Issuance`] selects the keys they are
 //!   issued with.
+//! - [`secrets`]: the values of `[[secret]]`.
 //! - [`config`]: etcd's settings, as flags, an environment file or a configuration file.
 //! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it.
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
@@ -19,12 +20,14 @@
 //!
 //! A node layer is only a few kilobytes and contains just the files that differ between nodes or
 //! must stay private. They come from `overlays/etcd` and `overlays/node`, which are compiled in. No
-//! layer contains the CA's private key.
+//! layer contains the private key of the cluster's CA.
 
 pub mod access;
 mod accounts;
 pub mod admin;
+mod authorities;
 mod before_restart;
+mod client_request;
 mod clock;
 mod composer;
 pub mod config;
@@ -51,9 +54,11 @@ mod quote;
 mod reload;
 mod render;
 mod rights;
+pub mod secrets;
 mod snapshots;
 mod sources;
 mod state;
+mod summary;
 mod template;
 pub mod trust;
 pub mod unit;
@@ -61,10 +66,9 @@ mod units;
 mod updates;
 
 pub use before_restart::BEFORE_RESTART;
+pub use client_request::ClientRequest;
 pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
-pub use composer::{
-    CERTIFICATES_UNTIL, CONFIG_TXT, ClientRequest, ClusterSummary, Composer, Secrets,
-};
+pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, Secrets};
 pub use contents::{Contents, Data, FileEntry};
 pub use data_dir::{directories, log_dir};
 pub use error::ComposeNodeError;
@@ -77,4 +81,5 @@ pub use quorum::Quorum;
 pub use render::context::Scope;
 pub use rights::ETCD_USERS;
 pub use sources::{RecipeFiles, SourceEntry};
+pub use summary::ClusterSummary;
 pub use updates::{LOCK_TIME, PROGRAM as UPDATE_PROGRAM};

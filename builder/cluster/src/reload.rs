@@ -5,22 +5,23 @@ use crate::ComposeNodeError;
 use crate::layer::LayerTree;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Node, PkiServer};
+use imgbuild_recipe::resolved::{Node, NodePair, ServiceAuthority};
 use imgbuild_recipe::values::UnitName;
 use minijinja::context;
+use std::collections::BTreeMap;
 
 const PATH: Template = overlay!("node/reload.path");
 const SERVICE: Template = overlay!("node/reload.service");
 
 /// Returns the node's certificates that trigger a unit reload.
-fn reloading<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = &'a PkiServer> {
-    let servers = recipe.pki.servers_of(&node.name);
-    servers.filter(|server| !server.reload.is_empty())
+fn reloading<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = NodePair<'a>> {
+    let pairs = recipe.pki.pairs_of(&node.name);
+    pairs.filter(|pair| !pair.reload.is_empty())
 }
 
 /// Returns the units to reload, which must exist.
 pub(crate) fn units<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = &'a UnitName> {
-    reloading(recipe, node).flat_map(|server| &server.reload)
+    reloading(recipe, node).flat_map(|pair| pair.reload)
 }
 
 /// Adds the units to a node's layer.
@@ -29,15 +30,16 @@ pub(crate) fn add(
     recipe: &Recipe,
     node: &Node,
 ) -> Result<(), ComposeNodeError> {
-    for server in reloading(recipe, node) {
-        let (name, dir) = (server.name.as_str(), server.place.dir.absolute());
-        let units: Vec<&str> = server.reload.iter().map(UnitName::as_str).collect();
-        let values = context! {
-            name,
-            cert => format!("{dir}/{name}.crt"),
-            key => format!("{dir}/{name}.key"),
-            units => units.join(" "),
-        };
+    // A client and a server may have the same name, and then share the units.
+    let mut watched: BTreeMap<&str, (Vec<String>, Vec<&str>)> = BTreeMap::new();
+    for pair in reloading(recipe, node) {
+        let (paths, units) = watched.entry(pair.name.as_str()).or_default();
+        paths.extend([pair.cert(), pair.key()]);
+        paths.extend(pair.authority.map(ServiceAuthority::bundle));
+        units.extend(pair.reload.iter().map(UnitName::as_str));
+    }
+    for (name, (paths, units)) in watched {
+        let values = context! { name, paths, units => units.join(" ") };
         for (ending, template) in [("path", &PATH), ("service", &SERVICE)] {
             let path = format!("etc/systemd/system/certificate-{name}.{ending}");
             layer.text(&path, template.render(values.clone())?)?;

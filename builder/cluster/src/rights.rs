@@ -7,8 +7,13 @@
 use crate::ComposeNodeError;
 use crate::data_dir::kept;
 use crate::layer::{LayerTree, Owner};
+use crate::secrets::{self, SecretValues};
 use crate::template::{Template, overlay};
-use imgbuild_recipe::resolved::{API_SERVER, Etcd, EtcdAccess, Permission, ROOT};
+use imgbuild_pki::PrivateText;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{
+    API_SERVER, Etcd, EtcdAccess, EtcdUser, MAX_PASSWORD, Permission, ROOT,
+};
 use imgbuild_recipe::values::KeyPattern;
 use minijinja::context;
 use std::fmt::Write as _;
@@ -23,14 +28,26 @@ const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-users";
 /// File in a node's layer with the desired etcd users and roles. Changes take effect immediately.
 pub const ETCD_USERS: &str = "usr/local/lib/imgbuild/etcd-users.txt";
 
+/// An empty role of all users with a password from the recipe. It tells the script which passwords
+/// to remove later. Roles in recipes cannot contain ':'.
+const PASSWORD_ROLE: &str = "imgbuild:password";
+
 /// Adds the script, the desired state and the units to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
+    recipe: &Recipe,
     rights: &EtcdAccess,
     etcd: &Etcd,
+    secrets: &SecretValues,
 ) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    layer.text(ETCD_USERS, desired_state(rights))?;
+    let state = desired_state(rights, |user| password(recipe, user, secrets))?;
+    if rights.has_passwords() {
+        layer.file(ETCD_USERS, 0o600, Owner::ROOT, state)?;
+        secrets::mark(layer, ETCD_USERS)?;
+    } else {
+        layer.text(ETCD_USERS, state)?;
+    }
     let values = context! {
         program => format!("/{PROGRAM}"),
         wished => format!("/{ETCD_USERS}"),
@@ -48,8 +65,31 @@ pub(crate) fn add(
     layer.enable("etcd-users.path", "/etc/systemd/system")
 }
 
+/// Returns a user's password, which etcdctl must be able to read from its standard input.
+fn password(
+    recipe: &Recipe,
+    user: &EtcdUser,
+    secrets: &SecretValues,
+) -> Result<Option<PrivateText>, ComposeNodeError> {
+    let Some(name) = &user.password else {
+        return Ok(None);
+    };
+    let secret = recipe.secret(name.as_str());
+    let secret = secret.ok_or_else(|| ComposeNodeError::NoSecret(name.to_string()))?;
+    let value = secrets.get(secret, user.node.as_ref())?;
+    let bytes = value.expose();
+    if (1..=MAX_PASSWORD).contains(&bytes.len()) && bytes.iter().all(u8::is_ascii_graphic) {
+        Ok(Some(value.to_text()))
+    } else {
+        Err(ComposeNodeError::EtcdPassword(name.clone()))
+    }
+}
+
 /// Renders the desired users and roles in the script's input format.
-fn desired_state(rights: &EtcdAccess) -> String {
+fn desired_state(
+    rights: &EtcdAccess,
+    password: impl Fn(&EtcdUser) -> Result<Option<PrivateText>, ComposeNodeError>,
+) -> Result<String, ComposeNodeError> {
     let mut out = format!(
         "# etcd's users and roles, from [[etcd.user]] and [[etcd.role]] in the recipe.\n\
          role {ROOT}\n"
@@ -61,13 +101,19 @@ fn desired_state(rights: &EtcdAccess) -> String {
             let _ = writeln!(out, "keys {}", permit(keys, *permission));
         }
     }
-    let mut user = |name: &str, roles: &[&str]| {
+    if rights.has_passwords() {
+        let _ = writeln!(out, "role {PASSWORD_ROLE}");
+    }
+    let mut user = |name: &str, roles: &[&str], password: Option<PrivateText>| {
         let _ = writeln!(out, "user {name}");
         for role in roles {
             let _ = writeln!(out, "has {role}");
         }
+        if let Some(password) = password {
+            let _ = writeln!(out, "has {PASSWORD_ROLE}\npassword {}", password.expose());
+        }
     };
-    user(ROOT, &[ROOT]);
+    user(ROOT, &[ROOT], None);
     // The API server had full access before users existed. It also compacts, which requires the
     // root role.
     if !rights
@@ -75,13 +121,13 @@ fn desired_state(rights: &EtcdAccess) -> String {
         .iter()
         .any(|known| known.name.as_str() == API_SERVER)
     {
-        user(API_SERVER, &[ROOT]);
+        user(API_SERVER, &[ROOT], None);
     }
     for one in &rights.users {
         let roles: Vec<&str> = one.roles.iter().map(|role| role.as_str()).collect();
-        user(one.name.as_str(), &roles);
+        user(one.name.as_str(), &roles, password(one)?);
     }
-    out
+    Ok(out)
 }
 
 /// Formats a permission as `etcdctl role get --write-out=fields` shows it, followed by the etcdctl

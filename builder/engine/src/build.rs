@@ -41,6 +41,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     } else {
         Passphrases::new()
     };
+    let secret_files = request.secret_files()?;
     let mut out = OutDir::open(&request.out, &request.events)?;
     if out.is_new() {
         private(PrivateFile::Directory(&request.out));
@@ -56,7 +57,10 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
             file.path().display()
         ));
     }
-    let composer = request.composer(&secret)?.with_passphrases(passphrases);
+    let composer = request
+        .composer(&secret)?
+        .with_passphrases(passphrases)
+        .with_secret_files(secret_files);
     file.check_authority(&secret, record, composer.authority().certificate())?;
     if !composer.authority().has_root() {
         request.events.warn(
@@ -135,7 +139,10 @@ pub const ADMIN: &str = "admin";
 /// Writes the admin bundle to the output directory. Returns the paths of new or changed files,
 /// since other machines may hold copies of them.
 pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<String>, AnyError> {
-    let admin = request.composer(secret)?.admin_bundle()?;
+    let admin = request
+        .composer(secret)?
+        .with_secret_files(request.secret_files()?)
+        .admin_bundle()?;
     if !request.out.exists() {
         make_private_dir(&request.out)?;
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);
@@ -187,8 +194,12 @@ fn disks<'a>(
 ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
     let plan = request.plan()?;
     let passphrases = passphrase::read(request)?;
+    let secret_files = request.secret_files()?;
     let assembly = Assembly::realise(request, plan, request.boot_keys(secret)?)?;
-    let composer = request.composer(secret)?.with_passphrases(passphrases);
+    let composer = request
+        .composer(secret)?
+        .with_passphrases(passphrases)
+        .with_secret_files(secret_files);
     assembly.node_disks(&composer.with_origin(origin.clone()), secret)
 }
 

@@ -17,6 +17,7 @@
 //!   a key.
 //! - [`BootKeys`]: a cluster's custom Secure Boot keys. [`state_key`]: unlocks a node's encrypted
 //!   state.
+//! - [`SecretValue`]: a password or key for one of the user's services.
 //! - [`PrivateText`]: a private key or the secret, as text. It cannot be printed by accident.
 //!
 //! All output is deterministic: signatures use no randomness, serial numbers and key identifiers
@@ -38,7 +39,7 @@
 //! })?;
 //! let server = ca.issue(&secret, &LeafSpec {
 //!     label: KeyLabel::new(["etcd", "server", "n1"]),
-//!     common_name: "n1".into(),
+//!     common_name: Some("n1".into()),
 //!     organisation: None,
 //!     names: vec![AltName::Dns("n1".into()), AltName::Ip("10.0.0.1".parse()?)],
 //!     usage: CertificateUsage::ServerAndClient,
@@ -67,6 +68,7 @@ mod ssh;
 mod ssh_agent;
 mod state_key;
 mod validity;
+mod value;
 
 pub use authority::{Authority, ExternalCaError, IssueError, Issued, LimitError};
 pub use boot::{BootKeys, is_signed_by, program_signer};
@@ -87,3 +89,4 @@ pub use ssh::HostKey;
 pub use ssh_agent::SshAgent;
 pub use state_key::state_key;
 pub use validity::{BACKDATED_SECONDS, Validity, ValidityError, day};
+pub use value::SecretValue;

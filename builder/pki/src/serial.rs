@@ -55,7 +55,7 @@ pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
 
 fn leaf(hasher: &mut Hasher, spec: &LeafSpec) {
     hasher
-        .field(&spec.common_name)
+        .field(spec.common_name.as_deref().unwrap_or_default())
         .field("leaf")
         .field([u8::from(spec.organisation.is_some())]);
     if let Some(organisation) = &spec.organisation {

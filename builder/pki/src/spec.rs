@@ -36,8 +36,9 @@ pub enum AltName {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeafSpec {
     pub label: KeyLabel,
-    /// The subject's common name. For etcd clients, this is the user name.
-    pub common_name: String,
+    /// The subject's common name. For etcd clients, this is the user name. Without
+    /// one, the subject needs an organisation.
+    pub common_name: Option<String>,
     /// The subject's organisation. For Kubernetes, this is the user's group.
     pub organisation: Option<String>,
     /// Subject alternative names, in order.

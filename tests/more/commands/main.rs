@@ -51,6 +51,7 @@ mod secrets;
 mod secure_boot;
 mod secured_disks;
 mod security;
+mod service_secrets;
 mod sizes;
 mod store;
 mod sync_state;

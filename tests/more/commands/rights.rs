@@ -3,13 +3,18 @@
 
 use crate::etcd_tls::{Etcd, identity, lay_out, recipe, start, today, words};
 use crate::support::{etcd_binaries, imgbuild, must, run, scratch};
+use imgbuild_cluster::secrets::{SecretFiles, SecretValues};
+use imgbuild_pki::ClusterSecret;
+use serde_json::{Value, json};
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 const CLIENTS: &str = "[[pki.client]]\nname = \"app\"\ncommon_name = \"The App\"\n\
-    [[pki.client]]\nname = \"prometheus\"\n[[pki.client]]\nname = \"backup\"\n";
+    [[pki.client]]\nname = \"prometheus\"\n[[pki.client]]\nname = \"backup\"\n\
+    [[pki.client]]\nname = \"gateway\"\ncommon_name = \"\"\n\
+    [[secret]]\nname = \"first\"\n[[secret]]\nname = \"second\"\n";
 
 /// An etcdctl wrapper that allows one change and fails the next, simulating a power cut between
 /// them.
@@ -128,23 +133,40 @@ impl Node {
     /// Fetches an HTTP endpoint with a client's certificate.
     #[track_caller]
     fn page(&self, client: &str, page: &str) -> String {
+        must(self.curl(client, page).arg("--fail"))
+    }
+
+    /// Calls the JSON gateway, and returns its answer even if that is an error.
+    #[track_caller]
+    fn call(&self, client: &str, method: &str, token: &str, request: &Value) -> String {
+        let mut curl = self.curl(client, &format!("v3/{method}"));
+        curl.args(["--header", &format!("Authorization: {token}")]);
+        must(curl.args(["--data", &request.to_string()]))
+    }
+
+    /// Logs in at the JSON gateway, and returns the token.
+    fn log_in(&self, name: &str, password: &str) -> Option<String> {
+        let request = json!({ "name": name, "password": password });
+        let answer = self.call("gateway", "auth/authenticate", "", &request);
+        let token = serde_json::from_str::<Value>(&answer).unwrap()["token"].take();
+        assert!(
+            token.is_string() || answer.contains("authentication failed"),
+            "{answer}"
+        );
+        token.as_str().map(str::to_owned)
+    }
+
+    fn curl(&self, client: &str, page: &str) -> Command {
         let admin = self.path("admin");
         let mut curl = Command::new("curl");
-        curl.args([
-            "--fail",
-            "--silent",
-            "--show-error",
-            "--noproxy",
-            "*",
-            "--cacert",
-        ])
-        .arg(admin.join("ca.crt"))
-        .arg("--cert")
-        .arg(admin.join(format!("{client}.crt")))
-        .arg("--key")
-        .arg(admin.join(format!("{client}.key")))
-        .arg(format!("https://127.0.0.1:{}/{page}", self.etcd.client));
-        must(&mut curl)
+        curl.args(["--silent", "--show-error", "--noproxy", "*", "--cacert"])
+            .arg(admin.join("ca.crt"))
+            .arg("--cert")
+            .arg(admin.join(format!("{client}.crt")))
+            .arg("--key")
+            .arg(admin.join(format!("{client}.key")))
+            .arg(format!("https://127.0.0.1:{}/{page}", self.etcd.client));
+        curl
     }
 
     /// Returns an imgbuild command that uses the admin bundle.
@@ -271,4 +293,60 @@ fn clients_get_the_permissions_in_the_recipe() {
     must(&mut node.apply_users(mark, "late"));
     node.assert_allowed("app", &["get", "/config"]);
     node.assert_denied("app", &["get", "/shared/x"]);
+}
+
+#[test]
+fn gateway_clients_log_in_with_the_passwords_in_the_recipe() {
+    let users = |password: &str| {
+        format!(
+            "[[etcd.role]]\nname = \"app\"\nread_write = [\"app\"]\n\
+             [[etcd.user]]\nname = \"The App\"\nroles = [\"app\"]\n{password}\n\
+             [[etcd.user]]\nname = \"manual\"\n"
+        )
+    };
+    let with = |secret: &str| users(&format!("password.secret = \"{secret}\""));
+    let secrets = SecretValues::new(&ClusterSecret::from_bytes([7; 32]), SecretFiles::new());
+    let [first, second] = ["first", "second"].map(|name| {
+        let value = secrets.get(recipe("", CLIENTS).secret(name).unwrap(), None);
+        value.unwrap().to_text().expose().to_owned()
+    });
+    let mut node = Node::start(&with("first"));
+    let admin = node.path("admin");
+    let root = identity(&admin.join("ca.crt"), &admin, "client");
+    node.etcd.wait_until_healthy(&words(&root));
+    node.assert_allowed("client", &["user", "add", "manual:by-hand"]);
+    let apply = |rights: &str| {
+        node.change(rights, WISHED);
+        let log = must(&mut node.apply_users("mark", "node/usr/local/sbin"));
+        assert!(!log.contains(&first) && !log.contains(&second), "{log}");
+    };
+    // The keys "app" and "all", in base64.
+    let put = |client: &str, token: &str, key: &str| {
+        node.call(client, "kv/put", token, &json!({ "key": key }))
+    };
+    let may_put = |token: &str| put("gateway", token, "YXBw").contains("\"revision\"");
+
+    apply(&with("first"));
+    let token = node.log_in("The App", &first).unwrap();
+    assert!(may_put(&token) && !may_put(""));
+    assert!(put("gateway", &token, "YWxs").contains("permission denied"));
+    assert!(put("app", &token, "YXBw").contains("CommonName"));
+    node.assert_allowed("app", &["put", "app", "by certificate"]);
+
+    // Other changes do not end the user's sessions.
+    apply(&format!("{}[[etcd.user]]\nname = \"new\"\n", with("first")));
+    assert!(may_put(&token));
+
+    apply(&with("second"));
+    assert_eq!(node.log_in("The App", &first), None);
+    assert!(may_put(&node.log_in("The App", &second).unwrap()));
+
+    apply(&users(""));
+    assert_eq!(node.log_in("The App", &second), None);
+    node.assert_allowed("app", &["put", "app", "still by certificate"]);
+
+    // etcd ignores a new password for a user that was created without one.
+    apply(&with("first"));
+    assert!(may_put(&node.log_in("The App", &first).unwrap()));
+    assert!(node.log_in("manual", "by-hand").is_some());
 }

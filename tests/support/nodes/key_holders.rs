@@ -73,8 +73,12 @@ impl Holder {
         etcdctl.arg("--key").arg(&self.key);
         let output = run(etcdctl.args(words.split(' ')));
         let error = String::from_utf8_lossy(&output.stderr);
-        let is_denied =
-            error.contains("permission denied") || error.contains("user name not found");
+        let denials = [
+            "permission denied",
+            "user name not found",
+            "user name is empty",
+        ];
+        let is_denied = denials.iter().any(|denial| error.contains(denial));
         assert!(output.status.success() || is_denied, "{self:?}: {error}");
         output.status.success()
     }

@@ -2,7 +2,7 @@
 //! certificates change, or those machines stop working once the old ones expire.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::PkiClient;
+use imgbuild_recipe::resolved::{PkiClient, ServiceAuthority};
 
 /// The CA file that clients use to verify members.
 const CA: &str = "ca.crt";
@@ -24,11 +24,15 @@ pub struct ClientCopies {
 /// Returns the name of the certificate that Prometheus presents.
 pub(super) fn prometheus_client(recipe: &Recipe) -> &'static str {
     // Monitoring needs no permissions once etcd's authentication is on.
-    if clients(recipe).any(|client| client.name.as_str() == PROMETHEUS) {
+    if clients(recipe).any(is_prometheus) {
         PROMETHEUS
     } else {
         "client"
     }
+}
+
+fn is_prometheus(client: &PkiClient) -> bool {
+    client.name.as_str() == PROMETHEUS && client.authority.is_none()
 }
 
 /// Returns the recipe's clients that have a certificate in the bundle.
@@ -37,8 +41,8 @@ pub(super) fn clients(recipe: &Recipe) -> impl Iterator<Item = &PkiClient> {
 }
 
 /// Returns the file names of the CA certificate and a client's certificate and key.
-fn identity(name: &str) -> Vec<String> {
-    vec![CA.to_owned(), format!("{name}.crt"), format!("{name}.key")]
+fn identity(ca: &str, name: &str) -> Vec<String> {
+    vec![ca.to_owned(), format!("{name}.crt"), format!("{name}.key")]
 }
 
 /// Lists the copied files for each kind of machine.
@@ -49,7 +53,7 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         "apiserver-etcd-client.key",
     ];
     let has_etcd = recipe.members().next().is_some();
-    let mut prometheus = identity(prometheus_client(recipe));
+    let mut prometheus = identity(CA, prometheus_client(recipe));
     prometheus.push("prometheus/alerts.yml".to_owned());
     let of_etcd = vec![
         ClientCopies {
@@ -64,13 +68,19 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         },
     ];
     let mut all = if has_etcd { of_etcd } else { Vec::new() };
-    let others = clients(recipe).filter(|client| !has_etcd || client.name.as_str() != PROMETHEUS);
-    all.extend(others.map(|client| ClientCopies {
-        machines: format!("machines of the client {}", client.name),
-        files: identity(client.name.as_str()),
-        reload: "restart what reads its files only once",
+    let others = clients(recipe).filter(|client| !has_etcd || !is_prometheus(client));
+    all.extend(others.map(|client| {
+        let signer = client.authority.as_ref();
+        let signer = signer.and_then(|name| recipe.pki.service_authority(name));
+        let ca = signer.map_or_else(|| CA.to_owned(), ServiceAuthority::bundle_name);
+        ClientCopies {
+            machines: format!("machines of the client {}", client.name),
+            files: identity(&ca, client.name.as_str()),
+            reload: "restart what reads its files only once",
+        }
     }));
-    let mut files = identity("client");
+    let mut files = identity(CA, "client");
+    files.extend(recipe.admin_files.iter().map(|file| file.path.to_string()));
     if recipe.any_ssh() {
         files.push("ssh_known_hosts".to_owned());
     }

@@ -16,7 +16,7 @@ use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, Quorum, access};
 use imgbuild_pki::{Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, ROOT};
+use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, PkiClient, ROOT};
 use minijinja::{Value, context};
 
 const ENV: Template = overlay!("node/admin/env");
@@ -49,34 +49,32 @@ pub(crate) fn add(
     layer.certificates("ca.crt", issuing.trusted)?;
     layer.text("client.crt", client.pem())?;
     layer.key("client.key", Owner::ROOT, &client.key)?;
+    let mut authorities = Vec::new();
+    for authority in &recipe.pki.authorities {
+        let (name, file) = (authority.name.as_str(), authority.bundle_name());
+        layer.certificates(&file, issuing.under(Some(&authority.name))?.trusted)?;
+        authorities.push(context! { name, file });
+    }
     let mut clients = Vec::new();
     for client in copies::clients(recipe) {
         let issued = issuing.client(client)?;
         let name = &client.name;
         layer.text(&format!("{name}.crt"), issued.pem())?;
         layer.key(&format!("{name}.key"), Owner::ROOT, &issued.key)?;
-        let user = client.common_name.as_str();
-        let power = match recipe.access_of(user) {
-            ClientAccess::All => String::new(),
-            ClientAccess::Roles([]) => ", which can only read metrics and health".to_owned(),
-            ClientAccess::Roles(roles) => {
-                let roles: Vec<String> = roles.iter().map(|role| format!("`{role}`")).collect();
-                format!(", with the etcd role {}", roles.join(" or "))
-            }
-        };
-        clients.push(context! { name => name.as_str(), user, power });
+        clients.push(context! { name => name.as_str(), about => describe(recipe, client) });
     }
+    let listed = context! { authorities, clients };
 
     match recipe.members().next() {
-        Some(first) => add_etcd(layer, recipe, issuing, first, clients)?,
+        Some(first) => add_etcd(layer, recipe, issuing, first, listed)?,
         None => {
             let mut reached = recipe.nodes.iter().filter(|node| node.access.ssh.is_some());
             let readme = NODES.render(context! {
                 cluster => recipe.cluster.name.as_str(),
                 user => USER,
-                clients,
                 address => reached.next().map(|node| node.address.to_string()),
                 copies => copies_rows(recipe),
+                ..listed
             })?;
             layer.text("README.md", readme)?;
         }
@@ -104,6 +102,23 @@ pub(crate) fn add_files(
     Ok(())
 }
 
+/// Describes a client certificate for the README.
+fn describe(recipe: &Recipe, client: &PkiClient) -> String {
+    let Some(user) = &client.common_name else {
+        return "without a common name".to_owned();
+    };
+    let power = match (&client.authority, recipe.access_of(user.as_str())) {
+        (Some(authority), _) => format!(", signed by the CA `{authority}`"),
+        (None, ClientAccess::All) => String::new(),
+        (None, ClientAccess::Roles([])) => ", which can only read metrics and health".to_owned(),
+        (None, ClientAccess::Roles(roles)) => {
+            let roles: Vec<String> = roles.iter().map(|role| format!("`{role}`")).collect();
+            format!(", with the etcd role {}", roles.join(" or "))
+        }
+    };
+    format!("user `{user}`{power}")
+}
+
 /// Returns the table rows for files that are copied to other machines.
 fn copies_rows(recipe: &Recipe) -> Vec<Value> {
     copies(recipe)
@@ -119,13 +134,14 @@ fn copies_rows(recipe: &Recipe) -> Vec<Value> {
         .collect()
 }
 
-/// Adds the files for etcd clients. `first` is the first member.
+/// Adds the files for etcd clients. `first` is the first member, and `listed` has the README's
+/// CAs and clients.
 fn add_etcd(
     layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
     first: MemberNode<'_>,
-    clients: Vec<Value>,
+    listed: Value,
 ) -> Result<(), ComposeNodeError> {
     let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
     let cluster = recipe.cluster.name.as_str();
@@ -140,7 +156,6 @@ fn add_etcd(
     let readme = README.render(context! {
         cluster,
         user => USER,
-        clients,
         ssh => recipe.any_ssh(),
         endpoint => endpoints.first(),
         address => first.address.to_string(),
@@ -150,6 +165,7 @@ fn add_etcd(
         copies => copies_rows(recipe),
         members => members.join(", "),
         quorum => Quorum::of(recipe.members().count()).to_string(),
+        ..listed
     })?;
     layer.text("README.md", readme)?;
     add_prometheus(layer, recipe, issuing)?;

@@ -1,7 +1,9 @@
 //! The variables of templates, named as the recipe's keys.
 
+use super::credentials::{SecretRef, pki, public_keys, secrets};
 use super::items;
 use crate::config;
+use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Node};
 use imgbuild_recipe::values::{Var, Vars};
@@ -9,9 +11,6 @@ use minijinja::Value;
 use std::net::IpAddr;
 
 type Item = items::Item<SecretRef>;
-
-/// Identifies a value that is derived from the cluster's secret.
-pub(crate) enum SecretRef {}
 
 /// The destination of a rendered file, which decides what its template may use.
 #[derive(Clone, Copy, Debug)]
@@ -23,14 +22,30 @@ pub enum Scope<'a> {
     Public,
 }
 
-pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>) -> Item {
+impl<'a> Scope<'a> {
+    pub(crate) const fn node(self) -> Option<&'a Node> {
+        match self {
+            Self::Node(node) => Some(node),
+            Self::Admin | Self::Public => None,
+        }
+    }
+}
+
+/// Returns the variables of a template. `path` is that of its `[[file]]`, if it has one.
+pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>, path: Option<&TreePath>) -> Item {
+    let file = path.map_or(Item::Absent, |path| {
+        Item::map([
+            ("path", Item::text(path.absolute())),
+            ("name", Item::text(path.name())),
+        ])
+    });
     let (own, own_vars) = match scope {
         Scope::Node(own) => (node(recipe, own), &own.system.vars),
         Scope::Admin => {
             let hint = "the admin bundle belongs to no node: use `nodes[0]`, or loop over `nodes`";
             (Item::Refused(hint.to_owned()), &recipe.vars)
         }
-        Scope::Public => return public(recipe),
+        Scope::Public => return public(recipe, file),
     };
     let cluster = Item::map([
         ("name", Item::text(&recipe.cluster.name)),
@@ -45,14 +60,16 @@ pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>) -> Item {
         ("nodes", Item::List(nodes.collect())),
         ("members", Item::List(members.collect())),
         ("etcd", etcd(recipe, scope)),
-        ("pki", pki(recipe, scope)),
-        ("secret", secrets(recipe, scope)),
+        ("pki", pki(recipe, scope.node())),
+        ("secret", secrets(recipe, scope.node())),
+        ("public_key", public_keys(recipe, scope.node())),
+        ("file", file),
         ("vars", vars(own_vars)),
     ])
 }
 
 /// Returns the values that are the same on all nodes and reveal nothing about them.
-fn public(recipe: &Recipe) -> Item {
+fn public(recipe: &Recipe, file: Item) -> Item {
     let refused = || {
         let hint = "a public file is released and shared by all nodes, so it cannot contain a \
                     secret or a node's value: remove `public = true`";
@@ -71,8 +88,17 @@ fn public(recipe: &Recipe) -> Item {
         ("subnet", refused()),
         ("prefix_length", refused()),
     ]);
-    let private = ["node", "nodes", "members", "etcd", "pki", "secret"];
+    let private = [
+        "node",
+        "nodes",
+        "members",
+        "etcd",
+        "pki",
+        "secret",
+        "public_key",
+    ];
     let shared = [
+        ("file", file),
         ("cluster", cluster),
         ("vars", Item::OpenMap(vars.collect())),
     ];
@@ -112,6 +138,7 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
         ("domain", Item::optional(node.network.domain.as_ref())),
         ("client_url", Item::optional(client_url)),
         ("peer_url", Item::optional(peer_url)),
+        ("public_key", public_keys(recipe, Some(node))),
         ("vars", vars(&node.system.vars)),
     ])
 }
@@ -131,14 +158,6 @@ fn etcd(recipe: &Recipe, scope: Scope<'_>) -> Item {
         ("hosts", Item::texts(hosts)),
         ("ca", Item::text(ca)),
     ])
-}
-
-fn pki(_recipe: &Recipe, _scope: Scope<'_>) -> Item {
-    Item::Map([].into())
-}
-
-fn secrets(_recipe: &Recipe, _scope: Scope<'_>) -> Item {
-    Item::Map([].into())
 }
 
 fn vars(vars: &Vars) -> Item {

@@ -20,6 +20,8 @@ pub(crate) enum Item<S> {
     Refused(String),
     /// A value that is derived only if the template reads it.
     Secret(S),
+    /// Like a secret, but public: it does not make its file private.
+    Derived(S),
 }
 
 fn dotted(parent: &str, name: &str) -> String {
@@ -51,13 +53,15 @@ impl<S> Item<S> {
         Self::Map(entries.collect())
     }
 
-    /// Returns the secrets in this map and the maps in it, with their dotted paths.
-    pub(super) fn secrets(&self) -> Vec<(String, &S)> {
+    /// Returns the secrets in this map and the maps in it, with their dotted paths and whether
+    /// they are private.
+    pub(super) fn secrets(&self) -> Vec<(String, &S, bool)> {
         let mut found = Vec::new();
         let mut pending = vec![(String::new(), self)];
         while let Some((path, item)) = pending.pop() {
             match item {
-                Self::Secret(secret) => found.push((path, secret)),
+                Self::Secret(secret) => found.push((path, secret, true)),
+                Self::Derived(secret) => found.push((path, secret, false)),
                 Self::Map(entries) | Self::OpenMap(entries) => {
                     pending
                         .extend((entries.iter()).map(|(name, item)| (dotted(&path, name), item)));
@@ -108,7 +112,7 @@ impl<S> Item<S> {
             }
             Self::Absent => Slot::Absent,
             Self::Refused(hint) => Slot::Refused(hint.clone()),
-            Self::Secret(_) => match revealed.get(&path) {
+            Self::Secret(_) | Self::Derived(_) => match revealed.get(&path) {
                 Some(value) => Slot::Value(value.clone()),
                 None => Slot::Masked(path),
             },

@@ -7,6 +7,7 @@
 //! rendered again. An error in such a pass has no details, since they could quote a secret.
 
 pub(crate) mod context;
+pub(crate) mod credentials;
 mod diagnosis;
 mod filters;
 mod items;
@@ -19,6 +20,7 @@ use crate::ComposeNodeError;
 use items::Item;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
 use session::Session;
+pub(crate) use session::placeholder;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -49,16 +51,17 @@ pub(crate) fn render<S>(
         if let Some(reveal) = reveal
             && !masked.is_empty()
         {
-            for (path, secret) in secrets.iter().filter(|(path, _)| masked.contains(path)) {
+            for (path, secret, _) in secrets.iter().filter(|(path, ..)| masked.contains(path)) {
                 revealed.insert(path.clone(), reveal(secret)?);
             }
             continue;
         }
+        let is_used = |path: &String| masked.contains(path) || revealed.contains_key(path);
+        let uses_secrets = secrets
+            .iter()
+            .any(|(path, _, is_private)| *is_private && is_used(path));
         return match result {
-            Ok(text) if session.fatal_miss().is_none() => Ok(Rendered {
-                text,
-                uses_secrets: !masked.is_empty() || !revealed.is_empty(),
-            }),
+            Ok(text) if session.fatal_miss().is_none() => Ok(Rendered { text, uses_secrets }),
             result => {
                 let error = result.err();
                 Err(ComposeNodeError::Render(if revealed.is_empty() {

@@ -42,7 +42,7 @@ struct Log {
 }
 
 /// Returns the text that stands for the secret at the dotted `path`.
-pub(super) fn placeholder(path: &str) -> String {
+pub(crate) fn placeholder(path: &str) -> String {
     format!("<hidden:{path}>")
 }
 

@@ -18,10 +18,11 @@ use std::path::PathBuf;
 /// # Errors
 /// Fails if the plan, the secret or the store cannot be read.
 pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
-    // Neither the plan nor the certificates cover a passphrase, or a signing key, which may have
-    // been revoked.
+    // Neither the plan nor the certificates cover a passphrase, a service's secret or CA, or a
+    // signing key, which may have been revoked.
     let recipe = &request.project.recipe;
-    if recipe.has_wifi() || recipe.image.secure_boot.is_own() {
+    let has_services = !recipe.secrets.is_empty() || !recipe.pki.authorities.is_empty();
+    if recipe.has_wifi() || has_services || recipe.image.secure_boot.is_own() {
         return Ok(None);
     }
     let plan = request.plan()?;

@@ -73,7 +73,8 @@ pub(crate) fn compose(
     let attempt = |secrets| compose_with(project, composer, node, outline, below, secrets, events);
     attempt(Secrets::Revealed).map_err(|error| match error {
         // These do not quote the rendered text.
-        NodeLayerError::Compose(ComposeNodeError::Render(_)) | NodeLayerError::Clock(_) => error,
+        NodeLayerError::Compose(ComposeNodeError::Render(_) | ComposeNodeError::SecretFile(..))
+        | NodeLayerError::Clock(_) => error,
         _ if composer.uses_secrets(node) => attempt(Secrets::Masked)
             .err()
             .unwrap_or_else(|| NodeLayerError::RejectedSecret(node.name.clone())),

@@ -16,7 +16,7 @@ use crate::realise::{self, Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::content_layer::PartOutline;
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_cluster::{ComposeNodeError, Composer, Passphrase, RecipeFiles};
+use imgbuild_cluster::{ComposeNodeError, Composer, Passphrase, RecipeFiles, secrets};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::{KeyKind, Node, PkiAuthority};
 use imgbuild_system::check::{self, CheckError, Finding};
@@ -208,7 +208,9 @@ fn check_nodes(
     let passphrases: BTreeMap<_, _> = networks
         .filter_map(|wifi| Some((wifi.passphrase.clone(), passphrase.clone().ok()?)))
         .collect();
-    let composer = composer.with_passphrases(passphrases);
+    let composer = composer
+        .with_passphrases(passphrases)
+        .with_secret_files(secrets::placeholders(&recipe));
     let find_package = |missing: &Finding| remedies.of(std::iter::once(missing)).pop_first();
     let nodes = stacks
         .iter()

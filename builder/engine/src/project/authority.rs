@@ -8,7 +8,7 @@ use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::foreign::{PemInside, with_pem_inside};
-use imgbuild_recipe::resolved::{KeyKind, PkiAuthority};
+use imgbuild_recipe::resolved::{KeyKind, PkiAuthority, SecretKind, SecretSource};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
@@ -70,7 +70,7 @@ pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<
     Ok(())
 }
 
-/// Switches all leaf keys to P-256. RSA keys take seconds each to generate, and the key type makes
+/// Switches all keys but the CA's to P-256. RSA keys take seconds each to generate, and the key type makes
 /// no difference to the CA.
 pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
     let nodes = recipe.nodes.iter_mut().map(|node| &mut node.pki.leaf);
@@ -78,9 +78,19 @@ pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
     let servers = recipe.pki.servers.iter_mut();
     let leaves = nodes
         .chain(clients)
-        .chain(servers.map(|server| &mut server.leaf));
+        .chain(servers.map(|server| &mut server.leaf))
+        .chain(recipe.pki.authorities.iter_mut().map(|it| &mut it.leaf));
     for leaf in leaves.chain([&mut recipe.pki.leaf]) {
         leaf.key = KeyKind::P256;
+    }
+    for secret in &mut recipe.secrets {
+        if let SecretSource::Derived {
+            kind: SecretKind::Key(key),
+            ..
+        } = &mut secret.source
+        {
+            *key = KeyKind::P256;
+        }
     }
 }
 
@@ -105,7 +115,7 @@ pub fn composer<'a>(
     })?;
     Ok(Composer::with_authority(
         recipe, secret, issuance, sources, authority,
-    ))
+    )?)
 }
 
 /// A shell command that extracts one part of a file, as the text before and after the file name,

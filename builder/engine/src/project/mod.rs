@@ -11,6 +11,7 @@ pub mod passphrase;
 mod public_files;
 pub mod request;
 pub mod secret;
+pub mod secret_files;
 pub mod secret_record;
 mod source_tree;
 mod underline;

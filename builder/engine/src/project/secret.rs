@@ -7,10 +7,10 @@
 use crate::output::permissions::{warn_if_shared, word};
 use crate::output::put_new_file;
 use crate::project::secret_record::{RecordedIdentity, SecretRecord};
-use imgbuild_base::{Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
+use imgbuild_base::{AnyError, Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
 use imgbuild_pki::{
     AskPassphrase, Certificate, ClusterSecret, IdentityFile, OpenSecretError, PrivateText,
-    SecretError, SecretFingerprint, is_sealed,
+    SecretError, SecretFingerprint, SecretValue, is_sealed,
 };
 use std::fmt;
 use std::io::{self, Read as _};
@@ -292,6 +292,47 @@ impl SecretFile {
             source,
         })?;
         Ok(self.read.get_or_init(|| secret).clone())
+    }
+
+    /// Reads the file of a `[[secret]]`, and decrypts it with this file's identities if necessary.
+    pub(crate) fn read_other(&self, path: &Path, events: &Events) -> Result<SecretValue, AnyError> {
+        let name = path.display().to_string();
+        let read = |from: &mut dyn io::Read| {
+            let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
+            let read = Bounded::new(from, MAX_FILE_SIZE, name.clone()).read_to_end(&mut bytes);
+            read.map(|_| bytes)
+        };
+        let mut bytes = fs_err::File::open(path)
+            .and_then(|mut file| read(&mut file))
+            .map_err(|error| {
+                let hint = "write the value to that file, or remove `source` to derive one";
+                Failure::Recipe.error(error).hint(hint)
+            })?;
+        if is_sealed(&bytes) {
+            let failed = |source| SecretFileError::Open {
+                path: path.to_owned(),
+                source,
+            };
+            let identities = identities(&self.identities, events)?;
+            let opened = imgbuild_pki::open(bytes.trim_ascii_start(), &name, &identities, self.ask)
+                .and_then(|mut opened| read(&mut opened).map_err(|_| OpenSecretError::Damaged));
+            bytes = opened.map_err(|source| match source {
+                OpenSecretError::Damaged => Failure::Other
+                    .error(format!("{name}: {source}"))
+                    .hint("encrypt the value again with age"),
+                _ => failed(source).into(),
+            })?;
+        } else {
+            warn_if_shared(path, events);
+        }
+        let value = SecretValue::of_file(bytes);
+        if value.expose().is_empty() {
+            let error = Failure::Recipe.error(format!("{name} is empty"));
+            return Err(
+                error.hint("write the value to that file, or remove `source` to derive one")
+            );
+        }
+        Ok(value)
     }
 
     /// Decrypts `sealed` with this file's identities.

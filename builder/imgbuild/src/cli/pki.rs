@@ -52,12 +52,14 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
         Some(PkiCommand::Client {
             common_name,
             organisation,
+            signer,
             days,
             out,
         }) => {
             let wanted = ClientRequest {
                 common_name,
                 organisation: organisation.as_deref(),
+                authority: signer.as_ref(),
                 days: *days,
             };
             let out = out
@@ -97,6 +99,15 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
         .iter()
         .map(|authority| row("CA", String::new(), authority))
         .collect();
+    let mut authorities = composer.bundle().to_vec();
+    for (name, bundle) in composer.service_bundles() {
+        rows.extend(
+            bundle
+                .iter()
+                .map(|it| row("CA", format!("{name}-ca.crt"), it)),
+        );
+        authorities.extend_from_slice(bundle);
+    }
     let admin = composer.admin()?;
     let trees = project.recipe.nodes.iter().map(|node| {
         let tree = composer.certificates(node)?;
@@ -104,7 +115,7 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
     });
     for found in std::iter::once(Ok(("admin".to_owned(), "", admin))).chain(trees) {
         let (place, root, tree) = found?;
-        for (path, certificate) in imgbuild_cluster::leaves(&tree, composer.bundle()) {
+        for (path, certificate) in imgbuild_cluster::leaves(&tree, &authorities) {
             let certificate =
                 certificate.map_err(|error| Failure::Other.error(with_causes(&error)))?;
             rows.push(row(&place, format!("{root}{path}"), &certificate));
@@ -134,12 +145,18 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
 }
 
 /// Returns a description of a client certificate's access, and its etcd roles.
-fn describe_access(recipe: &Recipe, common_name: &str) -> (String, Vec<String>) {
+fn describe_access(recipe: &Recipe, wanted: &ClientRequest<'_>) -> (String, Vec<String>) {
+    if let Some(authority) = wanted.authority {
+        return (
+            format!("is for the services that trust the CA {authority}"),
+            Vec::new(),
+        );
+    }
     if recipe.members().next().is_none() {
         let text = "is for the services that the recipe adds: it has no etcd";
         return (text.to_owned(), Vec::new());
     }
-    match recipe.access_of(common_name) {
+    match recipe.access_of(wanted.common_name) {
         ClientAccess::All => {
             let why = match recipe.rights {
                 None => ": the recipe has no [[etcd.user]]",
@@ -176,11 +193,19 @@ fn client(
             date(until)
         ));
     }
+    let (ca, bundle) = composer
+        .service_bundles()
+        .find(|(authority, _)| Some(*authority) == wanted.authority)
+        .map_or_else(
+            || ("ca.crt".to_owned(), composer.bundle()),
+            |(authority, bundle)| (format!("{authority}-ca.crt"), bundle),
+        );
+    if ca == format!("{name}.crt") {
+        let error = Failure::Other.error(format!("{ca} is the file of the CA"));
+        return Err(error.hint("choose a different common name"));
+    }
     let files = [
-        (
-            "ca.crt".to_owned(),
-            composer.bundle().iter().map(Certificate::pem).collect(),
-        ),
+        (ca, bundle.iter().map(Certificate::pem).collect()),
         (format!("{name}.crt"), issued.pem()),
         (format!("{name}.key"), issued.key.expose().to_owned()),
     ];
@@ -190,7 +215,7 @@ fn client(
         put_file(out, file, text.as_bytes(), 0o600)?;
     }
     let [ca, cert, key] = files.map(|(file, _)| out.join(file));
-    let (power, roles) = describe_access(&project.recipe, wanted.common_name);
+    let (power, roles) = describe_access(&project.recipe, wanted);
     terminal.result(&format!(
         "{} is valid until {}, and {power}\n  --cacert={} --cert={} --key={}",
         issued.certificate.subject(),

@@ -1,18 +1,20 @@
-//! `imgbuild secret`: fingerprints, encrypts, splits and recombines a cluster's secret.
+//! `imgbuild secret`: fingerprints, encrypts, splits and recombines a cluster's secret, and shows
+//! the keys and passwords derived from it.
 
-use super::args::{IdentityArgs, SecretArgs, SecretCommand};
+use super::args::{IdentityArgs, SecretArgs, SecretCommand, ShowSecretArgs};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{PASSPHRASE, Terminal, ask_passphrase};
 use imgbuild_base::{AnyError, Events, Failure, NodeName, with_causes};
+use imgbuild_cluster::secrets::SecretValues;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use imgbuild_engine::output::{make_private_dir, put_new_file, put_text, replace_file};
 use imgbuild_engine::project::secret::SecretFile;
-use imgbuild_engine::project::{Project, boot_keys};
-use imgbuild_pki::{
-    ClusterSecret, PartError, PrivateText, RecipientError, Recipients, SecretPart, state_key,
-};
+use imgbuild_engine::project::secret_record::SecretRecord;
+use imgbuild_engine::project::{Project, boot_keys, secret_files};
+use imgbuild_pki::{ClusterSecret, PartError, RecipientError, Recipients, SecretPart, state_key};
+use imgbuild_recipe::resolved::Secret;
 use std::io;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -86,6 +88,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             report(terminal, path, &secret, false);
             Ok(())
         }
+        SecretCommand::Show(args) => show(terminal, args),
         SecretCommand::StateKey {
             name,
             node,
@@ -95,12 +98,17 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             let project = Project::find(name)?;
             let node = encrypted_node(&project, node)?;
             let key = state_key(&secret_of(terminal, &project, secret)?, node);
-            hand_out(terminal, &key, out.as_deref())
+            hand_out(
+                terminal,
+                key.expose(),
+                key.expose().as_bytes(),
+                out.as_deref(),
+            )
         }
         SecretCommand::BootKey { name, out, secret } => {
             let project = Project::find(name)?;
             let key = boot_keys::export(&project, &secret_of(terminal, &project, secret)?)?;
-            hand_out(terminal, &key, Some(out))
+            hand_out(terminal, key.expose(), key.expose().as_bytes(), Some(out))
         }
         SecretCommand::Split {
             name,
@@ -145,6 +153,67 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
     }
 }
 
+/// Runs `imgbuild secret show`.
+fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
+    let project = Project::find(&args.name)?;
+    let secret = declared(&project, &args.wanted)?;
+    let node = holder(&project, secret, args.node.as_deref())?;
+    if args.public && !secret.is_key_pair() {
+        let error = Failure::Usage.error(format!("the secret {} is not a key pair", secret.name));
+        return Err(error.hint("leave out --public"));
+    }
+    let (events, opening) = (terminal.events(), &args.secret.opening);
+    let options = opening.options(args.secret.secret.as_ref());
+    let file = SecretFile::new(&options, project.secret_path());
+    let files = secret_files::read(&project, [secret], &file, &events)?;
+    let brought = secret.file(node).and_then(|path| files.get(&path).cloned());
+    let value = match brought {
+        Some(value) => value,
+        None => {
+            let locked = || SecretRecord::of_lock(&project, &project.lock().ok()??);
+            let record = SecretRecord::of_output(&project.out_path()).or_else(locked);
+            SecretValues::new(&file.read(record, &events)?, files).get(secret, node)?
+        }
+    };
+    let out = args.out.as_deref();
+    match value.public().filter(|_| args.public) {
+        Some(public) => hand_out(terminal, public, public.as_bytes(), out),
+        None => hand_out(terminal, value.to_text().expose(), value.expose(), out),
+    }
+}
+
+fn declared<'p>(project: &'p Project, name: &str) -> Result<&'p Secret> {
+    project.recipe.secret(name).ok_or_else(|| {
+        let secrets = project.recipe.secrets.iter();
+        let known: Vec<&str> = secrets.map(|secret| secret.name.as_str()).collect();
+        let error = Failure::Recipe.error(format!("the recipe has no secret {name:?}"));
+        error.hint(if known.is_empty() {
+            format!("add [[secret]] with `name = {name:?}`")
+        } else {
+            format!("pass one of {}", known.join(", "))
+        })
+    })
+}
+
+/// Looks up the node of `--node`, which a secret needs if each node has its own value.
+fn holder<'p>(
+    project: &'p Project,
+    secret: &Secret,
+    given: Option<&str>,
+) -> Result<Option<&'p NodeName>> {
+    let nodes = || project.recipe.nodes.iter().map(|node| &node.name);
+    let found = nodes().find(|node| Some(node.as_str()) == given);
+    let error = match (given, found) {
+        (Some(name), None) => Failure::Recipe.error(format!("the recipe has no node {name:?}")),
+        (None, _) if secret.per_node => {
+            Failure::Usage.error(format!("the secret {} differs between nodes", secret.name))
+        }
+        _ => return Ok(found),
+    };
+    let known: Vec<&str> = nodes().map(NodeName::as_str).collect();
+    Err(error.hint(format!("pass --node with one of {}", known.join(", "))))
+}
+
 fn encrypted_node<'p>(project: &'p Project, name: &str) -> Result<&'p NodeName> {
     let nodes = project
         .recipe
@@ -178,19 +247,19 @@ pub(super) fn secret_of(
     Ok(file.read(None, &terminal.events())?)
 }
 
-/// Writes a derived key to a new file, or prints it.
-fn hand_out(terminal: &Terminal, key: &PrivateText, out: Option<&Path>) -> Result<()> {
+/// Writes a key's `bytes` to a new file, or prints its `text`.
+fn hand_out(terminal: &Terminal, text: &str, bytes: &[u8], out: Option<&Path>) -> Result<()> {
     match out {
         Some(out) => {
-            write_new(out, key.expose().as_bytes())?;
+            write_new(out, bytes)?;
             keep_out_of_git(PrivateFile::File(out), &terminal.events());
             terminal.result(&format!("wrote {}", out.display()));
         }
-        None => terminal.result(key.expose()),
+        None => terminal.result(text.strip_suffix('\n').unwrap_or(text)),
     }
     terminal.message(&Message::SecretKey(messages::secret::DerivedKey {
         path: out.map(Path::to_owned),
-        key: out.is_none().then(|| key.expose().to_owned()),
+        key: out.is_none().then(|| text.to_owned()),
     }));
     Ok(())
 }

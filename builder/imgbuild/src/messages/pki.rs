@@ -9,7 +9,7 @@ use std::path::PathBuf;
 pub(crate) struct Certificate {
     /// Its location: `CA`, `admin` or a node.
     pub(crate) place: String,
-    /// Its file in that location; empty for the CA.
+    /// Its file in that location; empty for the cluster's CA.
     pub(crate) file: String,
     /// Its subject.
     pub(crate) subject: String,

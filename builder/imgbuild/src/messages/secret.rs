@@ -26,7 +26,7 @@ pub(crate) struct Parts {
     pub(crate) parts: Vec<PathBuf>,
 }
 
-/// A key that is derived from the secret.
+/// A key that is derived from the secret, or the value of a `[[secret]]`.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct DerivedKey {
     /// The file that it was written to; null without `--out`.

@@ -4,7 +4,7 @@ use super::new_generation::NewGeneration;
 use super::node_files::{differing, is_certificate, is_live, is_stamp};
 use crate::node::{FileRole, Generation};
 use imgbuild_base::{Digest, Tree};
-use imgbuild_cluster::trust;
+use imgbuild_cluster::{secrets, trust};
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,7 +112,8 @@ impl Changes {
         } else {
             Effect::Restart
         };
-        what.extend(files.iter().filter(|path| !is_stamp(path)).cloned());
+        let is_shown = |path: &&String| !is_stamp(path) && !secrets::is_marker(path);
+        what.extend(files.iter().filter(is_shown).cloned());
         Ok(Self {
             what,
             effect,

@@ -10,6 +10,7 @@ mod changes;
 mod clocks;
 mod cluster_health;
 mod device_trees;
+mod gateway;
 mod generation_file;
 mod new_generation;
 mod node_files;

@@ -3,7 +3,7 @@
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::access::HOST_KEY;
 use imgbuild_cluster::{
-    BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, trust,
+    BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, secrets, trust,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,12 @@ pub(super) fn is_stamp(path: &str) -> bool {
 /// unit watches, and the `before_restart` commands, which the agent reads each time.
 pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     let is_users = path == ETCD_USERS && own.file(path).is_some();
-    is_users || path == BEFORE_RESTART || is_certificate(path, own)
+    is_users || path == BEFORE_RESTART || secrets::is_marker(path) || is_certificate(path, own)
+}
+
+/// Whether a change of the file would change a secret, which only `deploy` may do.
+pub(super) fn is_secret(path: &str, own: &Tree) -> bool {
+    secrets::is_marker(path) || secrets::holds_secret(own, path)
 }
 
 /// Whether a file is a certificate, a key, or related metadata. Programs reread these in full
@@ -50,5 +55,8 @@ pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
     let is_copied = path.starts_with("var/");
     is_stamp(path)
         || is_host_key && own.file(path).is_some()
-        || own.file(path).is_some_and(is_pem) && !path.starts_with("etc/ssh/") && !is_copied
+        || own.file(path).is_some_and(is_pem)
+            && !path.starts_with("etc/ssh/")
+            && !is_secret(path, own)
+            && !is_copied
 }

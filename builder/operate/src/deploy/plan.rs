@@ -6,6 +6,7 @@
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
+use super::node_files::is_secret;
 use super::{
     Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_previous_generation,
     versions,
@@ -153,8 +154,12 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
+        let is_enough = |changes: &Changes| {
+            let mut files = changes.files.iter();
+            changes.effect != Effect::Restart && !files.any(|path| is_secret(path, &system.own))
+        };
         match planned(node, state.clone(), DeploySource::Built(system), system) {
-            Ok(planned) if planned.changes.effect != Effect::Restart => return Ok(planned),
+            Ok(planned) if is_enough(&planned.changes) => return Ok(planned),
             Err(error) if error.downcast_ref::<NodeError>().is_some() => return Err(error),
             // The running system was built by a different version or recipe.
             _ => {}

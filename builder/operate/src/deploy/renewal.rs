@@ -5,7 +5,7 @@
 //! its node layer, and a small layer with only the certificates is stacked on top. The next deploy
 //! replaces both.
 
-use super::node_files::{differing, is_certificate, is_live};
+use super::node_files::{differing, is_certificate, is_live, is_secret};
 use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Tree, TreePath, with_causes};
 use imgbuild_cluster::{CLOCK_FLOOR, UPDATE_PROGRAM};
@@ -78,7 +78,9 @@ impl Renewal {
         let changed = differing(&before, own);
         if let (Some(layer), true) = (
             system.layers.last(),
-            changed.iter().all(|path| is_live(path, own)),
+            changed
+                .iter()
+                .all(|path| is_live(path, own) && !is_secret(path, own)),
         ) {
             return Ok(Self {
                 layer: layer.body.clone(),

@@ -1,6 +1,7 @@
 //! Runs a deploy, from the request to the report.
 
 use super::boot_chain::SignerChange;
+use super::gateway::warn_of_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{DeployedNode, RolloutRecorder, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
@@ -156,6 +157,7 @@ pub(crate) fn change_nodes(
             planned
         }
     };
+    warn_of_first_users(&request.project.recipe, &planned, events)?;
     let older: Vec<&str> = planned
         .iter()
         .filter(|planned| planned.is_renewal())

@@ -123,7 +123,7 @@ impl Authority {
         let key = KeyPair::derive(secret, &label, spec.kind)?;
         let key_id = key_identifier(key.public());
         let mut params = CertificateParams::default();
-        params.distinguished_name = distinguished_name(name, None);
+        params.distinguished_name = distinguished_name(Some(name), None);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![
             KeyUsagePurpose::DigitalSignature,
@@ -184,7 +184,10 @@ impl Authority {
     /// # Errors
     /// Returns [`IssueError`] if a name is invalid or the validity period exceeds the CA's.
     pub fn issue(&self, secret: &ClusterSecret, spec: &LeafSpec) -> Result<Issued, IssueError> {
-        let name = check_common_name(&spec.common_name)?;
+        let (common_name, organisation) =
+            (spec.common_name.as_deref(), spec.organisation.as_deref());
+        // Go and OpenSSL reject an empty subject.
+        let name = check_common_name(common_name.or(organisation).unwrap_or_default())?;
         self.limits.check(&spec.names, spec.usage)?;
         let own = self.certificate.validity();
         if spec.validity.not_before() < own.not_before()
@@ -201,7 +204,7 @@ impl Authority {
         let label = generation(&spec.label, spec.generation);
         let key = KeyPair::derive(secret, &label, spec.kind)?;
         let mut params = CertificateParams::default();
-        params.distinguished_name = distinguished_name(name, spec.organisation.as_deref());
+        params.distinguished_name = distinguished_name(common_name, organisation);
         params.subject_alt_names = spec
             .names
             .iter()
@@ -258,12 +261,14 @@ fn check_common_name(name: &str) -> Result<&str, IssueError> {
     }
 }
 
-fn distinguished_name(common_name: &str, organisation: Option<&str>) -> DistinguishedName {
+fn distinguished_name(common_name: Option<&str>, organisation: Option<&str>) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     if let Some(organisation) = organisation {
         name.push(DnType::OrganizationName, organisation);
     }
-    name.push(DnType::CommonName, common_name);
+    if let Some(common_name) = common_name {
+        name.push(DnType::CommonName, common_name);
+    }
     name
 }
 

@@ -125,6 +125,13 @@ impl KeyPair {
         &self.public
     }
 
+    /// Encodes the public key as SubjectPublicKeyInfo PEM ("PUBLIC KEY").
+    pub(crate) fn public_pem(&self) -> String {
+        let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+        let block = pem::Pem::new("PUBLIC KEY", self.subject_public_key_info());
+        pem::encode_config(&block, config)
+    }
+
     /// Whether the key supports key encipherment.
     pub(crate) const fn enciphers(&self) -> bool {
         matches!(self.secret, KeyMaterial::Rsa(_))

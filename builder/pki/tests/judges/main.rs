@@ -82,7 +82,7 @@ fn authority_of(kind: KeyKind) -> Authority {
 fn leaf(usage: CertificateUsage) -> LeafSpec {
     LeafSpec {
         label: KeyLabel::new(["etcd", "server", "controller-0"]),
-        common_name: "controller-0".into(),
+        common_name: Some("controller-0".into()),
         organisation: None,
         names: vec![
             AltName::Dns("controller-0".into()),
@@ -382,11 +382,11 @@ fn rejects_invalid_specs() {
         ca.issue(&secret(), &spec).err().unwrap()
     };
     assert!(matches!(
-        issue(&|spec| spec.common_name = "x".repeat(65)),
+        issue(&|spec| spec.common_name = Some("x".repeat(65))),
         IssueError::CommonName(_, 65)
     ));
     assert!(matches!(
-        issue(&|spec| spec.common_name.clear()),
+        issue(&|spec| spec.common_name = Some(String::new())),
         IssueError::CommonName(_, 0)
     ));
     assert!(matches!(

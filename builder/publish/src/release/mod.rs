@@ -175,7 +175,10 @@ fn own_disks<'a>(
     secret: &ClusterSecret,
 ) -> Result<Vec<NodeDisk<'a>>, ReleaseError> {
     let passphrases = passphrase::read(build)?;
-    let composer = build.composer(secret)?.with_passphrases(passphrases);
+    let composer = build
+        .composer(secret)?
+        .with_passphrases(passphrases)
+        .with_secret_files(build.secret_files()?);
     Ok(assembly.node_disks(&composer, secret)?)
 }
 

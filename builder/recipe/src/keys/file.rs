@@ -2,18 +2,18 @@
 
 use super::forms::{
     ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
-    SOURCE as SOURCE_FORM,
+    SECRET as SECRET_FORM, SOURCE as SOURCE_FORM,
 };
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::{FileOrTree, FilePath};
 use crate::language::Section;
-use crate::values::{AccountName, FileMode, FileText, LinkTarget, SourcePath};
+use crate::values::{AccountName, FileMode, FileText, LinkTarget, SecretName, SourcePath};
 use imgbuild_base::NodeName;
 
 pub(crate) static FILE: Section = Section {
     name: "file",
-    doc: "A file, a tree of files or a link, from one of `content`, `source`, `template` and `link`. \
-          It is part of the node's layer, so every reboot restores it. Below /var and /home, and in \
+    doc: "A file, a tree of files or a link, from one of `content`, `source`, `template`, `secret` and \
+          `link`. It is part of the node's layer, so every reboot restores it. Below /var and /home, and in \
           a persistent directory, it follows the image unless the node has changed it. /run, /tmp \
           and /boot cannot contain such files.",
     overrides: None,
@@ -22,6 +22,7 @@ pub(crate) static FILE: Section = Section {
         &CONTENT.spec,
         &SOURCE.spec,
         &TEMPLATE.spec,
+        &SECRET.spec,
         &LINK.spec,
         &MODE.spec,
         &USER.spec,
@@ -41,6 +42,7 @@ pub(crate) static NODE_FILE: Section = Section {
         &CONTENT.spec,
         &SOURCE.spec,
         &TEMPLATE.spec,
+        &SECRET.spec,
         &LINK.spec,
         &MODE.spec,
         &USER.spec,
@@ -78,6 +80,13 @@ pub(crate) static TEMPLATE: Key<SourcePath, Optional> = Key::optional(
 )
 .aka(&["jinja", "j2", "tmpl"]);
 
+pub(crate) static SECRET: Key<SecretName, Optional> = Key::optional(
+    "secret",
+    &SECRET_FORM,
+    "none",
+    "The [[secret]] to write, with nothing added.",
+);
+
 pub(crate) static LINK: Key<LinkTarget, Optional> = Key::optional(
     "link",
     &LINK_FORM,
@@ -99,7 +108,7 @@ pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     &MODE_FORM,
     "\"0644\"",
     "Its permissions, in octal digits. Where this is left out, files in /etc/sudoers.d get 0440, which \
-     sudo's own checks ask for, and templates that use a secret get 0600. In a tree, directories \
+     sudo's own checks ask for, and files that use a secret get 0600. In a tree, directories \
      and executable files can also be executed by the users who can read them.",
 )
 .aka(&["permissions", "chmod"]);

@@ -154,6 +154,30 @@ pub(super) static COMMON_NAME: TextForm = TextForm {
     example: "prometheus",
     mend: suggest::nothing,
 };
+pub(super) static COMMON_NAME_OR_NONE: TextForm = TextForm {
+    what: "name of up to 64 printable characters",
+    pattern: "^[ -~]{0,64}$",
+    example: "prometheus",
+    mend: suggest::nothing,
+};
+pub(super) static CERTIFICATE_NAME: TextForm = TextForm {
+    what: "DNS name or IP address",
+    pattern: "^(\\*\\.)?[a-z0-9.:-]+$",
+    example: "etcd.example.org",
+    mend: suggest::certificate_name,
+};
+pub(super) static SECRET: TextForm = TextForm {
+    what: "name of a secret",
+    pattern: "^[a-z][a-z0-9_-]{0,62}$",
+    example: "replication",
+    mend: suggest::secret,
+};
+pub(super) static SECRET_FILE: TextForm = TextForm {
+    what: "path of a file, from the recipe's directory",
+    pattern: "^[^\\u0000-\\u001f]+$",
+    example: "token.age",
+    mend: suggest::nothing,
+};
 pub(super) static ROLE: TextForm = TextForm {
     what: "name of a role",
     pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$",
@@ -397,7 +421,14 @@ pub(super) static SYSCTL: Pairs = Pairs {
 /// Whether strings of this form are paths on the build host, relative to the file that contains
 /// them.
 pub(crate) fn is_host_path(form: &TextForm) -> bool {
-    let all = [&RECIPE_FILE, &BESIDE, &SOURCE, &LOCAL_FILE, &DEB];
+    let all = [
+        &RECIPE_FILE,
+        &SECRET_FILE,
+        &BESIDE,
+        &SOURCE,
+        &LOCAL_FILE,
+        &DEB,
+    ];
     all.into_iter().any(|one| std::ptr::eq(one, form))
 }
 

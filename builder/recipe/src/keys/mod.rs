@@ -22,6 +22,7 @@ pub(crate) mod package;
 pub(crate) mod pki;
 pub(crate) mod program;
 pub(crate) mod repository;
+pub(crate) mod secret;
 pub(crate) mod snapshots;
 mod suggest;
 pub(crate) mod texts;
@@ -64,6 +65,7 @@ pub static RECIPE: Section = Section {
         &DIRECTORY.spec,
         &VARS.spec,
         &CONTAINER_IMAGE.spec,
+        &SECRET.spec,
         &FILE.spec,
         &UNIT.spec,
         &ADMIN.spec,
@@ -214,6 +216,14 @@ pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
 )
 .never_of_nodes("its `nodes` selects the nodes that get it")
 .aka(&["downloads", "fetch", "archive"]);
+pub(crate) static SECRET: TablesKey = TablesKey::new(
+    "secret",
+    &Many(&secret::SECRET),
+    Depends("none"),
+    "Passwords and keys for services.",
+)
+.never_of_nodes("only nodes that use a secret get it, and `per_node` gives each its own")
+.aka(&["secrets", "password", "credential", "credentials"]);
 
 pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
     "vars",

@@ -5,7 +5,7 @@ use super::directory::NODE_DIRECTORY;
 use super::etcd::NODE_ETCD;
 use super::file::NODE_FILE;
 use super::firewall::NODE_FIREWALL;
-use super::forms::{COMMAND, HOST, IP, PACKAGE as PACKAGE_FORM, SAN};
+use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, IP, PACKAGE as PACKAGE_FORM};
 use super::image::NODE_IMAGE;
 use super::kernel::NODE_KERNEL;
 use super::network::NODE_NETWORK;
@@ -15,9 +15,9 @@ use super::unit::NODE_UNIT;
 use crate::checker::{
     AnyValues, Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
 };
-use crate::keys::texts::Ip;
+use crate::keys::texts::{CertificateName, Ip};
 use crate::language::{DefaultSpec, Section};
-use crate::values::{CheckCommand, PackageName, San, SourcePath, Vars};
+use crate::values::{CheckCommand, PackageName, SourcePath, Vars};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static NODE: Section = Section {
@@ -86,9 +86,9 @@ pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::option
 )
 .aka(&["includes", "import", "imports", "parts", "roles"]);
 
-pub(crate) static EXTRA_SANS: Key<Vec<Located<San>>, Required> = Key::default(
+pub(crate) static EXTRA_SANS: Key<Vec<Located<CertificateName>>, Required> = Key::default(
     "extra_sans",
-    &ListOf(&SAN),
+    &ListOf(&CERTIFICATE_NAME),
     "[]",
     "Additional names (SANs) in this node's certificates.",
 )

@@ -5,10 +5,11 @@ use imgbuild_base::{ByteSize, HostName};
 use ipnet::IpNet;
 use std::net::IpAddr;
 
+use crate::keys::texts::CertificateName;
 use crate::values::{
     ConfigLine, Country, DropInName, EnvName, EtcdVersion, FileMode, KeyPattern, ListenAddress,
-    MacAddress, MirrorUrl, ModuleName, OpenPort, PackageName, RepositoryName, San, SigningKeyPath,
-    SourcePath, TimeZone, UnitName, UrlPattern,
+    MacAddress, MirrorUrl, ModuleName, OpenPort, PackageName, RepositoryName, San, SecretName,
+    SigningKeyPath, SourcePath, TimeZone, UnitName, UrlPattern,
 };
 
 pub(crate) fn nothing(_: &str) -> Option<String> {
@@ -40,6 +41,20 @@ pub(crate) fn host_dots(text: &str) -> Option<String> {
     let bare = bare.strip_prefix("*.").unwrap_or(bare);
     let bare = bare.split(['/', ':']).next().unwrap_or_default();
     if_valid::<San>(host_letters(bare))
+}
+
+/// Like `host_dots`, but keeps a wildcard if the result is valid.
+pub(crate) fn certificate_name(text: &str) -> Option<String> {
+    let name = host_dots(text)?;
+    if text.contains('*') {
+        if_valid::<CertificateName>(format!("*.{name}"))
+    } else {
+        Some(name)
+    }
+}
+
+pub(crate) fn secret(text: &str) -> Option<String> {
+    if_valid::<SecretName>(text.trim().to_ascii_lowercase().replace([' ', '.'], "-"))
 }
 
 /// Suggests a pattern that matches all keys with this prefix.

@@ -1,7 +1,7 @@
 //! String newtypes used only for parsing. Other code uses the plain inner types.
 
 use crate::resolved::DiskSize;
-use crate::values::{SourcePath, ValueError, ip_address, is_mapped, wrong};
+use crate::values::{San, SourcePath, SubjectName, ValueError, ip_address, is_mapped, wrong};
 use imgbuild_base::{SizeError, TreePath};
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
@@ -60,6 +60,46 @@ impl FromStr for Listen {
                 .filter(|at: &SocketAddr| !is_mapped(at.ip()))
                 .map(|at| Self(Some(at)))
                 .ok_or_else(|| wrong(text, "\"off\" or an IP address and a port")),
+        }
+    }
+}
+
+/// A name in a certificate, which unlike other host names may be a wildcard.
+#[derive(Clone, Debug)]
+pub(crate) struct CertificateName(pub(crate) San);
+
+impl FromStr for CertificateName {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        if !text.contains('*') {
+            return text.parse().map(Self);
+        }
+        // OpenSSL and browsers ignore a wildcard that only one label follows.
+        match text.strip_prefix("*.").map(str::parse) {
+            Some(Ok(San::Dns(domain))) if domain.contains('.') && text.len() <= 253 => {
+                Ok(Self(San::Dns(text.to_owned())))
+            }
+            _ => Err(wrong(
+                text,
+                "a wildcard that clients accept: expected \"*.\" and a domain of two or more labels, \
+                 such as *.example.org",
+            )),
+        }
+    }
+}
+
+/// A certificate's common name, or an empty string for none.
+#[derive(Clone, Debug)]
+pub(crate) struct CommonName(pub(crate) Option<SubjectName>);
+
+impl FromStr for CommonName {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        match text {
+            "" => Ok(Self(None)),
+            _ => text.parse().map(Some).map(Self),
         }
     }
 }

@@ -125,6 +125,19 @@ words_only! {
     }
 }
 
+words_only! {
+    /// The kinds of derived secrets.
+    SecretWord {
+        Password = "password": "letters and digits",
+        Bytes = "bytes": "raw bytes, for example an encryption key",
+        P256 = "p256": "an ECDSA key pair, in PEM",
+        Rsa2048 = "rsa-2048": "an RSA key pair, in PEM",
+        Rsa4096 = "rsa-4096": "a larger RSA key pair, in PEM",
+        Ed25519 = "ed25519": "an Ed25519 key pair, in PEM",
+        Wireguard = "wireguard": "a WireGuard key pair, in base64",
+    }
+}
+
 impl RecipeWord for Format {
     const ALL: &'static [Self] = &Self::ALL;
 

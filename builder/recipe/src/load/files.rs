@@ -154,14 +154,24 @@ fn check_content(
 
 fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported> {
     let (link, source) = (table.given(&keys::LINK), table.given(&keys::SOURCE));
-    let data = read_content(table);
+    let (data, secret) = (read_content(table), table.given(&keys::SECRET));
     at_most_one(
         table,
-        &[&keys::CONTENT, &keys::SOURCE, &keys::TEMPLATE, &keys::LINK],
+        &[
+            &keys::CONTENT,
+            &keys::SOURCE,
+            &keys::TEMPLATE,
+            &keys::SECRET,
+            &keys::LINK,
+        ],
     )?;
     if let Some(link) = link? {
         check_link(table)?;
         return Ok(Located::written(FileContent::Link(link.value), link.span));
+    }
+    if let Some(secret) = secret? {
+        let content = FileContent::Data(ContentSource::Secret(secret.value));
+        return Ok(Located::written(content, secret.span));
     }
     if let Some(source) = source? {
         let content = match source.value {

@@ -31,8 +31,10 @@ mod pki;
 mod program;
 mod repositories;
 mod rights;
+mod secrets;
 mod selection;
 mod snapshots;
+mod subjects;
 mod system;
 mod tuning;
 mod units;
@@ -51,7 +53,7 @@ use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
 use crate::resolved::{Cluster, ConsoleAccess, Encryption, Node, Recipe, Warning, majority};
 use crate::write::print::{KeyLocations, print};
-use imgbuild_base::{Arch, ByteSize, HostName, NodeName};
+use imgbuild_base::{Arch, ByteSize, HostName};
 use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
@@ -170,8 +172,11 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .as_ref()
         .map_err(|&reported| reported)
         .and_then(|table| tuning::Defaults::of(table, machine.0, machine.1, etcd.as_ref().ok()));
+    let secrets = root.sections(&keys::SECRET);
+    let secrets = secrets.and_then(|tables| secrets::read(&tables));
+    let declared = secrets.as_deref().map_err(|&reported| reported);
     let rights = etcd_table.as_ref().map_err(|&reported| reported);
-    let rights = rights.and_then(rights::read);
+    let rights = rights.and_then(|table| rights::read(table, declared));
     let tuning = match (&etcd_table, &defaults) {
         (Ok(table), Ok(defaults)) => tuning::read(table, defaults),
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
@@ -247,8 +252,11 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         without_etcd::check(&root)?;
     }
     let (mut pki, nodes) = (pki?.pki, nodes?);
-    let names: Vec<&NodeName> = nodes.iter().map(|node| &node.name).collect();
-    pki::settle_nodes(&pki_table?, &mut pki, &names)?;
+    pki::settle_nodes(&pki_table?, &mut pki, &nodes)?;
+    let mut rights = rights;
+    if let (Ok(table), Ok(Some(rights))) = (&etcd_table, &mut rights) {
+        rights::settle(table, rights, &nodes)?;
+    }
     network?;
     let names: Vec<&HostName> = nodes.iter().flat_map(Node::names).collect();
     network::check_hosts(&network_table?, &names);
@@ -260,6 +268,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         image: image?.image,
         pki,
         rights: rights?,
+        secrets: secrets?,
         snapshots: snapshots?,
         updates: updates?.0,
         repositories: system.repositories()?.to_vec(),
@@ -270,6 +279,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         warnings: Vec::new(),
     };
     artifacts::assign(&artifacts?, &mut recipe.nodes)?;
+    secrets::check_files(&root, &recipe.secrets)?;
     image::enlarge_default_disks(&root, &root.sections(&keys::NODE)?, &mut recipe);
     recipe.warnings = warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;

@@ -13,6 +13,7 @@ use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::etcd_options::Series;
 use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
+use crate::keys::texts::CertificateName;
 use crate::keys::texts::Ip;
 use crate::resolved::{
     Addressing, BeforeRestart, ClusterRole, Etcd, MemberSettings, Node, Programs,
@@ -34,7 +35,7 @@ pub(super) struct Inherited<'a> {
     pub(super) tuning: Result<&'a ClusterTuning, Reported>,
     pub(super) defaults: Result<&'a Defaults, Reported>,
     pub(super) pki: Result<&'a ClusterPki, Reported>,
-    pub(super) sans: &'a [Located<San>],
+    pub(super) sans: &'a [Located<CertificateName>],
     pub(super) checks: &'a [CheckCommand],
     pub(super) before_restart: Result<&'a BeforeRestart, Reported>,
     /// Whether the cluster runs etcd.
@@ -220,7 +221,7 @@ fn read_node(
             }
         }
         let full_name = full_name(table, hostname, network.domain.as_ref())?;
-        let written = shared.sans.iter().chain(&own_sans).map(|san| &san.value);
+        let written = shared.sans.iter().chain(&own_sans).map(|san| &san.value.0);
         // Clients verify the certificate against the advertised name.
         let told = tuning.iter().flat_map(|(_, advertised)| {
             advertised

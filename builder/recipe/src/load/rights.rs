@@ -1,20 +1,26 @@
 //! Reads `[[etcd.role]]` and `[[etcd.user]]`.
 
+use super::{secrets, subjects};
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::error::{nearest, one_of};
 use crate::keys::etcd::{self as keys, role, user};
-use crate::resolved::{EtcdAccess, EtcdUser, Permission, ROOT, Role};
-use crate::values::RoleName;
+use crate::resolved::{
+    EtcdAccess, EtcdUser, MAX_PASSWORD, Node, Permission, ROOT, Role, Secret, SecretKind,
+};
+use crate::values::{RoleName, SecretName, SubjectName};
 use std::collections::BTreeMap;
 
 /// Reads etcd's roles and users. Returns `None` if there are no users, since authentication is then
 /// disabled.
-pub(super) fn read(table: &Table<'_>) -> Result<Option<EtcdAccess>, Reported> {
+pub(super) fn read(
+    table: &Table<'_>,
+    secrets: Result<&[Secret], Reported>,
+) -> Result<Option<EtcdAccess>, Reported> {
     let roles = table
         .sections(&keys::ROLE)
         .and_then(|tables| read_roles(&tables));
     let users = table.sections(&keys::USER)?;
-    let users = read_users(&users, roles.as_ref().ok().map(Vec::as_slice));
+    let users = read_users(&users, roles.as_ref().ok().map(Vec::as_slice), secrets);
     let (roles, users) = (roles?, users?);
     Ok((!users.is_empty()).then_some(EtcdAccess { roles, users }))
 }
@@ -68,7 +74,11 @@ fn read_role(
 }
 
 /// Reads the users and checks their roles against `roles`, if available.
-fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<EtcdUser>, Reported> {
+fn read_users(
+    tables: &[Table<'_>],
+    roles: Option<&[Role]>,
+    secrets: Result<&[Secret], Reported>,
+) -> Result<Vec<EtcdUser>, Reported> {
     let mut names = SectionNames::new(
         &user::NAME,
         "is the administrator, with full access",
@@ -84,15 +94,106 @@ fn read_users(tables: &[Table<'_>], roles: Option<&[Role]>) -> Result<Vec<EtcdUs
         if let (Ok(has), Some(roles)) = (&has, roles) {
             has.iter().for_each(|role| check_role(table, role, roles));
         }
+        let password = read_password(table, name.as_ref().ok(), secrets);
         users.push(name.and_then(|name| {
             let mut roles: Vec<RoleName> = has?.into_iter().map(|role| role.value).collect();
             roles.sort_unstable();
             roles.dedup();
-            let name = name.value;
-            Ok(EtcdUser { name, roles })
+            Ok(EtcdUser {
+                name: name.value,
+                roles,
+                password: password?,
+                node: None,
+            })
         }));
     }
     users.into_iter().collect()
+}
+
+fn read_password(
+    table: &Table<'_>,
+    user: Option<&Located<SubjectName>>,
+    secrets: Result<&[Secret], Reported>,
+) -> Result<Option<SecretName>, Reported> {
+    let section = table.section(&user::PASSWORD)?;
+    if !section.is_written() {
+        return Ok(None);
+    }
+    let name = section.get(&user::PASSWORD_SECRET)?;
+    let secret = secrets::find(&section, &user::PASSWORD_SECRET, &name, secrets?)?;
+    let refuse = |span, why: String, help: &str| {
+        let wrong = mistake(span, format!("`etcd.user.password`: {why}"));
+        Err(table.checker().report(wrong.help(help)))
+    };
+    match secret.kind() {
+        None
+        | Some(SecretKind::Password {
+            length: ..=MAX_PASSWORD,
+        }) => {}
+        Some(_) => {
+            let why = format!(
+                "{} is not a password of up to {MAX_PASSWORD} characters",
+                name.value
+            );
+            return refuse(
+                name.span,
+                why,
+                "use a [[secret]] without `kind` and `length`",
+            );
+        }
+    }
+    match user {
+        Some(user) if user.value.as_str().contains(':') => refuse(
+            user.span.clone(),
+            "the name of a user with a password cannot contain ':'".to_owned(),
+            "rename the user: etcdctl takes the rest of the name for the password",
+        ),
+        Some(user) if secret.per_node && !user.value.is_per_node() => refuse(
+            name.span,
+            format!(
+                "{} differs between nodes, but the user has one password",
+                name.value
+            ),
+            "remove `per_node` from the secret, or put {name} into the user's name",
+        ),
+        _ => Ok(Some(secret.name.clone())),
+    }
+}
+
+/// Replaces each user with a placeholder in its name by one user for each node. `table` is
+/// `[etcd]`.
+pub(super) fn settle(
+    table: &Table<'_>,
+    rights: &mut EtcdAccess,
+    nodes: &[Node],
+) -> Result<(), Reported> {
+    let written = std::mem::take(&mut rights.users);
+    for (table, one) in table.sections(&keys::USER)?.iter().zip(&written) {
+        if !one.name.is_per_node() {
+            rights.users.push(one.clone());
+            continue;
+        }
+        for node in nodes {
+            let name = subjects::for_node(table, &user::NAME, &one.name, node)?;
+            let mut others = written.iter().chain(&rights.users);
+            if name.as_str() == ROOT || others.any(|other| other.name == name) {
+                let span = table
+                    .written_at(&user::NAME)
+                    .unwrap_or_else(|| table.span());
+                return Err(table.checker().report(
+                    mistake(span, format!("`etcd.user.name`: {name} is defined twice"))
+                        .label(format!("{name} for the node {}", node.name))
+                        .help("rename one of the users"),
+                ));
+            }
+            rights.users.push(EtcdUser {
+                name,
+                node: Some(node.name.clone()),
+                ..one.clone()
+            });
+        }
+    }
+    Ok(())
 }
 
 fn check_role(table: &Table<'_>, role: &Located<RoleName>, roles: &[Role]) {

@@ -1,6 +1,6 @@
 //! The recipe's own files, and where their content comes from.
 
-use crate::values::{AccountName, FileMode, LinkTarget, SourcePath};
+use crate::values::{AccountName, FileMode, LinkTarget, SecretName, SourcePath};
 use imgbuild_base::{Digest, TreePath};
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
@@ -58,7 +58,8 @@ impl Serialize for UserFile {
             _ => fields.serialize_field("content", &self.content)?,
         }
         let mode = match &self.content {
-            FileContent::Data(ContentSource::Template(_)) | FileContent::Link(_) => self.mode,
+            FileContent::Data(ContentSource::Template(_) | ContentSource::Secret(_))
+            | FileContent::Link(_) => self.mode,
             FileContent::Data(_) | FileContent::Tree(_) => Some(self.mode()),
         };
         fields.serialize_field("mode", &mode)?;
@@ -109,6 +110,8 @@ pub enum ContentSource {
     Source(SourcePath),
     /// A Jinja template next to the recipe, rendered at build time.
     Template(SourcePath),
+    /// The value of a secret. Units cannot have this.
+    Secret(SecretName),
 }
 
 impl ContentSource {
@@ -116,7 +119,7 @@ impl ContentSource {
     pub fn source(&self) -> Option<&SourcePath> {
         match self {
             Self::Source(path) | Self::Template(path) => Some(path),
-            Self::Text(_) => None,
+            Self::Text(_) | Self::Secret(_) => None,
         }
     }
 }
@@ -129,6 +132,7 @@ impl Serialize for ContentSource {
             }
             Self::Source(path) => to.collect_str(&format_args!("file {path}")),
             Self::Template(path) => to.collect_str(&format_args!("template {path}")),
+            Self::Secret(name) => to.collect_str(&format_args!("secret {name}")),
         }
     }
 }

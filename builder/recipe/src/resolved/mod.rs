@@ -21,6 +21,7 @@ mod program;
 mod protection;
 mod repository;
 mod rights;
+mod secret;
 mod snapshots;
 mod system;
 mod updates;
@@ -52,15 +53,17 @@ pub use node::{MemberNode, Node};
 pub use part::{ClusterRole, MemberSettings, Programs};
 pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
 pub use pki::{
-    ClientPlace, FilePair, KeyMode, LeafPki, NodePki, Pki, PkiAuthority, PkiClient, PkiFiles,
-    PkiLayout, PkiServer,
+    ClientPlace, FilePair, KeyMode, LeafPki, NodePair, NodePki, Pki, PkiAuthority, PkiClient,
+    PkiFiles, PkiLayout, PkiServer, ServiceAuthority,
 };
 pub use program::GoProgram;
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
 pub use repository::Repository;
 pub use rights::{
-    API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, Permission, ROOT, Role,
+    API_SERVER, ClientAccess, EtcdAccess, EtcdUser, HEALTHCHECK, MAX_PASSWORD, Permission, ROOT,
+    Role,
 };
+pub use secret::{Secret, SecretKind, SecretSource};
 pub use snapshots::{Period, Snapshots, Upload};
 pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
 pub use updates::{BeforeRestart, UpdateSettings};
@@ -81,6 +84,9 @@ pub struct Recipe {
     pub pki: Pki,
     /// etcd's users and roles. If `None`, every client certificate has full access.
     pub rights: Option<EtcdAccess>,
+    /// Secrets for services, with unique names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<Secret>,
     /// Automatic snapshot settings, if enabled.
     pub snapshots: Option<Snapshots>,
     /// Automatic update settings, if enabled.
@@ -107,6 +113,11 @@ impl Recipe {
     /// Returns the nodes that are cluster members.
     pub fn members(&self) -> impl DoubleEndedIterator<Item = MemberNode<'_>> + Clone {
         self.nodes.iter().filter_map(Node::member)
+    }
+
+    /// Looks up a secret by its name in the recipe or in templates.
+    pub fn secret(&self, name: &str) -> Option<&Secret> {
+        self.secrets.iter().find(|secret| secret.name.matches(name))
     }
 
     /// Whether any node is on a wireless network.

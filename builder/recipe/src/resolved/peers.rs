@@ -56,9 +56,8 @@ impl Recipe {
             .filter(|node| matches!(node.part, ClusterRole::Client { .. }))
             .map(|node| -> &str { node.pki.layout.client_name() });
         self.pki
-            .clients
-            .iter()
-            .map(|client| client.common_name.as_str())
+            .etcd_clients()
+            .filter_map(|client| Some(client.common_name.as_ref()?.as_str()))
             .chain(on_nodes)
             .chain([ROOT, API_SERVER, HEALTHCHECK])
     }

@@ -11,20 +11,95 @@ pub struct Pki {
     pub authority: PkiAuthority,
     /// Settings for the certificate that nodes share and for the administrator's.
     pub leaf: LeafPki,
-    /// Additional client certificates, with unique names.
+    /// Additional CAs, with unique names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub authorities: Vec<ServiceAuthority>,
+    /// Additional client certificates. Those that differ between nodes have one entry for each.
     pub clients: Vec<PkiClient>,
-    /// Certificates for services on nodes, with unique names.
+    /// Certificates for services on nodes. No node has two with the same name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<PkiServer>,
 }
 
 impl Pki {
-    /// Returns the issuance settings of `clients` and `servers`.
+    /// Returns the issuance settings of `authorities`, `clients` and `servers`.
     pub fn extra_leaves(&self) -> impl Iterator<Item = LeafPki> {
         self.clients
             .iter()
             .map(|client| client.leaf)
             .chain(self.servers.iter().map(|server| server.leaf))
+            .chain(self.authorities.iter().map(|authority| authority.leaf))
+    }
+
+    pub fn service_authority(&self, name: &HostName) -> Option<&ServiceAuthority> {
+        self.authorities.iter().find(|known| known.name == *name)
+    }
+
+    /// Returns the client certificates that the cluster's CA signs, and that etcd therefore accepts.
+    pub fn etcd_clients(&self) -> impl Iterator<Item = &PkiClient> {
+        self.clients
+            .iter()
+            .filter(|client| client.authority.is_none())
+    }
+
+    /// Returns the client certificates on `node`, each with its location.
+    pub fn clients_of<'a>(
+        &'a self,
+        node: &'a NodeName,
+    ) -> impl Iterator<Item = (&'a PkiClient, &'a ClientPlace)> {
+        self.clients
+            .iter()
+            .filter_map(|client| Some((client, client.place.as_ref()?)))
+            .filter(move |(_, place)| place.nodes.contains(node))
+    }
+
+    /// Returns the additional CAs that have their key on `node`.
+    pub fn authorities_of<'a>(
+        &'a self,
+        node: &'a NodeName,
+    ) -> impl Iterator<Item = &'a ServiceAuthority> {
+        self.authorities
+            .iter()
+            .filter(move |authority| authority.place.nodes.contains(node))
+    }
+
+    /// Returns the key pairs that the recipe's sections put on `node`.
+    pub fn pairs_of<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = NodePair<'a>> {
+        let pair = |name, place, leaf, authority: Option<&HostName>, reload| NodePair {
+            name,
+            place,
+            leaf,
+            authority: authority.and_then(|name| self.service_authority(name)),
+            reload,
+        };
+        let clients = self.clients_of(node).map(move |(it, place)| {
+            pair(
+                &it.name,
+                place,
+                it.leaf,
+                it.authority.as_ref(),
+                it.reload.as_slice(),
+            )
+        });
+        let servers = self.servers_of(node).map(move |it| {
+            pair(
+                &it.name,
+                &it.place,
+                it.leaf,
+                it.authority.as_ref(),
+                it.reload.as_slice(),
+            )
+        });
+        let authorities = self.authorities_of(node).map(move |it| {
+            pair(
+                &it.name,
+                &it.place,
+                it.leaf,
+                Some(&it.name),
+                it.reload.as_slice(),
+            )
+        });
+        clients.chain(servers).chain(authorities)
     }
 
     /// Returns the service certificates on `node`.
@@ -32,6 +107,56 @@ impl Pki {
         self.servers
             .iter()
             .filter(move |server| server.place.nodes.contains(node))
+    }
+}
+
+/// The certificate and key of a client, server or additional CA on a node.
+#[derive(Clone, Copy, Debug)]
+pub struct NodePair<'a> {
+    pub name: &'a HostName,
+    pub place: &'a ClientPlace,
+    pub leaf: LeafPki,
+    /// The signer, unless it is the cluster's CA.
+    pub authority: Option<&'a ServiceAuthority>,
+    /// Units to reload when the files change.
+    pub reload: &'a [UnitName],
+}
+
+impl NodePair<'_> {
+    /// Returns the absolute path of the certificate.
+    pub fn cert(&self) -> String {
+        format!("{}/{}.crt", self.place.dir.absolute(), self.name)
+    }
+
+    /// Returns the absolute path of the key.
+    pub fn key(&self) -> String {
+        format!("{}/{}.key", self.place.dir.absolute(), self.name)
+    }
+}
+
+/// An additional CA, which etcd does not trust.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ServiceAuthority {
+    /// Used to name the files and derive the key.
+    pub name: HostName,
+    pub common_name: SubjectName,
+    /// Settings for its own certificate.
+    pub leaf: LeafPki,
+    /// Its directory on all nodes, and the nodes that hold its key.
+    pub place: ClientPlace,
+    /// Units to reload when the files change.
+    pub reload: Vec<UnitName>,
+}
+
+impl ServiceAuthority {
+    /// Returns the name of the file with the certificates to trust: two while the CA is replaced.
+    pub fn bundle_name(&self) -> String {
+        format!("{}-ca.crt", self.name)
+    }
+
+    /// Returns the absolute path of that file on nodes.
+    pub fn bundle(&self) -> String {
+        format!("{}/{}", self.place.dir.absolute(), self.bundle_name())
     }
 }
 
@@ -144,13 +269,23 @@ pub struct FilePair {
 pub struct PkiClient {
     /// Used to name the files and derive the key.
     pub name: HostName,
-    pub common_name: SubjectName,
+    /// The CA that signs it, unless that is the cluster's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<HostName>,
+    /// `None` for clients that log in with a password. These always have an organisation.
+    pub common_name: Option<SubjectName>,
     pub organisation: Option<SubjectName>,
+    /// The node that it belongs to, if each node has its own certificate and key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeName>,
     pub leaf: LeafPki,
     /// Whether to include it in the admin bundle.
     pub admin: bool,
     /// The location on nodes, if any node holds it.
     pub place: Option<ClientPlace>,
+    /// Units to reload when the files change.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reload: Vec<UnitName>,
 }
 
 /// A service certificate, issued separately to each of its nodes with that node's names.
@@ -158,6 +293,9 @@ pub struct PkiClient {
 pub struct PkiServer {
     /// Used to name the files and derive the keys.
     pub name: HostName,
+    /// The CA that signs it, unless that is the cluster's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<HostName>,
     /// Defaults to the node's name.
     pub common_name: Option<SubjectName>,
     pub organisation: Option<SubjectName>,

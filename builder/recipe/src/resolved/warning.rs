@@ -1,7 +1,7 @@
 //! Recipe warnings and quorum arithmetic.
 
 use crate::values::{ConfigLine, InterfaceName, PackageName, SubjectName, UnitName};
-use imgbuild_base::{ByteSize, ClusterName, NodeName};
+use imgbuild_base::{ByteSize, ClusterName, HostName, NodeName};
 use serde::Serialize;
 use std::net::IpAddr;
 
@@ -170,6 +170,30 @@ pub enum Warning {
          [[etcd.user]] sections: add one for it, with `roles = []` if that is intended"
     )]
     ClientWithoutRights { user: SubjectName },
+    #[error(
+        "the [[etcd.user]] {user} has a password, but etcd's JSON gateway refuses all certificates of the \
+         recipe: add a [[pki.client]] with `common_name = \"\"`"
+    )]
+    PasswordWithoutCertificate { user: SubjectName },
+    #[error(
+        "the client certificate {client} has no common name, so it can read only metrics and health: add \
+         an [[etcd.user]] with `password = {{ secret = \"NAME\" }}` for the client to log in as"
+    )]
+    CertificateWithoutPassword { client: HostName },
+    #[error(
+        "{node}: {package} uses etcd's JSON gateway, which refuses certificates with a common name when \
+         there are [[etcd.user]] sections: set `common_name = \"\"` in its [[pki.client]], and \
+         `password = {{ secret = \"NAME\" }}` in its [[etcd.user]]"
+    )]
+    GatewayClient {
+        node: NodeName,
+        package: PackageName,
+    },
+    #[error(
+        "the certificate name {name:?} is used as written: the placeholders are {{name}}, {{hostname}} and \
+         {{address}}"
+    )]
+    UnknownPlaceholder { name: String },
     /// A non-member node cannot access the etcd keys that coordinate updates.
     #[error(
         "{node}: it cannot install updates, because the recipe has [[etcd.user]] sections: add one for \

@@ -4,12 +4,26 @@ use super::{ValueError, wrong};
 use serde::Serialize;
 use std::str::FromStr;
 
+const PLACEHOLDERS: [&str; 3] = ["{name}", "{hostname}", "{address}"];
+
 /// A name in a certificate's subject: 1 to 64 printable ASCII characters (RFC 5280 A.1).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct SubjectName(String);
 
 impl SubjectName {
+    /// Whether the name contains a placeholder, and so differs between nodes.
+    pub(crate) fn is_per_node(&self) -> bool {
+        PLACEHOLDERS.iter().any(|it| self.0.contains(it))
+    }
+
+    /// Replaces the placeholders with a node's name, host name and address.
+    pub(crate) fn fill(&self, values: [&str; 3]) -> Result<Self, ValueError> {
+        let pairs = PLACEHOLDERS.into_iter().zip(values);
+        let text = pairs.fold(self.0.clone(), |text, (from, to)| text.replace(from, to));
+        text.parse()
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

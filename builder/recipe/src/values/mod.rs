@@ -18,6 +18,7 @@ mod network;
 mod program;
 mod repository;
 mod rights;
+mod secret;
 mod ssh_options;
 mod timezone;
 mod unit;
@@ -52,6 +53,7 @@ pub(crate) use program::{
 pub use program::{GoSource, ModuleDirectory};
 pub use repository::{RepositoryComponent, RepositoryName, RepositorySuite, SigningKeyPath};
 pub use rights::{KeyPattern, RoleName};
+pub use secret::SecretName;
 pub use timezone::TimeZone;
 pub use unit::DropInName;
 pub use update::{CheckCommand, DirectoryUrl, Region, ReleaseKey, UpdateWindow};

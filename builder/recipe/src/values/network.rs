@@ -40,9 +40,22 @@ impl FromStr for InterfaceName {
 /// An additional name in a node's certificate (X.509 subjectAltName).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum San {
-    /// A DNS name of dot-separated host name labels.
+    /// A DNS name of dot-separated host name labels. In a certificate, the first may be `*`.
     Dns(String),
     Ip(IpAddr),
+}
+
+impl San {
+    /// Whether a certificate with this SAN is valid for the DNS name `host` (RFC 9525 6.3).
+    pub fn covers(&self, host: &str) -> bool {
+        let Self::Dns(name) = self else {
+            return false;
+        };
+        match name.strip_prefix("*.") {
+            Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest == domain),
+            None => name == host,
+        }
+    }
 }
 
 impl fmt::Display for San {

@@ -19,6 +19,7 @@ mod programs;
 mod protection;
 mod public;
 mod recipes;
+mod secrets;
 mod shipped;
 mod system;
 mod templates;

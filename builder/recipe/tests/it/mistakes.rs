@@ -141,7 +141,7 @@ mistakes! {
     client_forms: [
         (
             "[etcd]",
-            "[[pki.client]]\nname = \"A B\"\ncommon_name = \"\"\norganisation = \"\\n\"\ndays = 4000\n\
+            "[[pki.client]]\nname = \"A B\"\ncommon_name = \" \"\norganisation = \"\\n\"\ndays = 4000\n\
              owner = \"no body\"\nmode = \"0644\"\ndir = \"/var/p\"\n[etcd]",
         ),
     ];

@@ -260,7 +260,10 @@ fn resolves_every_kind_of_certificate() {
     let [prometheus, backup, all] = pki.clients.as_slice() else {
         panic!("{:?}", pki.clients)
     };
-    assert_eq!(prometheus.common_name.as_str(), "prometheus");
+    assert_eq!(
+        prometheus.common_name.as_ref().unwrap().as_str(),
+        "prometheus"
+    );
     assert!(prometheus.admin && prometheus.place.is_none());
     assert_eq!(prometheus.leaf, second);
     assert_eq!(backup.organisation.as_ref().unwrap().as_str(), "ops");

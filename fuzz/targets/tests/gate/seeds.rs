@@ -251,7 +251,7 @@ fn keys() -> Vec<(&'static str, Vec<u8>)> {
     };
     let leaf = LeafSpec {
         label: KeyLabel::new(["etcd", "server", "n1"]),
-        common_name: "n1".into(),
+        common_name: Some("n1".into()),
         organisation: Some("etcd".into()),
         names: vec![
             AltName::Dns("n1".into()),

@@ -33,7 +33,8 @@ fn members_reject_clients_signed_by_the_parent_ca() {
     let chain = read("own.crt") + &read("top.crt");
     let authority = Authority::bring(&chain, &read("own.key"), now).unwrap();
     let (recipe, secret, files) = (recipe("", ""), secret(), RecipeFiles::default());
-    let composer = Composer::with_authority(&recipe, &secret, now.into(), &files, authority);
+    let composer =
+        Composer::with_authority(&recipe, &secret, now.into(), &files, authority).unwrap();
     let overlay = composer.overlay(recipe.members().next().unwrap()).unwrap();
     unpack(&overlay, &path("node"));
 

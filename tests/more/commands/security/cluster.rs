@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 /// One member for each PKI layout.
 pub(super) const MEMBERS: [&str; 2] = ["10.40.0.10", "10.40.0.11"];
 
+/// The file with a `[[secret]]`, as a path in [`Keys`].
+pub(super) const SERVICE_SECRET: &str = "backup/etc/app/signing";
+
 pub(super) const NODES: [(&str, &str); 5] = [
     ("etcd-0", MEMBERS[0]),
     ("etcd-1", MEMBERS[1]),
@@ -47,6 +50,46 @@ dir = "/etc/web"
 nodes = ["etcd-0"]
 owner = "alice"
 
+[[pki.client]]
+name = "gateway"
+common_name = ""
+dir = "/etc/app"
+nodes = ["backup"]
+owner = "alice"
+
+[[pki.authority]]
+name = "mesh"
+nodes = ["backup"]
+owner = "alice"
+
+[[pki.client]]
+name = "agent"
+authority = "mesh"
+common_name = "root"
+dir = "/etc/pki"
+nodes = ["backup"]
+owner = "alice"
+
+[[pki.server]]
+name = "api"
+authority = "mesh"
+dir = "/etc/pki"
+nodes = ["etcd-0"]
+owner = "alice"
+
+[[secret]]
+name = "signing"
+kind = "p256"
+
+[[file]]
+path = "/etc/app/signing"
+secret = "signing"
+user = "alice"
+nodes = ["backup"]
+
+[[secret]]
+name = "password"
+
 [[etcd.role]]
 name = "app"
 read_write = ["/app/*"]
@@ -54,6 +97,7 @@ read_write = ["/app/*"]
 [[etcd.user]]
 name = "app"
 roles = ["app"]
+password = { secret = "password" }
 
 [[etcd.user]]
 name = "etcd-0"

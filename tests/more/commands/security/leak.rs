@@ -1,6 +1,6 @@
 //! Tests the recovery procedure in docs/security.md, "After a leak".
 
-use super::cluster::{Cluster, MEMBERS, NODES};
+use super::cluster::{Cluster, MEMBERS, NODES, SERVICE_SECRET};
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::{must, must_fail};
 
@@ -25,7 +25,7 @@ fn leaked_keys_are_rejected_after_ca_renewal() {
     for path in old.paths() {
         // If the key were unchanged, its holder could use the new certificate, which is public.
         let [before, after] = [&old, &new].map(|keys| fs_err::read(keys.dir.join(&path)).unwrap());
-        assert!(before != after, "{path} was not replaced");
+        assert_eq!(before == after, path == SERVICE_SECRET, "{path}");
         let holder = old.holder(&path);
         assert!(!holder.gets(nodes, &health), "{path}");
         assert!(!holder.is_accepted_as_peer(nodes, MEMBERS[1]), "{path}");

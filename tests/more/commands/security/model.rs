@@ -1,6 +1,6 @@
 //! Parses the tables in docs/security.md and tests every row.
 
-use super::cluster::{Cluster, Keys, MEMBERS, NODES, node_of};
+use super::cluster::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET, node_of};
 use crate::etcd_tls::{lay_out, recipe, today};
 use crate::support::fixtures::inputs::{assert_says, secret};
 use crate::support::nodes::key_holders::Holder;
@@ -47,6 +47,21 @@ fn keys_of(row: &str) -> Vec<String> {
         "of a `[[pki.client]]`" => vec!["backup/etc/app/app.key".into(), "admin/app.key".into()],
         "of `imgbuild pki NAME client CN`, without a user" => vec!["issued/guest.key".into()],
         "of a `[[pki.server]]`" => on(&["etcd-0"], "web/web.key"),
+        "of a `[[pki.client]]` without a common name" => {
+            vec![
+                "backup/etc/app/gateway.key".into(),
+                "admin/gateway.key".into(),
+            ]
+        }
+        "of a `[[pki.authority]]`" => on(&["backup"], "pki/mesh.key"),
+        "of a client or server with an `authority`" => [
+            "backup/etc/pki/agent.key",
+            "admin/agent.key",
+            "etcd-0/etc/pki/api.key",
+        ]
+        .map(str::to_owned)
+        .into(),
+        "of a `[[secret]]`" => vec![SERVICE_SECRET.into()],
         "ssh host key" => on(&NODES.map(|(node, _)| node), "ssh/ssh_host_ed25519_key"),
         "in `access.ssh_keys`" => vec!["../owner".into()],
         "in `user.ssh_keys`" => vec!["../alice".into()],
@@ -107,7 +122,7 @@ fn ssh(nodes: &Machines, holder: &Holder) -> &'static str {
 fn assert_readers(nodes: &Machines, node: &str, path: &str, cell: &str) {
     let owner = match cell.strip_prefix('`') {
         Some(cell) => cell.split('`').next().unwrap(),
-        None if cell.starts_with("its `owner`") => "alice",
+        None if cell.starts_with("its `") => "alice",
         None => panic!("{path} is on {node}, but the page has: {cell}"),
     };
     let script = format!("if [ -d {path} ]; then ls {path}; else cat {path}; fi");

@@ -91,6 +91,7 @@ fn recipe_options_do_not_open_the_peer_port_to_clients() {
         composer.client(&ClientRequest {
             common_name,
             organisation: None,
+            authority: None,
             days: None,
         })
     };

@@ -1,6 +1,7 @@
 //! Validates node layers with OpenSSL, OpenSSH, systemd and the shell.
 
 mod certificates;
+mod services;
 
 use crate::common::*;
 use base64::Engine as _;

@@ -15,10 +15,12 @@ use crate::project::epoch::{self, Times};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::secret::{SecretFile, SecretOptions};
+use crate::project::secret_files;
 use crate::project::secret_record::SecretRecord;
 use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_cluster::secrets::SecretFiles;
 use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
@@ -300,6 +302,12 @@ impl Request {
             &self.sources,
         )
         .map(|composer| composer.with_lock_time(self.times.now))
+    }
+
+    /// Reads the secrets that the user brings.
+    pub fn secret_files(&self) -> Result<SecretFiles, AnyError> {
+        let project = &self.project;
+        secret_files::read(project, &project.recipe.secrets, &self.secret, &self.events)
     }
 
     /// Returns the keys that sign the boot files, or `None` if Debian's signatures are used.

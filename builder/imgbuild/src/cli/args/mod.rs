@@ -30,7 +30,7 @@ pub(crate) use operate::{
 pub(crate) use pki::{PkiArgs, PkiCommand};
 pub(crate) use release::{ReleaseArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
-pub(crate) use secret::{SecretArgs, SecretCommand};
+pub(crate) use secret::{SecretArgs, SecretCommand, ShowSecretArgs};
 pub(crate) use store::StoreCommand;
 
 use clap::{Arg, CommandFactory, Parser, Subcommand};

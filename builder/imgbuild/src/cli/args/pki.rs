@@ -4,6 +4,7 @@ use super::common::AuthorityArgs;
 use super::complete;
 use super::values::number;
 use clap::{Args, Subcommand};
+use imgbuild_base::HostName;
 use std::path::PathBuf;
 
 /// Options of `pki`.
@@ -38,6 +39,9 @@ pub(crate) enum PkiCommand {
         /// The certificate's organisation.
         #[arg(long, value_name = "NAME")]
         organisation: Option<String>,
+        /// Sign it with this [[pki.authority]] instead of the cluster's CA.
+        #[arg(long = "authority", value_name = "NAME")]
+        signer: Option<HostName>,
         /// Validity in days, from the lock's epoch [default: as in the recipe].
         #[arg(long, value_name = "DAYS", value_parser = number::<u32>(1, 18_250))]
         days: Option<u32>,

@@ -60,6 +60,10 @@ pub(crate) enum SecretCommand {
         #[command(flatten)]
         opening: IdentityArgs,
     },
+    /// Print the value of a [[secret]] in the recipe.
+    ///
+    /// Bytes are printed in base64, and written unchanged with --out.
+    Show(ShowSecretArgs),
     /// Print the key that unlocks a node's encrypted state.
     ///
     /// Type it on the node's console, or save it as NODE.key on a FAT volume labelled KEY.
@@ -116,6 +120,33 @@ pub(crate) enum SecretCommand {
         #[arg(long, short, value_name = "FILE")]
         out: PathBuf,
     },
+}
+
+/// Options of `secret show`.
+#[derive(Args, Debug)]
+pub(crate) struct ShowSecretArgs {
+    /// The recipe.
+    #[arg(add = complete::recipes())]
+    pub(crate) name: String,
+
+    /// The name of the [[secret]].
+    #[arg(value_name = "SECRET")]
+    pub(crate) wanted: String,
+
+    /// The node, if each has its own value.
+    #[arg(long, value_name = "NODE", add = complete::nodes())]
+    pub(crate) node: Option<String>,
+
+    /// Print the public half of a key pair.
+    #[arg(long)]
+    pub(crate) public: bool,
+
+    /// Write it to this new file instead.
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) secret: SecretArgs,
 }
 
 /// Options that locate the secret from which a key is derived.

@@ -127,6 +127,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "imgbuild secret encrypt home --recipient ~/.ssh/id_ed25519.pub",
     ),
     (
+        "secret show",
+        "Print the password of a service",
+        "imgbuild secret show home replication",
+    ),
+    (
         "secret state-key",
         "Print the key that an encrypted node asks for on its console",
         "imgbuild secret state-key home etcd-0",

@@ -1,9 +1,9 @@
 //! Keys of `[[etcd.user]]`.
 
-use crate::checker::{Key, ListOf, Located, Required};
-use crate::keys::forms::{COMMON_NAME, ROLE};
-use crate::language::Section;
-use crate::values::{RoleName, SubjectName};
+use crate::checker::{Key, ListOf, Located, One, Required, TableKey};
+use crate::keys::forms::{COMMON_NAME, ROLE, SECRET};
+use crate::language::{DefaultSpec, Section};
+use crate::values::{RoleName, SecretName, SubjectName};
 
 pub(crate) static USER: Section = Section {
     name: "etcd.user",
@@ -12,13 +12,14 @@ pub(crate) static USER: Section = Section {
           read metrics and health but no keys, except the administrator's (`root`) and a Kubernetes API \
           server's (`kube-apiserver-etcd-client`), which keep full access unless listed here.",
     overrides: None,
-    own: &[&NAME.spec, &ROLES.spec],
+    own: &[&NAME.spec, &ROLES.spec, &PASSWORD.spec],
 };
 
 pub(crate) static NAME: Key<SubjectName, Required> = Key::required(
     "name",
     &COMMON_NAME,
-    "The certificate's common name, for example that of a [[pki.client]].",
+    "The certificate's common name, for example that of a [[pki.client]]. With `{name}`, `{hostname}` \
+     or `{address}`, there is one user for each node.",
 )
 .aka(&["common_name", "cn", "user", "client"]);
 
@@ -30,3 +31,25 @@ pub(crate) static ROLES: Key<Vec<Located<RoleName>>, Required> = Key::default(
      metrics and health require no role.",
 )
 .aka(&["role"]);
+
+pub(crate) static PASSWORD: TableKey = TableKey::new(
+    "password",
+    &One(&PASSWORD_SECTION),
+    DefaultSpec::Depends("none"),
+    "Its password, as `{ secret = \"NAME\" }`.",
+)
+.aka(&["secret", "pass", "passwd"]);
+
+static PASSWORD_SECTION: Section = Section {
+    name: "etcd.user.password",
+    doc: "A password for clients of etcd's JSON gateway, which cannot log in by certificate. They \
+          also need a [[pki.client]] with `common_name = \"\"`.",
+    overrides: None,
+    own: &[&PASSWORD_SECRET.spec],
+};
+
+pub(crate) static PASSWORD_SECRET: Key<SecretName, Required> = Key::required(
+    "secret",
+    &SECRET,
+    "The [[secret]] with the password: up to 72 ASCII characters without spaces.",
+);

@@ -1,11 +1,14 @@
 //! Keys of `[[pki.client]]`.
 
 use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
-use crate::keys::forms::{ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH};
-use crate::keys::texts::AbsolutePath;
+use crate::keys::forms::{
+    ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, COMMON_NAME_OR_NONE, DAYS as DAYS_FORM, HOST, PATH,
+    UNIT,
+};
+use crate::keys::texts::{AbsolutePath, CommonName};
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountName, SubjectName};
+use crate::values::{AccountName, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static CLIENT: Section = Section {
@@ -14,6 +17,7 @@ pub(crate) static CLIENT: Section = Section {
     overrides: None,
     own: &[
         &NAME.spec,
+        &AUTHORITY.spec,
         &COMMON_NAME.spec,
         &ORGANISATION.spec,
         &DAYS.spec,
@@ -23,6 +27,7 @@ pub(crate) static CLIENT: Section = Section {
         &NODES.spec,
         &OWNER.spec,
         &MODE.spec,
+        &RELOAD.spec,
     ],
 };
 
@@ -32,19 +37,21 @@ pub(crate) static NAME: Key<HostName, Required> = Key::required(
     "Its name. Its files are NAME.crt and NAME.key, and its key is derived from it.",
 );
 
-pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
+pub(crate) static COMMON_NAME: Key<CommonName, Optional> = Key::optional(
     "common_name",
-    &COMMON_NAME_FORM,
+    &COMMON_NAME_OR_NONE,
     "its name",
-    "The certificate's common name, which is the etcd user if authentication is on.",
+    "The certificate's common name, which is the etcd user if authentication is on. With `{name}`, \
+     `{hostname}` or `{address}`, each node gets its own certificate and key. With `\"\"` it has none, \
+     as etcd's JSON gateway requires once there are users.",
 )
 .aka(&["cn", "user"]);
 
 pub(crate) static ORGANISATION: Key<SubjectName, Optional> = Key::optional(
     "organisation",
     &COMMON_NAME_FORM,
-    "none",
-    "The certificate's organisation.",
+    "none; its name if it has no common name",
+    "The certificate's organisation, with the same placeholders.",
 )
 .aka(&["o", "organization", "group"]);
 
@@ -58,10 +65,10 @@ pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
 pub(crate) static KEY: Key<KeyKind, Optional> =
     Key::optional("key", &OneOf::NEW, "as in `[pki]`", "The kind of its key.");
 
-pub(crate) static ADMIN: Key<bool, Required> = Key::default(
+pub(crate) static ADMIN: Key<bool, Optional> = Key::optional(
     "admin",
     &Flag,
-    "true",
+    "true, unless each node has its own",
     "Whether to put it into the admin bundle.",
 );
 
@@ -90,3 +97,20 @@ pub(crate) static MODE: Key<KeyMode, Required> = Key::default(
     "\"0600\"",
     "The key's permissions on nodes.",
 );
+
+pub(crate) static AUTHORITY: Key<HostName, Optional> = Key::optional(
+    "authority",
+    &HOST,
+    "the cluster's CA",
+    "The [[pki.authority]] that signs it.",
+)
+.aka(&["ca", "issuer", "signed_by"]);
+
+pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
+    "reload",
+    &ListOf(&UNIT),
+    "[]",
+    "Units to reload when `imgbuild renew` brings a new certificate, or to restart if they cannot \
+     reload.",
+)
+.aka(&["restart", "units", "services"]);

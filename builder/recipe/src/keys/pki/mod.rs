@@ -1,22 +1,23 @@
 //! Keys of `[pki]` and `[node.pki]`.
 
+pub(crate) mod authority;
 pub(crate) mod client;
 pub(crate) mod files;
 pub(crate) mod server;
 
-use super::forms::{BESIDE, DAYS, PATH, SAN};
+use super::forms::{BESIDE, CERTIFICATE_NAME, DAYS, PATH};
 use super::words::LayoutKind;
 use crate::checker::{
     Between, Flag, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
 };
-use crate::keys::texts::AbsolutePath;
+use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
 use crate::resolved::KeyKind;
-use crate::values::{BesidePath, San};
+use crate::values::BesidePath;
 
 pub(crate) static PKI: Section = Section {
     name: "pki",
-    doc: "The certificates. The CA's key is never on a node.",
+    doc: "The certificates. The key of the cluster's CA is never on a node.",
     overrides: None,
     own: &[
         &LAYOUT.spec,
@@ -30,6 +31,7 @@ pub(crate) static PKI: Section = Section {
         &CA_CERT.spec,
         &CA_KEY.spec,
         &FILES.spec,
+        &AUTHORITY.spec,
         &CLIENT.spec,
         &SERVER.spec,
     ],
@@ -104,9 +106,9 @@ pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "Increase it to give every node new keys and certificates.",
 );
 
-pub(crate) static EXTRA_SANS: Key<Vec<Located<San>>, Required> = Key::default(
+pub(crate) static EXTRA_SANS: Key<Vec<Located<CertificateName>>, Required> = Key::default(
     "extra_sans",
-    &ListOf(&SAN),
+    &ListOf(&CERTIFICATE_NAME),
     "[]",
     "Additional names (SANs) in all nodes' certificates, such as a load balancer's.",
 )
@@ -152,6 +154,15 @@ pub(crate) static NODE_FILES: TableKey = TableKey::new(
     DefaultSpec::Inherited("pki.files"),
     "Other names for this node's files.",
 );
+
+pub(crate) static AUTHORITY: TablesKey = TablesKey::new(
+    "authority",
+    &Many(&authority::AUTHORITY),
+    DefaultSpec::Depends("none"),
+    "Additional CAs for your services.",
+)
+.never_of_nodes("CAs belong to the cluster; `nodes` sets which nodes store the key")
+.aka(&["authorities", "cas", "issuer"]);
 
 pub(crate) static CLIENT: TablesKey = TablesKey::new(
     "client",

@@ -2,12 +2,12 @@
 
 use crate::checker::{Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
-    ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, SAN, UNIT,
+    ACCOUNT, CERTIFICATE_NAME, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
 };
-use crate::keys::texts::AbsolutePath;
+use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountName, San, SubjectName, UnitName};
+use crate::values::{AccountName, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static SERVER: Section = Section {
@@ -17,6 +17,7 @@ pub(crate) static SERVER: Section = Section {
     overrides: None,
     own: &[
         &NAME.spec,
+        &AUTHORITY.spec,
         &DIR.spec,
         &SANS.spec,
         &NODES.spec,
@@ -39,11 +40,12 @@ pub(crate) static NAME: Key<HostName, Required> = Key::required(
 pub(crate) static DIR: Key<AbsolutePath, Required> =
     Key::required("dir", &PATH, "Its directory on nodes.").aka(&["directory", "path"]);
 
-pub(crate) static SANS: Key<Vec<Located<San>>, Required> = Key::default(
+pub(crate) static SANS: Key<Vec<Located<CertificateName>>, Required> = Key::default(
     "sans",
-    &ListOf(&SAN),
+    &ListOf(&CERTIFICATE_NAME),
     "[]",
-    "Additional names and addresses (SANs), by which clients reach the service.",
+    "Additional names and addresses (SANs), by which clients reach the service. A name may \
+     be a wildcard, such as `*.example.org`.",
 )
 .aka(&[
     "san",
@@ -91,7 +93,8 @@ pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
     "common_name",
     &COMMON_NAME_FORM,
     "the node's name",
-    "The certificate's common name. Clients look only at the other names.",
+    "The certificate's common name, in which `{name}`, `{hostname}` and `{address}` stand for the \
+     node's. Clients look only at the other names.",
 )
 .aka(&["cn"]);
 
@@ -112,3 +115,11 @@ pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
 
 pub(crate) static KEY: Key<KeyKind, Optional> =
     Key::optional("key", &OneOf::NEW, "as in `[pki]`", "The kind of its key.");
+
+pub(crate) static AUTHORITY: Key<HostName, Optional> = Key::optional(
+    "authority",
+    &HOST,
+    "the cluster's CA",
+    "The [[pki.authority]] that signs it.",
+)
+.aka(&["ca", "issuer", "signed_by"]);

@@ -128,7 +128,7 @@ fn certificate_covers(recipe: &Recipe, node: &Node, host: &str) -> bool {
             name == "localhost"
                 || holders.iter().any(|node| {
                     node.names().any(|own| own.as_str() == name)
-                        || node.extra_sans.contains(&San::Dns(name.clone()))
+                        || node.extra_sans.iter().any(|san| san.covers(&name))
                 })
         }
         None => false,

@@ -25,7 +25,11 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 _ if of_same_stem == Some(stem) => false,
                 Some(ContentSource::Text(text)) => !text.contains(name),
                 // The content of a source file is not known until build time.
-                Some(ContentSource::Source(_) | ContentSource::Template(_)) => false,
+                Some(
+                    ContentSource::Source(_)
+                    | ContentSource::Template(_)
+                    | ContentSource::Secret(_),
+                ) => false,
                 None => true,
             }
         };

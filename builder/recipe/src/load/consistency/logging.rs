@@ -131,7 +131,11 @@ fn opens_more(at: &OneMember<'_>) -> bool {
                 .iter()
                 .any(|key| text.contains(key)),
                 // The content of a source file is not known until build time.
-                Some(ContentSource::Source(_) | ContentSource::Template(_)) => true,
+                Some(
+                    ContentSource::Source(_)
+                    | ContentSource::Template(_)
+                    | ContentSource::Secret(_),
+                ) => true,
                 None => false,
             }
     })

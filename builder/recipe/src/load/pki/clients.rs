@@ -1,17 +1,18 @@
 //! Reads `[[pki.client]]`: client certificates and the nodes that hold them.
 
-use super::days::check_days;
+use super::authorities::Signers;
+use super::days::{check_days, leaf_days};
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::client as keys;
 use crate::load::paths::persistent_path;
-use crate::resolved::{ClientPlace, KeyMode, LeafPki, Pki, PkiClient};
-use crate::values::AccountName;
+use crate::resolved::{ClientPlace, KeyMode, LeafPki, PkiClient};
+use crate::values::{AccountName, SubjectName, ValueError};
 use imgbuild_base::{HostName, NodeName, TreePath};
 
 pub(super) fn read(
     tables: &[Table<'_>],
     leaf: Result<LeafPki, Reported>,
-    most: Option<u32>,
+    signers: Signers<'_>,
 ) -> Result<Vec<PkiClient>, Reported> {
     let mut seen: Vec<Located<HostName>> = Vec::new();
     let mut clients = Vec::new();
@@ -19,9 +20,10 @@ pub(super) fn read(
         let name = table.get(&keys::NAME);
         if let Ok(name) = &name {
             check_name(table, name, &seen);
+            signers.check_name(table, "client", name);
             seen.push(name.clone());
         }
-        clients.push(read_one(table, name, leaf, most));
+        clients.push(read_one(table, name, leaf, signers));
     }
     clients.into_iter().collect()
 }
@@ -53,26 +55,61 @@ fn read_one(
     table: &Table<'_>,
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
-    most: Option<u32>,
+    signers: Signers<'_>,
 ) -> Result<PkiClient, Reported> {
     let common_name = table.given(&keys::COMMON_NAME);
     let organisation = table.given(&keys::ORGANISATION);
     let days = table.given(&keys::DAYS);
     let key = table.given(&keys::KEY);
-    let admin = table.get(&keys::ADMIN);
+    let admin = table.given(&keys::ADMIN);
     let dir = table.given(&keys::DIR);
     let nodes = table.given(&keys::NODES);
     let owner = table.get(&keys::OWNER);
     let mode = table.get(&keys::MODE);
-    if let Ok(Some(days)) = &days {
-        check_days(table, &keys::DAYS, days, most);
+    let reload = table.list(&keys::RELOAD);
+    let authority = signers.named(table, &keys::AUTHORITY);
+    if let (Ok(Some(days)), Ok(None)) = (&days, authority) {
+        check_days(table, &keys::DAYS, days, signers.cluster_days);
     }
     let dir = dir.and_then(|dir| {
         dir.map(|dir| persistent_path(table, &keys::DIR, &dir))
             .transpose()
     });
     let (name, leaf, nodes, dir) = (name?, leaf?, nodes?, dir?);
-    let admin = admin?.value;
+    let own_name = name.value.as_str().parse::<SubjectName>();
+    let own_name = own_name.map_err(|why: ValueError| table.refuse(&why.to_string()))?;
+    let common_name = common_name?.map_or(Some(own_name.clone()), |found| found.value.0);
+    let organisation = organisation?.map(|found| found.value);
+    let organisation = organisation.or(common_name.is_none().then_some(own_name));
+    let is_per_node = common_name
+        .iter()
+        .chain(&organisation)
+        .any(SubjectName::is_per_node);
+    let admin = match admin? {
+        Some(admin) if admin.value && is_per_node => {
+            return Err(table.checker().report(
+                mistake(
+                    admin.span,
+                    "`pki.client.admin`: each node has its own certificate",
+                )
+                .label("no single certificate for the admin bundle")
+                .help("remove it, and add another [[pki.client]] for the bundle"),
+            ));
+        }
+        Some(admin) => admin.value,
+        None => !is_per_node,
+    };
+    let reload = reload?;
+    if let (Some(unit), None) = (reload.first(), &dir) {
+        return Err(table.checker().report(
+            mistake(
+                unit.span.clone(),
+                "`pki.client.reload`: the certificate is on no node",
+            )
+            .label("`dir` is missing")
+            .help("add for example `dir = \"/etc/prometheus\"`"),
+        ));
+    }
     let place = match (dir, nodes) {
         (None, Some(nodes)) => {
             return Err(table.checker().report(
@@ -91,31 +128,30 @@ fn read_one(
                     "`pki.client`: this certificate would not be stored anywhere",
                 )
                 .label("neither `admin` nor `dir`")
-                .help("add `dir`, or remove `admin = false`"),
+                .help(if is_per_node {
+                    "add for example `dir = \"/etc/prometheus\"`"
+                } else {
+                    "add `dir`, or remove `admin = false`"
+                }),
             ));
         }
         (None, None) => None,
         (Some(dir), nodes) => Some(place(dir, nodes, owner?.value, mode?.value)),
     };
-    let common_name = match common_name? {
-        Some(found) => found.value,
-        None => name
-            .value
-            .as_str()
-            .parse()
-            .map_err(|why: crate::values::ValueError| table.refuse(&why.to_string()))?,
-    };
     Ok(PkiClient {
         name: name.value,
+        authority: authority?.map(|authority| authority.name.clone()),
         common_name,
-        organisation: organisation?.map(|found| found.value),
+        organisation,
+        node: None,
         leaf: LeafPki {
             key: key?.map_or(leaf.key, |found| found.value),
-            days: days?.map_or(leaf.days, |found| found.value),
+            days: leaf_days(table, &keys::DAYS, days?, leaf, authority?),
             generation: leaf.generation,
         },
         admin,
         place,
+        reload: reload.into_iter().map(|unit| unit.value).collect(),
     })
 }
 
@@ -132,35 +168,4 @@ fn place(
         owner,
         mode,
     }
-}
-
-/// Resolves which nodes hold each client and server certificate. The default is all nodes.
-pub(in crate::load) fn settle(
-    table: &Table<'_>,
-    pki: &mut Pki,
-    nodes: &[&NodeName],
-) -> Result<(), Reported> {
-    let clients = pki.clients.iter_mut().filter_map(|client| {
-        let PkiClient { name, place, .. } = client;
-        Some(("client", &*name, place.as_mut()?))
-    });
-    let servers = pki
-        .servers
-        .iter_mut()
-        .map(|server| ("server", &server.name, &mut server.place));
-    for (kind, of, place) in clients.chain(servers) {
-        if place.nodes.is_empty() {
-            place.nodes = nodes.iter().map(|&name| name.clone()).collect();
-        }
-        if let Some(unknown) = place.nodes.iter().find(|name| !nodes.contains(name)) {
-            let known: Vec<&str> = nodes.iter().map(|name| name.as_str()).collect();
-            let message = format!("`pki.{kind}.nodes` of {of}: there is no node {unknown}");
-            return Err(table.checker().report(
-                mistake(table.span(), message)
-                    .label("in this [pki]")
-                    .help(format!("the nodes are {}", known.join(", "))),
-            ));
-        }
-    }
-    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Checks certificate validity periods.
 
 use crate::checker::{KeyDeclaration, Located, Table, mistake};
+use crate::resolved::{LeafPki, ServiceAuthority};
 
 /// Reports a validity period longer than the CA's.
 pub(super) fn check_days(
@@ -25,4 +26,32 @@ pub(super) fn check_days(
                 key.spec().name
             )),
     );
+}
+
+/// Returns the validity of a client or server certificate. The default is limited to that of an
+/// additional CA that signs it.
+pub(super) fn leaf_days(
+    table: &Table<'_>,
+    key: &'static dyn KeyDeclaration,
+    given: Option<Located<u32>>,
+    leaf: LeafPki,
+    authority: Option<&ServiceAuthority>,
+) -> u32 {
+    let most = authority.map_or(u32::MAX, |authority| authority.leaf.days);
+    let Some(days) = given else {
+        return leaf.days.min(most);
+    };
+    if days.value > most {
+        let message = format!(
+            "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA has {most}",
+            table.path(key),
+            days.value,
+        );
+        table.checker().report(
+            mistake(days.span, message)
+                .label("too long")
+                .help("lower it, or raise `days` in the [[pki.authority]]"),
+        );
+    }
+    days.value
 }

@@ -1,15 +1,18 @@
-//! Reads `[pki]`, its clients and servers, and `[node.pki]`.
+//! Reads `[pki]`, its CAs, clients and servers, and `[node.pki]`.
 
+mod authorities;
 mod clients;
 mod days;
+mod holders;
 mod paths;
 mod servers;
 
-pub(super) use clients::settle as settle_nodes;
+pub(super) use holders::settle as settle_nodes;
 
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::pki as keys;
 use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
+use authorities::Signers;
 use days::check_days;
 use paths::PkiPaths;
 
@@ -46,16 +49,24 @@ pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Repo
         }),
         (&Err(reported), ..) | (_, &Err(reported), _) | (.., &Err(reported)) => Err(reported),
     };
+    let authorities = table
+        .sections(&keys::AUTHORITY)
+        .and_then(|tables| authorities::read(&tables, leaf));
+    let signers = Signers {
+        cluster_days: most,
+        authorities: authorities.as_deref().map_err(|&reported| reported),
+    };
     let clients = table
         .sections(&keys::CLIENT)
-        .and_then(|tables| clients::read(&tables, leaf, most));
+        .and_then(|tables| clients::read(&tables, leaf, signers));
     let servers = table
         .sections(&keys::SERVER)
-        .and_then(|tables| servers::read(&tables, leaf, most));
+        .and_then(|tables| servers::read(&tables, leaf, signers));
     settled?;
     let pki = Pki {
         authority: authority?,
         leaf: leaf?,
+        authorities: authorities?,
         clients: clients?,
         servers: servers?,
     };

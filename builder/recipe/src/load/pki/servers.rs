@@ -1,6 +1,7 @@
 //! Reads `[[pki.server]]`: certificates for services on nodes.
 
-use super::days::check_days;
+use super::authorities::Signers;
+use super::days::{check_days, leaf_days};
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::server as keys;
 use crate::load::paths::persistent_path;
@@ -10,7 +11,7 @@ use imgbuild_base::HostName;
 pub(super) fn read(
     tables: &[Table<'_>],
     leaf: Result<LeafPki, Reported>,
-    most: Option<u32>,
+    signers: Signers<'_>,
 ) -> Result<Vec<PkiServer>, Reported> {
     let mut seen: Vec<Located<HostName>> = Vec::new();
     let mut servers = Vec::new();
@@ -18,9 +19,10 @@ pub(super) fn read(
         let name = table.get(&keys::NAME);
         if let Ok(name) = &name {
             check_name(table, name, &seen);
+            signers.check_name(table, "server", name);
             seen.push(name.clone());
         }
-        servers.push(read_one(table, name, leaf, most));
+        servers.push(read_one(table, name, leaf, signers));
     }
     servers.into_iter().collect()
 }
@@ -44,7 +46,7 @@ fn read_one(
     table: &Table<'_>,
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
-    most: Option<u32>,
+    signers: Signers<'_>,
 ) -> Result<PkiServer, Reported> {
     let dir = table.get(&keys::DIR);
     let dir = dir.and_then(|dir| persistent_path(table, &keys::DIR, &dir));
@@ -57,19 +59,21 @@ fn read_one(
     let organisation = table.given(&keys::ORGANISATION);
     let days = table.given(&keys::DAYS);
     let key = table.given(&keys::KEY);
-    if let Ok(Some(days)) = &days {
-        check_days(table, &keys::DAYS, days, most);
+    let authority = signers.named(table, &keys::AUTHORITY);
+    if let (Ok(Some(days)), Ok(None)) = (&days, authority) {
+        check_days(table, &keys::DAYS, days, signers.cluster_days);
     }
     let leaf = leaf?;
     let nodes = nodes?.into_iter().flat_map(|nodes| nodes.value);
     Ok(PkiServer {
         name: name?.value,
+        authority: authority?.map(|authority| authority.name.clone()),
         common_name: common_name?.map(|found| found.value),
         organisation: organisation?.map(|found| found.value),
-        sans: sans?.into_iter().map(|found| found.value).collect(),
+        sans: sans?.into_iter().map(|found| found.value.0).collect(),
         leaf: LeafPki {
             key: key?.map_or(leaf.key, |found| found.value),
-            days: days?.map_or(leaf.days, |found| found.value),
+            days: leaf_days(table, &keys::DAYS, days?, leaf, authority?),
             generation: leaf.generation,
         },
         place: ClientPlace {

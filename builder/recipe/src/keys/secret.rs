@@ -1,0 +1,68 @@
+//! Keys of `[[secret]]`.
+
+use super::forms::{SECRET as SECRET_NAME, SECRET_FILE};
+use super::words::SecretWord;
+use crate::checker::{Between, Flag, Key, OneOf, Optional, Required};
+use crate::language::Section;
+use crate::values::{BesidePath, SecretName};
+
+pub(crate) static SECRET: Section = Section {
+    name: "secret",
+    doc: "A password or key for your services, derived from the cluster's secret or read from a file. \
+          Templates use it as `secret.NAME`, and only nodes that use it get it.",
+    overrides: None,
+    own: &[
+        &NAME.spec,
+        &KIND.spec,
+        &LENGTH.spec,
+        &PER_NODE.spec,
+        &GENERATION.spec,
+        &SOURCE.spec,
+    ],
+};
+
+pub(crate) static NAME: Key<SecretName, Required> = Key::required(
+    "name",
+    &SECRET_NAME,
+    "Its name. A derived secret changes with it.",
+);
+
+pub(crate) static KIND: Key<SecretWord, Required> = Key::default(
+    "kind",
+    &OneOf::NEW,
+    "\"password\"",
+    "The kind of value to derive.",
+)
+.aka(&["type", "format", "algorithm"]);
+
+pub(crate) static LENGTH: Key<usize, Required> = Key::default(
+    "length",
+    &Between(8, 1024),
+    "32",
+    "The number of characters of a password, or of bytes.",
+)
+.aka(&["size", "len", "bytes"]);
+
+pub(crate) static PER_NODE: Key<bool, Required> = Key::default(
+    "per_node",
+    &Flag,
+    "false",
+    "Whether each node has its own value. A `source` then needs `{name}` in its path.",
+);
+
+pub(crate) static GENERATION: Key<u32, Required> = Key::default(
+    "generation",
+    &Between(1, 65_535),
+    "1",
+    "Increase it to derive a new value. `imgbuild renew` never does.",
+)
+.aka(&["version", "revision"]);
+
+pub(crate) static SOURCE: Key<BesidePath, Optional> = Key::optional(
+    "source",
+    &SECRET_FILE,
+    "derived from the cluster's secret",
+    "A file with the value, plain or encrypted with age. A single line is used without its line \
+     ending.",
+)
+.aka(&["file", "path", "from"]);
