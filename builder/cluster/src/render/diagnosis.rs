@@ -2,6 +2,7 @@
 
 use super::filters;
 use super::limits;
+use super::operators::Measured;
 use super::session::{Miss, MissReason, Session};
 use imgbuild_recipe::{RecipeErrors, nearest};
 use minijinja::{Error, ErrorKind};
@@ -21,23 +22,23 @@ pub(super) fn text<'a>(name: &str, source: &'a [u8]) -> Result<&'a str, RecipeEr
 }
 
 /// Reports a failure that depends on a secret's value.
-pub(super) fn without_details(name: &str, source: &str, error: Option<&Error>) -> RecipeErrors {
+pub(super) fn without_details(name: &str, source: &str, span: Range<usize>) -> RecipeErrors {
     let texts = [
         "the template cannot be rendered with the value of a secret",
         "failed here",
         "check that the secret has the form that this expression expects",
     ];
-    RecipeErrors::in_template(name, source, span(source, error), texts)
+    RecipeErrors::in_template(name, source, span, texts)
 }
 
 /// Explains `error` or, without one, the session's fatal miss.
 pub(super) fn explain(
     name: &str,
     source: &str,
+    span: Range<usize>,
     error: Option<&Error>,
     session: &Session,
 ) -> RecipeErrors {
-    let span = span(source, error);
     let miss = session.fatal_miss().or_else(|| {
         let error = error?;
         let lines = lines_of(source, &span);
@@ -56,7 +57,7 @@ pub(super) fn explain(
             let texts = describe_error(error, source.get(span.clone()).unwrap_or_default());
             (span, texts)
         }
-        (None, None) => return without_details(name, source, None),
+        (None, None) => return without_details(name, source, span),
     };
     RecipeErrors::in_template(name, source, span, [&message, &label, &help])
 }
@@ -69,7 +70,7 @@ fn is_about_undefined(error: &Error) -> bool {
 }
 
 /// Returns the range of an error, its line if it has none, or else the start of the template.
-fn span(source: &str, error: Option<&Error>) -> Range<usize> {
+pub(super) fn span(source: &str, measured: &Measured, error: Option<&Error>) -> Range<usize> {
     let line = || {
         let before = source
             .split_inclusive('\n')
@@ -77,8 +78,10 @@ fn span(source: &str, error: Option<&Error>) -> Range<usize> {
         let start = before.map(str::len).sum();
         Some(lines_of(source, &(start..start)))
     };
-    let range = error.and_then(Error::range);
-    let range = range.filter(|range| source.get(range.clone()).is_some());
+    let range = error
+        .and_then(Error::range)
+        .map(|range| measured.original(range));
+    let range = range.filter(|range| !range.is_empty() && source.get(range.clone()).is_some());
     range.or_else(line).unwrap_or(0..0)
 }
 

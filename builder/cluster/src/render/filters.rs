@@ -1,7 +1,7 @@
 //! The filters of templates: Jinja's, and some for quoting and for addresses, named as in Ansible.
 
-use super::limits;
 use super::session::Session;
+use super::{limits, operators};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ipnet::IpNet;
 use minijinja::value::{Kwargs, Rest, ValueKind};
@@ -48,6 +48,10 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>
             apply(name, &filter, state, &args, &session)
         });
     }
+    let measuring = Arc::clone(session);
+    environment.add_filter(operators::FILTER, move |value: Value| {
+        measuring.budget.charge(&value, &|_| Ok(())).map(|()| value)
+    });
     environment.set_unknown_method_callback(method);
     let session = Arc::clone(session);
     environment.set_formatter(move |output, state, value| {

@@ -12,6 +12,7 @@ mod diagnosis;
 mod filters;
 mod items;
 mod limits;
+mod operators;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ mod tests;
 use crate::ComposeNodeError;
 use items::Item;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
+use operators::Measured;
 use session::Session;
 pub(crate) use session::placeholder;
 use std::collections::BTreeMap;
@@ -42,11 +44,16 @@ pub(crate) fn render<S>(
     reveal: Option<Reveal<'_, S>>,
 ) -> Result<Rendered, ComposeNodeError> {
     let source = diagnosis::text(name, source).map_err(ComposeNodeError::Render)?;
+    let measured = Measured::new(source);
     let secrets = context.secrets();
     let mut revealed = BTreeMap::new();
     loop {
         let session = Arc::new(Session::new(source));
-        let result = render_once(source, context.to_value(&session, &revealed), &session);
+        let result = render_once(
+            &measured.text,
+            context.to_value(&session, &revealed),
+            &session,
+        );
         let masked = session.masked();
         if let Some(reveal) = reveal
             && !masked.is_empty()
@@ -64,10 +71,11 @@ pub(crate) fn render<S>(
             Ok(text) if session.fatal_miss().is_none() => Ok(Rendered { text, uses_secrets }),
             result => {
                 let error = result.err();
+                let span = diagnosis::span(source, &measured, error.as_ref());
                 Err(ComposeNodeError::Render(if revealed.is_empty() {
-                    diagnosis::explain(name, source, error.as_ref(), &session)
+                    diagnosis::explain(name, source, span, error.as_ref(), &session)
                 } else {
-                    diagnosis::without_details(name, source, error.as_ref())
+                    diagnosis::without_details(name, source, span)
                 }))
             }
         };

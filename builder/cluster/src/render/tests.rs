@@ -68,6 +68,14 @@ fn renders_jinja() {
             "3",
         ),
         ("{{ nodes | to_json }}", r#"[{"name":"a"},{"name":"b"}]"#),
+        (
+            "{{ 2 ** 3 + -1 * 1e+1 }}{%+ if 1 +%}{{ 'a+\\'~' ~ {'b': {'c': 1}}.b.c+1 }}{% endif %}",
+            "-2.0a+'~2",
+        ),
+        (
+            "a+b {# ' #}{% raw %}{{ a+b }}{% endraw %}{{ range(*[2]) | list + [3] }}",
+            "a+b {{ a+b }}[0, 1, 3]",
+        ),
         ("{{ [1] | tojson(indent=1) }}", "[\n 1\n]"),
         ("{{ 'no\u{85}' | to_yaml }}", r#""no\u0085""#),
         ("{{ 'ä' | b64encode }} {{ 'w6Q=' | b64decode }}", "w6Q= ä"),
@@ -146,7 +154,11 @@ fn underlines_errors() {
             "unknown name `lookup`",
         ),
         ("{{ debug() }}", "debug", "unknown name `debug`"),
-        ("{{ 1 | qoute }}", "qoute", "did you mean `quote`?"),
+        (
+            "{{ 1 + vars.port * 2 }}{{ 1 | qoute }}",
+            "qoute",
+            "did you mean `quote`?",
+        ),
         ("ä\n{% endfor %}", "endfor", "syntax error"),
         (
             "{{ '10.0.0.0/24' | ipsubnet(25, 2) }}",
@@ -174,6 +186,10 @@ fn limits_work_and_output() {
             "larger than 16 MiB",
         ),
         ("{{ ([1] * 999999999999) | list }}", "too much work"),
+        (
+            "{% set ns = namespace(s='x') %}{% for a in range(60) %}{% set ns.s = ns.s ~ ns.s %}{% endfor %}",
+            "too much work",
+        ),
         ("{{ 'a' | indent(999999999999) }}", "too much work"),
         (
             "{{ ('a' * 999999) | replace('a', 'b' * 999999) }}",
