@@ -10,8 +10,12 @@ use std::process::Command;
 
 const SECTIONS: &str = r#"
 [[node]]
+name = "etcd-0"
+address = "10.40.0.10"
+
+[[node]]
 name = "etcd-1"
-address = "10.41.0.11"
+address = "10.40.0.11"
 vars.db.port = 5433
 
 [vars]
@@ -54,11 +58,10 @@ struct Site(tempfile::TempDir);
 impl Site {
     fn new() -> Self {
         let site = Self(scratch());
-        let recipe = recipe_copy(site.0.path(), "vm-1node");
+        let recipe = recipe_copy(site.0.path(), "backup-4node");
         let text = fs_err::read_to_string(&recipe).unwrap();
-        // Files would otherwise select all modules, and thus another layer.
-        let text = text.replace("[image]\n", "[image]\nkernel_modules = \"needed\"\n");
-        site.write("vm-1node.toml", &(text + SECTIONS));
+        let (cluster, _) = text.split_once("[[node]]").unwrap();
+        site.write("backup-4node.toml", &format!("{cluster}{SECTIONS}"));
         site.write("app.j2", APP);
         site.write("unit.j2", "[Service]\nEnvironment=NAME={{ node.name }}\n");
         site.write("admin.j2", "URLS={{ etcd.endpoints | join(',') }}\n");
@@ -85,15 +88,15 @@ impl Site {
     }
 
     fn edit(&self, from: &str, to: &str) {
-        let text = fs_err::read_to_string(self.path("vm-1node.toml")).unwrap();
+        let text = fs_err::read_to_string(self.path("backup-4node.toml")).unwrap();
         assert!(text.contains(from), "{from}");
-        self.write("vm-1node.toml", &text.replacen(from, to, 1));
+        self.write("backup-4node.toml", &text.replacen(from, to, 1));
     }
 
     fn imgbuild(&self, verb: &str, args: &[&str]) -> Command {
         let mut command = imgbuild();
         command.current_dir(self.0.path());
-        command.args([verb, "vm-1node.toml"]).args(args);
+        command.args([verb, "backup-4node.toml"]).args(args);
         command
     }
 
@@ -136,11 +139,11 @@ fn images_contain_rendered_templates_trees_and_links() {
     let (first, second) = (site.layer("etcd-0"), site.layer("etcd-1"));
     assert_eq!(
         cat(&first, "etc/app.conf"),
-        "etcd-0 0 10 main:5432\npeer 10.41.0.11\n"
+        "etcd-0 0 10 main:5432\npeer 10.40.0.11\n"
     );
     assert_eq!(
         cat(&second, "etc/app.conf"),
-        "etcd-1 1 11 main:5433\npeer 10.41.0.10\n"
+        "etcd-1 1 11 main:5433\npeer 10.40.0.10\n"
     );
     let unit = cat(&second, "etc/systemd/system/etcd.service.d/name.conf");
     assert_eq!(unit, "[Service]\nEnvironment=NAME=etcd-1\n");
@@ -161,7 +164,7 @@ fn images_contain_rendered_templates_trees_and_links() {
         ["lrwxrwxrwx root /usr/local/bin/look -> /usr/bin/journalctl"]
     );
     let admin = site.path("out/admin/clients/app.env");
-    let urls = "URLS=https://10.41.0.10:2379,https://10.41.0.11:2379\n";
+    let urls = "URLS=https://10.40.0.10:2379,https://10.40.0.11:2379\n";
     assert_eq!(fs_err::read_to_string(&admin).unwrap(), urls);
     assert_eq!(
         fs_err::metadata(admin).unwrap().permissions().mode() & 0o777,
@@ -176,7 +179,7 @@ fn images_contain_rendered_templates_trees_and_links() {
     assert_eq!(fs_err::read(again).unwrap(), fs_err::read(second).unwrap());
 
     site.write("app.j2", "{{ cluster.name }}\n");
-    assert_eq!(cat(&site.layer("etcd-0"), "etc/app.conf"), "vm-1node\n");
+    assert_eq!(cat(&site.layer("etcd-0"), "etc/app.conf"), "backup-4node\n");
 
     // The checks of units and files apply to rendered text and to trees.
     site.write("unit.j2", "[Service]\n{{ 'Enviroment' }}=A=1\n");
@@ -206,7 +209,7 @@ fn show_prints_a_file_of_a_node() {
     let site = Site::new();
     let show = |args: &[&str]| site.imgbuild("show", &[&["--file"], args].concat());
     let text = must(&mut show(&["/etc/app.conf", "--node", "etcd-1"]));
-    assert_eq!(text, "etcd-1 1 11 main:5433\npeer 10.41.0.10\n");
+    assert_eq!(text, "etcd-1 1 11 main:5433\npeer 10.40.0.10\n");
     let json = must(&mut show(&[
         "etcd.service.d/name.conf",
         "--node",

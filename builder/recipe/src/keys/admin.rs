@@ -21,6 +21,7 @@ pub(crate) static FILE: TablesKey = TablesKey::new(
     DefaultSpec::Depends("none"),
     "Additional files in the bundle.",
 )
+.never_of_nodes("the bundle belongs to the cluster")
 .aka(&["files"]);
 
 static ADMIN_FILE: Section = Section {

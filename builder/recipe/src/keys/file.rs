@@ -101,6 +101,7 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "all nodes",
     "The nodes that get it.",
 )
+.never_of_nodes("a node's own section applies to that node")
 .aka(&["node", "hosts", "only"]);
 
 pub(crate) static MODE: Key<FileMode, Required> = Key::default(

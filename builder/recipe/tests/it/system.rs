@@ -306,6 +306,7 @@ fn schema_includes_system_keys() {
         assert!(section["properties"][key].is_object(), "{key}");
         // Node sections have no defaults, because they inherit from the cluster.
         let mut shared = section["properties"].clone();
+        shared.as_object_mut().unwrap().remove("nodes");
         for (name, own) in node["properties"].as_object().unwrap() {
             if own.get("default").is_none() {
                 shared[name].as_object_mut().unwrap().remove("default");
