@@ -1,7 +1,7 @@
 //! Places files in home directories, which are on the state partition.
 
 use super::selection::Selection;
-use crate::checker::Table;
+use crate::checker::{Reported, Table, mistake};
 use crate::keys::file as keys;
 use crate::resolved::{Account, UserFile};
 use imgbuild_base::TreePath;
@@ -24,12 +24,19 @@ pub(super) fn adopt(
     tables: &[Table<'_>],
     mut files: Vec<(UserFile, Selection)>,
     accounts: &[Account],
-) -> Vec<(UserFile, Selection)> {
+) -> Result<Vec<(UserFile, Selection)>, Reported> {
     for (table, (file, _)) in tables.iter().zip(&mut files) {
         file.path = relocate(&file.path, accounts);
         let Some(account) = Account::owner_of(accounts, &file.path) else {
             continue;
         };
+        if let Some(span) = table.written_at(&keys::PUBLIC).filter(|_| file.public) {
+            let (key, user) = (table.path(&keys::PUBLIC), &account.name);
+            let message =
+                format!("`{key}`: files in the home directory of {user} cannot be public");
+            let error = mistake(span, message).label("would belong to root");
+            return Err(table.checker().report(error.help("remove it")));
+        }
         if table.written_at(&keys::USER).is_none() {
             file.user = account.name.clone();
         }
@@ -37,5 +44,5 @@ pub(super) fn adopt(
             file.group = account.name.clone();
         }
     }
-    files
+    Ok(files)
 }

@@ -70,7 +70,7 @@ impl ClusterSystem {
                 .and_then(|tables| directories::read(&tables, users, known.as_deref())),
             files: root.sections(&all::FILE).and_then(|tables| {
                 let files = files::read(&tables, known.as_deref())?;
-                Ok(homes::adopt(&tables, files, users))
+                homes::adopt(&tables, files, users)
             }),
             accounts,
             units: root
@@ -123,7 +123,7 @@ impl ClusterSystem {
             .and_then(|own| directories::read_node(&own, users));
         let files = table
             .sections(&keys::FILE)
-            .and_then(|own| Ok(homes::adopt(&own, files::read(&own, None)?, users)));
+            .and_then(|own| homes::adopt(&own, files::read(&own, None)?, users));
         let units = table
             .sections(&keys::UNIT)
             .and_then(|own| units::read(&own, None));
