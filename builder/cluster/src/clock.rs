@@ -109,7 +109,14 @@ pub fn leaves<'a>(
 pub fn certificates(
     tree: &Tree,
 ) -> impl Iterator<Item = (&TreePath, Result<Certificate, CertificateError>)> {
+    /// The system's trust store is not the cluster's concern, and contains expired CAs.
+    const TRUST_STORE: [&str; 3] = [
+        "etc/ssl/certs/ca-certificates.crt",
+        "usr/local/share/ca-certificates",
+        "usr/share/ca-certificates",
+    ];
     tree.iter()
+        .filter(|(path, _)| !TRUST_STORE.iter().any(|place| path.is_within(place)))
         .filter_map(|(path, entry)| match &entry.kind {
             Kind::File(body) => {
                 let text = std::str::from_utf8(body.bytes()).ok()?;

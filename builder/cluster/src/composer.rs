@@ -15,7 +15,7 @@ use crate::{
     identity, kernel, logins, network, overlay, reload, rights, snapshots, state, summary, trust,
     unit, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, HostName, Kind, Tree};
+use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
@@ -274,6 +274,15 @@ impl<'a> Composer<'a> {
         )?;
         let generated = layer.entries().map(|(path, _)| path.clone()).collect();
         files::add(&mut layer, node, below, &contents)?;
+        // The etcd layer has the parents of its programs, too, but does not know the base layer.
+        if let Some((_, bin_dir)) = node.programs() {
+            for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
+                let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
+                if let Some(meta) = below.directory(&dir).filter(is_special) {
+                    layer.directory_as(dir, meta);
+                }
+            }
+        }
         layer.inherit_directories(|dir| below.directory(dir));
         logins::add(&mut layer, node, below)?;
         state::add(&mut layer, system, below, &generated)?;

@@ -269,6 +269,35 @@ mod tests {
     }
 
     #[test]
+    fn openssl_trusts_the_recipes_ca() {
+        const CA: &str = include_str!("../../../tests/recipes/files/own-ca.crt");
+        let mut base = Tree::new();
+        let script = fs_err::read(format!("/{UPDATE_CERTIFICATES}")).unwrap();
+        for (path, content) in [(UPDATE_CERTIFICATES, script), ("usr/bin/openssl", vec![0])] {
+            let meta = Meta::root(0o755, Epoch::ZERO);
+            base.put_file(TreePath::new(path).unwrap(), meta, content);
+        }
+        put(&mut base, "tmp/.keep", "");
+        put(&mut base, CERTIFICATE_LIST, "# None\n");
+        put(&mut base, "etc/ssl/certs/ca-certificates.crt", "");
+        let mut layer = Tree::new();
+        put(&mut layer, &format!("{LOCAL_CERTIFICATES}/own.crt"), CA);
+        run_triggers(&outline(&base), &mut layer, Arch::Amd64).unwrap();
+
+        assert_eq!(layer.file("etc/ssl/certs/ca-certificates.crt").unwrap(), CA);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs_err::write(file.path(), CA).unwrap();
+        let mut openssl = Command::new("openssl");
+        openssl
+            .args(["x509", "-noout", "-hash", "-in"])
+            .arg(file.path());
+        let hash = String::from_utf8(openssl.output().unwrap().stdout).unwrap();
+        let link = format!("{TRUSTED}/{}.0", hash.trim());
+        let target = crate::resolve(&layer, &link).unwrap();
+        assert_eq!(layer.file(target.as_str()).unwrap(), CA);
+    }
+
+    #[test]
     fn unrelated_files_trigger_nothing() {
         let mut layer = Tree::new();
         put(&mut layer, "etc/motd", "Hello\n");

@@ -1,5 +1,6 @@
 //! Single-node tests: firmware, displays, ssh, packages and overlay archives.
 
+mod debian;
 mod firmware;
 mod many_layers;
 mod overlays;

@@ -298,6 +298,56 @@ fn overlay() -> BTreeSet<String> {
     paths
 }
 
+/// Programs that are missing on Debian too, because their callers are optional.
+const OPTIONAL_PROGRAMS: [&str; 3] = ["/etc/rc.local", "/usr/sbin/quotaon", "plymouth"];
+
+/// Returns a message for each program that an unmasked unit or a udev rule of the layer `file` calls,
+/// but that is not among its `entries`.
+fn missing_programs(file: &Path, entries: &BTreeMap<String, Entry>, to: &Path) -> Vec<String> {
+    must(
+        Command::new("unsquashfs")
+            .args(["-quiet", "-no-progress", "-dest"])
+            .args([to, file])
+            .args([
+                "etc/systemd",
+                "etc/udev",
+                "usr/lib/systemd/system",
+                "usr/lib/udev/rules.d",
+            ]),
+    );
+    let calls = [
+        (
+            r"^Exec[A-Za-z]+=[-+!@:]*\K[^\s$%]+",
+            ["usr/bin", "usr/sbin"],
+        ),
+        (
+            r#"^[^#]*?\b(RUN|RUN\{program\}|PROGRAM|IMPORT\{program\})[+:=]?="\K[^\s"$%]+"#,
+            ["usr/lib/udev"; 2],
+        ),
+    ];
+    let mut wrong = Vec::new();
+    for (pattern, dirs) in calls {
+        let found = must(Command::new("grep").args(["-roP", pattern]).current_dir(to));
+        assert!(found.lines().count() > 5, "{found}");
+        for (caller, program) in found.lines().filter_map(|line| line.split_once(':')) {
+            let unit = format!("etc/systemd/system/{}", caller.rsplit('/').next().unwrap());
+            let is_masked = entries
+                .get(&unit)
+                .is_some_and(|it| it.target == "/dev/null");
+            let exists = match program.strip_prefix('/') {
+                Some(path) => entries.contains_key(&merged(path)),
+                None => dirs
+                    .iter()
+                    .any(|dir| entries.contains_key(&format!("{dir}/{program}"))),
+            };
+            if !exists && !is_masked && !OPTIONAL_PROGRAMS.contains(&program) {
+                wrong.push(format!("{caller} calls {program}, which is missing"));
+            }
+        }
+    }
+    wrong
+}
+
 fn compare(recipe: &str) {
     let dir = scratch();
     let recipe = recipe_copy(dir.path(), recipe);
@@ -386,6 +436,7 @@ fn compare(recipe: &str) {
             wrong.push(format!("{path} may be written by everybody: {entry:?}"));
         }
     }
+    wrong.extend(missing_programs(&file, &layer, &dir.path().join("callers")));
     assert!(
         wrong.is_empty(),
         "{} differences:\n{}",

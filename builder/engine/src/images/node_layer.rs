@@ -126,8 +126,6 @@ fn compose_with(
         }
         tree
     };
-    // Debian's CA bundle, which the triggers may add, contains expired certificates.
-    let clock = imgbuild_cluster::check_clock(&tree);
     run_triggers(outline, &mut tree, project.recipe.image.arch)?;
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
@@ -147,7 +145,7 @@ fn compose_with(
     for warning in own.warnings() {
         events.warn_once(warning);
     }
-    clock?;
+    imgbuild_cluster::check_clock(&tree)?;
     Ok(tree)
 }
 

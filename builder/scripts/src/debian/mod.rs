@@ -27,7 +27,7 @@ mod pam_auth_update;
 mod postconf;
 mod query;
 mod services;
-mod setup_units;
+pub(crate) mod setup_units;
 mod shadow;
 pub(crate) mod statoverride;
 mod stubs;

@@ -16,17 +16,23 @@ fn add_unit(files: &mut FileSystem, name: &str, wanted_by: &str, text: &str) {
     access::put_link(files, &link, &path);
 }
 
+const CERTIFICATE: &str = "/etc/ssl/certs/ssl-cert-snakeoil.pem";
+const KEY: &str = "/etc/ssl/private/ssl-cert-snakeoil.key";
+
+/// Creates empty files where the node puts its self-signed certificate and key.
+pub(crate) fn put_snakeoil_placeholders(files: &mut FileSystem) {
+    first_start::make_empty(files, &[(CERTIFICATE, 0o644), (KEY, 0o640)]);
+}
+
 /// Implements `make-ssl-cert generate-default-snakeoil`.
 fn make_ssl_cert(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    const CERTIFICATE: &str = "/etc/ssl/certs/ssl-cert-snakeoil.pem";
-    const KEY: &str = "/etc/ssl/private/ssl-cert-snakeoil.key";
     if call.arguments.first().map(String::as_str) != Some("generate-default-snakeoil") {
         return Err(call.impossible("certificates are created on the node"));
     }
     let accounts = account_files::read(call)?;
     let group = accounts.named_group("ssl-cert").map(|group| group.gid);
     let files = &mut call.world.files;
-    first_start::make_empty(files, &[(CERTIFICATE, 0o644), (KEY, 0o640)]);
+    put_snakeoil_placeholders(files);
     access::set_owner(files, KEY, None, group);
     let unit = format!(
         r"[Unit]

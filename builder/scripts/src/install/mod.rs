@@ -10,7 +10,7 @@ mod unpack;
 pub use certificates::update_certificates;
 
 use crate::debconf::{Debconf, QuestionTemplateError};
-use crate::debian::{booted, sysusers};
+use crate::debian::{booted, setup_units, sysusers};
 use crate::dpkg::packages::{DpkgPackage, InstallStatus};
 use crate::dpkg::triggers::{DeclaredTriggers, TriggersError};
 use crate::{
@@ -208,6 +208,11 @@ impl<'a> Installation<'a> {
         self.run(deb, ControlFile::Preinst, &["install"]);
         let laid = self.unpacker.lay_files(&mut self.world, deb);
         self.note_collisions(&name, laid);
+        // apt configures recommended packages first, and Postfix enables TLS only if it finds the
+        // key. Following that order here would renumber the users of existing locks.
+        if name == "ssl-cert" {
+            setup_units::put_snakeoil_placeholders(&mut self.world.files);
+        }
         self.world.state.packages.put(DpkgPackage {
             control: deb.control().clone(),
             progress: InstallStatus::Unpacked,

@@ -159,7 +159,14 @@ fn prune(
     let keep = keep.judge()?;
     let shipped: BTreeSet<&TreePath> = packages.iter().flat_map(UnpackedDeb::paths).collect();
     // If base-files is requested in full, also keep the files that scripts generate.
-    let is_made = |path: &TreePath| named.has("base-files") && !shipped.contains(path);
+    // Services rely on the logs and caches that their scripts create, with their owners.
+    let is_service_state = |path: &TreePath| {
+        !request.choices.named.is_empty()
+            && (path.is_within("var/log") || path.is_within("var/cache"))
+    };
+    let is_made = |path: &TreePath| {
+        (named.has("base-files") || is_service_state(path)) && !shipped.contains(path)
+    };
     let has_init_scripts = !services::of_init_scripts(tree, named).is_empty();
     let is_needed =
         |path: &TreePath| has_init_scripts && path.as_str() == services::INIT_SCRIPT_GENERATOR;

@@ -21,6 +21,8 @@ const UNORDERED: [&str; 11] = [
     "var/lib/ucf/registry",
 ];
 
+const SNAKEOIL: &str = "ssl-cert-snakeoil.pem";
+
 /// The maximum number of differing lines to show per side.
 const MAX_DIFF_LINES: usize = 12;
 
@@ -31,19 +33,29 @@ pub(super) fn differences(judge: &Records, own: &Records, allowed: &Allowed) -> 
     let paths: BTreeSet<&String> = judge.records.keys().chain(own.records.keys()).collect();
     let mut found = Vec::new();
     for path in paths {
-        let difference = match (judge.records.get(path), own.records.get(path)) {
+        let pair = (judge.records.get(path), own.records.get(path));
+        let difference = match pair {
+            // Services rely on owners and modes in /var, even where the content may differ.
+            (Some(one), Some(other)) if allowed.holds(path) && is_state(path) => {
+                changed_rights((&judge, one), (&own, other))
+            }
+            _ if allowed.holds(path) => None,
             (Some(one), Some(other)) => changed(path, (&judge, one), (&own, other)),
+            // The link to the certificate that each node creates for itself.
+            (Some(record), None) if record.what == What::Symlink(SNAKEOIL.to_owned()) => None,
             (Some(record), None) => Some(only(&judge, record)),
             (None, Some(record)) => Some(only(&own, record)),
             (None, None) => None,
         };
-        if let Some(difference) = difference
-            && !allowed.holds(path)
-        {
-            found.push(format!("/{path}: {difference}"));
-        }
+        found.extend(difference.map(|difference| format!("/{path}: {difference}")));
     }
     found
+}
+
+fn is_state(path: &str) -> bool {
+    let is_uninterpreted = super::UNINTERPRETED.iter().any(|name| path.contains(name));
+    // apt itself changes the owner of its directories when mmdebstrap runs it.
+    path.starts_with("var/") && !path.contains("/apt/") && !is_uninterpreted
 }
 
 struct Side<'a> {
@@ -89,8 +101,7 @@ fn only(side: &Side<'_>, record: &Record) -> String {
     )
 }
 
-fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -> Option<String> {
-    let mut output = String::new();
+fn changed_rights(one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -> Option<String> {
     let described = |(side, record): (&Side<'_>, &Record)| {
         let mode = match record.what {
             // A symlink's mode is meaningless.
@@ -104,9 +115,11 @@ fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -
         format!("{mode}{}{capabilities}", side.owner(record))
     };
     let (left, right) = (described(one), described(other));
-    if left != right {
-        write!(output, "{left} became {right}").unwrap();
-    }
+    (left != right).then(|| format!("{left} became {right}"))
+}
+
+fn changed(path: &str, one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -> Option<String> {
+    let mut output = changed_rights(one, other).unwrap_or_default();
     match (&one.1.what, &other.1.what) {
         (left, right) if left == right => {}
         (

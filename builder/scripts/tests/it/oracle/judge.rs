@@ -1,6 +1,7 @@
 //! Runs a real installation with mmdebstrap. The downloaded packages are kept with the result so
 //! that both sides use the same versions.
 
+use super::own_files;
 use super::record::{self, Records};
 use fs_err as fs;
 use imgbuild_base::{Arch, Digest};
@@ -57,7 +58,10 @@ pub(super) fn install(set: &str, packages: &[&str]) -> Judged {
         "--essential-hook",
         CLEAR_HOST_CONFIG_HOOK,
     ];
-    let tar = cached_tarball(set, &[&essential[..], &[&include]].concat());
+    let tar = cached_tarball(
+        set,
+        &[&essential[..], &[&include, &own_files::hook()]].concat(),
+    );
     let (debs, records) = read(&tar);
     Judged { debs, records }
 }

@@ -6,6 +6,7 @@ mod allowed;
 mod compare;
 mod foreign;
 mod judge;
+mod own_files;
 mod record;
 
 use allowed::Allowed;
@@ -32,7 +33,7 @@ fn names(list: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Installs packages with imgbuild.
+/// Installs packages and [`own_files`] with imgbuild.
 fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
     let request = InstallRequest {
         packages,
@@ -43,7 +44,9 @@ fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
         third_party: &BTreeSet::new(),
         accounts: "",
     };
-    install(&request).unwrap()
+    let mut installed = install(&request).unwrap();
+    installed.tree = own_files::apply(installed.tree, request.now, arch);
+    installed
 }
 
 const TOOLS: &str = include_str!("packages/tools.txt");
