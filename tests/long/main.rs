@@ -15,5 +15,6 @@ mod pipelines;
 mod platforms;
 mod power;
 mod secured;
+mod services;
 mod upgrades;
 mod walkthroughs;

@@ -1,0 +1,286 @@
+//! The recipe kubernetes-3node.
+
+use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
+use crate::support::servers::cache_storage::free_port;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{build, extract_layer, imgbuild, must, repository, run, scratch, tool};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+const RECIPE: &str = "kubernetes-3node";
+const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
+/// The limit for each step, on emulated processors that the nodes share.
+const TIMEOUT: Duration = Duration::from_secs(1800);
+
+const NO_FLAGS: &str =
+    "flags = { apiserver = [], controller_manager = [], scheduler = [], kubelet = [], proxy = [] }";
+
+/// Emulated nodes miss the default deadlines.
+const SLOW_FLAGS: &str = r#"
+flags.apiserver = ["--request-timeout=5m", "--etcd-healthcheck-timeout=1m", "--etcd-readycheck-timeout=1m"]
+flags.controller_manager = [
+  "--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=8m", "--leader-elect-retry-period=30s",
+  "--node-monitor-grace-period=10m", "--node-startup-grace-period=10m",
+]
+flags.scheduler = ["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=8m", "--leader-elect-retry-period=30s"]
+flags.kubelet = ["--runtime-request-timeout=10m"]
+flags.proxy = []
+"#;
+
+const DAEMON_SET: &str = "
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: sleeper}
+spec:
+  selector: {matchLabels: {app: sleeper}}
+  template:
+    metadata: {labels: {app: sleeper}}
+    spec:
+      containers: [{name: sleeper, image: 'localhost/pause:1', imagePullPolicy: Never}]
+";
+
+/// Copies the recipe with its files into `dir`, and makes the `changes`.
+fn recipe_with(dir: &Path, changes: &[(&str, &str)]) -> PathBuf {
+    let recipe = recipe_copy(dir, RECIPE);
+    let files = repository().join("recipes").join(RECIPE);
+    must(
+        Command::new("cp")
+            .arg("-rT")
+            .arg(files)
+            .arg(dir.join(RECIPE)),
+    );
+    let mut text = fs_err::read_to_string(&recipe).unwrap();
+    for (from, to) in changes {
+        assert!(text.contains(from), "{from}");
+        text = text.replacen(from, to, 1);
+    }
+    fs_err::write(&recipe, text).unwrap();
+    recipe
+}
+
+/// Extracts one of Kubernetes' programs from the images in `out`.
+fn program(out: &Path, name: &str, dir: &Path) -> PathBuf {
+    let (layer, to) = (extract_layer(out, "12-kubernetes", dir), dir.join(name));
+    let path = format!("usr/local/bin/{name}");
+    must(
+        Command::new("unsquashfs")
+            .args(["-q", "-n", "-d"])
+            .arg(&to)
+            .arg(layer)
+            .arg(&path),
+    );
+    to.join(path)
+}
+
+/// Access to the first node: ssh, and the API server through a tunnel.
+struct Access {
+    cluster: Cluster,
+    key: String,
+    kubectl: PathBuf,
+    port: u16,
+    tunnel: Option<Child>,
+}
+
+impl Access {
+    fn ssh(&self) -> Command {
+        let port = self.cluster.node(NODES[0]).ssh_port.unwrap().to_string();
+        let known = self.cluster.admin().join("ssh_known_hosts");
+        let mut ssh = Command::new("ssh");
+        ssh.args([
+            "-F",
+            "none",
+            "-p",
+            &port,
+            "-i",
+            &self.key,
+            "-oBatchMode=yes",
+        ]);
+        ssh.args([
+            "-oIdentitiesOnly=yes",
+            &format!("-oHostKeyAlias={}", NODES[0]),
+        ]);
+        ssh.arg(format!("-oUserKnownHostsFile={}", known.display()));
+        ssh.arg("root@127.0.0.1");
+        ssh
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let mut ssh = self.ssh();
+        ssh.arg(script);
+        ssh
+    }
+
+    /// Runs kubectl with the kubeconfig in `admin/`.
+    fn kubectl(&self, line: &str) -> Command {
+        let mut kubectl = Command::new(&self.kubectl);
+        kubectl
+            .arg("--kubeconfig")
+            .arg(self.cluster.admin().join("kubeconfig"));
+        kubectl
+            .arg("--cache-dir")
+            .arg(self.kubectl.with_file_name("cache"));
+        kubectl.arg(format!("--server=https://127.0.0.1:{}", self.port));
+        kubectl
+            .arg("--tls-server-name=10.40.0.10")
+            .args(line.split(' '));
+        kubectl
+    }
+
+    /// Repeats a command until it succeeds with an output that satisfies `holds`.
+    #[track_caller]
+    fn until(&mut self, mut command: Command, holds: impl Fn(&str) -> bool) -> String {
+        let started = Instant::now();
+        loop {
+            if self
+                .tunnel
+                .as_mut()
+                .is_none_or(|ssh| ssh.try_wait().unwrap().is_some())
+            {
+                let mut ssh = self.ssh();
+                ssh.arg("-NL").arg(format!("{}:127.0.0.1:6443", self.port));
+                self.tunnel = Some(
+                    ssh.stdin(Stdio::null())
+                        .stderr(Stdio::null())
+                        .spawn()
+                        .unwrap(),
+                );
+            }
+            let output = run(&mut command);
+            let text = String::from_utf8_lossy(&output.stdout).into_owned();
+            if output.status.success() && holds(&text) {
+                eprintln!("after {:.0?}: {text}", started.elapsed());
+                return text;
+            }
+            self.cluster.assert_running();
+            if started.elapsed() > TIMEOUT {
+                let journal = run(&mut self.shell("journalctl --no-pager -n 200")).stdout;
+                panic!(
+                    "{command:?}: {output:?}\n{}",
+                    String::from_utf8_lossy(&journal)
+                );
+            }
+            std::thread::sleep(Duration::from_secs(10));
+        }
+    }
+}
+
+impl Drop for Access {
+    fn drop(&mut self) {
+        if let Some(mut tunnel) = self.tunnel.take() {
+            let _ = tunnel.kill();
+            let _ = tunnel.wait();
+        }
+    }
+}
+
+#[test]
+fn nodes_become_ready_and_run_pods() {
+    let _turn = boot_slots::cluster(NODES.len());
+    let dir = scratch();
+    let (dir, out) = (dir.path(), dir.path().join("out"));
+    let key = new_ssh_key(dir, "key");
+    let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
+    let login = format!("[access]\nssh_keys = [\"{}\"]\n", public.trim());
+    let pace = "[etcd]\nheartbeat_ms = 2000\n";
+    let changes = [
+        ("[image]\n", "[image]\nzstd_level = 1\n"),
+        ("[access]\n", &*login),
+        ("[etcd]\n", pace),
+        (NO_FLAGS, SLOW_FLAGS),
+    ];
+    let recipe = recipe_with(dir, &changes);
+    let recipe = recipe.to_str().unwrap();
+    let kubectl = program(&build(recipe, &out), "kubectl", dir);
+    let mut cluster = Cluster::start(recipe, &out, &["--memory", "2048"]);
+    cluster.wait("ssh is forwarded", TIMEOUT.as_secs(), |nodes| {
+        nodes
+            .get(NODES[0])
+            .is_some_and(|node| node.ssh_port.is_some())
+    });
+    let mut access = Access {
+        cluster,
+        key,
+        kubectl,
+        port: free_port(),
+        tunnel: None,
+    };
+    let on_all = |word: &'static str| move |text: &str| text.matches(word).count() == NODES.len();
+    let any = |_: &str| true;
+
+    let nodes = access.until(access.kubectl("get nodes --no-headers"), on_all(" Ready "));
+    assert_says(&nodes, &[&NODES[..], &["v1.37.3"]].concat());
+
+    let manifest = dir.join("sleeper.yaml");
+    fs_err::write(&manifest, DAEMON_SET).unwrap();
+    let apply = format!("apply --validate=false --filename {}", manifest.display());
+    access.until(access.kubectl(&apply), any);
+    access.until(access.kubectl("get pods --no-headers"), on_all(" Running "));
+
+    // etcd has the Secret, but not its value.
+    let secret = dir.join("secret.yaml");
+    let text = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {word: swordfish}}";
+    fs_err::write(&secret, format!("---\n{text}")).unwrap();
+    let apply = format!("apply --validate=false --filename {}", secret.display());
+    access.until(access.kubectl(&apply), any);
+    let stored = access.until(
+        access.shell("etcdctl --command-timeout=1m get /registry/secrets/default/s"),
+        any,
+    );
+    assert!(stored.contains("k8s:enc:secretbox:v1:") && !stored.contains("swordfish"));
+
+    // The same request succeeds with the API server's certificate, and fails with the kubelet's.
+    let range = |name: &str| {
+        format!(
+            "cd /etc/kubernetes/pki && curl -fsS --cacert /etc/etcd/pki/etcd/ca.crt --cert {name}.crt \
+             --key {name}.key --data '{{\"key\":\"AA==\"}}' https://127.0.0.1:2379/v3/kv/range 2>&1"
+        )
+    };
+    access.until(access.shell(&range("apiserver-etcd")), |text| {
+        text.contains("revision")
+    });
+    let refused = run(&mut access.shell(&range("kubelet")));
+    // TLS ended during or right after the handshake (curl(1), "Exit codes").
+    assert!(
+        matches!(refused.status.code(), Some(35 | 52 | 55 | 56)),
+        "{refused:?}"
+    );
+
+    // The API server reaches the kubelets, a node the pods of another, and kube-proxy a service.
+    access.until(access.kubectl("logs daemonset/sleeper"), any);
+    let address =
+        "get pods --field-selector=spec.nodeName=kube-1 --output=jsonpath={.items[0].status.podIP}";
+    let address = access.until(access.kubectl(address), |text| {
+        text.starts_with("10.244.11.")
+    });
+    let knock = format!("curl -sv --max-time 60 http://{address} 2>&1 | grep 'Connection refused'");
+    access.until(access.shell(&knock), any);
+    let service = "curl -fsS --max-time 60 --cacert /etc/kubernetes/pki/kubernetes-ca.crt https://10.96.0.1/readyz";
+    access.until(access.shell(service), |text| text == "ok");
+    access.cluster.wait_healthy(&NODES, TIMEOUT.as_secs());
+}
+
+#[test]
+fn builds_for_a_64_bit_raspberry_pi() {
+    let dir = scratch();
+    let pi = [(
+        "board = \"vm\"\narch = \"amd64\"",
+        "board = \"raspberry-pi\"\narch = \"arm64\"",
+    )];
+    let recipe = recipe_with(dir.path(), &pi);
+    must(imgbuild().arg("lock").arg(&recipe));
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let kubelet = program(&out, "kubelet", dir.path());
+    let kind = tool("file", &["--brief", kubelet.to_str().unwrap()]);
+    assert_says(&kind, &["ARM aarch64", "statically linked"]);
+}
+
+/// `--check` builds everything a second time, Kubernetes included, and compares the images.
+#[test]
+fn two_builds_are_identical() {
+    let dir = scratch();
+    let mut build = imgbuild();
+    build.arg("build").arg(recipe_with(dir.path(), &[]));
+    must(build.args(["--check", "--out"]).arg(dir.path().join("out")));
+}

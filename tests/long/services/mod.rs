@@ -1,0 +1,3 @@
+//! Recipes that run services on the cluster.
+
+mod kubernetes;
