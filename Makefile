@@ -26,7 +26,7 @@ TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debi
 # One test compiles with the machine's own go, whichever it is.
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
-MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler docker-registry efitools libvirt-clients mmdebstrap nginx-light \
+MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler dnsmasq-base docker-registry efitools libvirt-clients mmdebstrap nginx-light \
 	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst
 # And `make test-long` these.
 LONG_PACKAGES = buildah containerd containernetworking-plugins runc slurm-client slurmctld slurmd

@@ -3,6 +3,7 @@
 use crate::layer::{LayerTree, Owner};
 use crate::layout::IssueContext;
 use crate::lower_layers::LowerLayers;
+use crate::sshd::{AGENT, ROOT_KEYS};
 use crate::{ComposeNodeError, HostKeyGenerations};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
@@ -10,11 +11,9 @@ use imgbuild_recipe::resolved::{Board, ConsoleAccess, ImageSpec, Node, Ssh};
 use imgbuild_recipe::values::PasswordHash;
 use std::collections::{BTreeMap, BTreeSet};
 
-const SSHD: &str = include_str!("../../../overlays/node/sshd.conf");
+pub use crate::sshd::HOST_KEY;
+
 const SSHD_PROGRAM: &str = "usr/sbin/sshd";
-/// Path of the ssh host key in a node layer. The public key is at the same path with `.pub`
-/// appended.
-pub const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
 const SHADOW: &str = "etc/shadow";
 
 /// Adds the ssh, password and console files to a node's layer.
@@ -180,9 +179,6 @@ fn host_key(
         .map_err(|error| ComposeNodeError::HostKey(node.name.to_string(), error))
 }
 
-/// The only command that the deploy key may run.
-const AGENT: &str = "/usr/lib/imgbuild/agent";
-
 /// Derives the key that `imgbuild deploy` and related commands use to connect to nodes.
 ///
 /// # Errors
@@ -190,6 +186,15 @@ const AGENT: &str = "/usr/lib/imgbuild/agent";
 pub fn deploy_key(secret: &ClusterSecret) -> Result<HostKey, ComposeNodeError> {
     let label = KeyLabel::new(["deploy"]);
     HostKey::derive(secret, &label, "imgbuild deploy").map_err(ComposeNodeError::DeployKey)
+}
+
+/// Returns the authorized_keys line of the deploy key, if the node accepts deploys.
+pub(crate) fn authorized_deploy_key(
+    node: &Node,
+    secret: &ClusterSecret,
+) -> Result<Option<String>, ComposeNodeError> {
+    let key = node.access.deploy.then(|| deploy_key(secret)).transpose()?;
+    Ok(key.map(|key| format!("restrict,command=\"{AGENT}\" {}\n", key.public())))
 }
 
 fn add_host_key(
@@ -209,23 +214,13 @@ fn add_ssh(
     ssh: &Ssh,
 ) -> Result<(), ComposeNodeError> {
     add_host_key(layer, node, issuing)?;
-    layer.text("etc/ssh/sshd_config", SSHD.to_owned())?;
     layer.directory("root", 0o700, Owner::ROOT)?;
     layer.directory("root/.ssh", 0o700, Owner::ROOT)?;
-    let mut keys: Vec<String> = ssh
+    let keys: Vec<String> = ssh
         .keys
         .iter()
         .map(|key| format!("{}\n", key.line()))
         .collect();
-    if node.access.deploy {
-        let key = deploy_key(issuing.secret)?;
-        keys.push(format!("restrict,command=\"{AGENT}\" {}\n", key.public()));
-    }
-    layer.file(
-        "root/.ssh/authorized_keys",
-        0o600,
-        Owner::ROOT,
-        keys.concat(),
-    )?;
+    layer.file(ROOT_KEYS, 0o600, Owner::ROOT, keys.concat())?;
     layer.enable("ssh.service", "/usr/lib/systemd/system")
 }

@@ -9,6 +9,7 @@ use crate::pod::Pod;
 use crate::render::context::Scope;
 use crate::render::credentials::SecretRef;
 use crate::secrets::{SecretFiles, SecretValues};
+use crate::sshd::Sshd;
 use crate::{
     CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
     RecipeFiles, SystemIds, access, accounts, admin, clock, config, etcdctl, files, first_start,
@@ -211,6 +212,9 @@ impl<'a> Composer<'a> {
         let mut layer = LayerTree::new(self.issuance.from);
         identity::add(&mut layer, self.recipe, node, self.secret)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
+        let sshd = self.sshd(node)?;
+        let ssh_ports = sshd.as_ref().map(Sshd::ports).unwrap_or_default();
+        network::firewall::add(&mut layer, self.recipe, node, ssh_ports)?;
         access::add(&mut layer, &self.recipe.image, node, &self.issuing(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;
         match node.member() {
@@ -274,6 +278,10 @@ impl<'a> Composer<'a> {
         )?;
         let generated = layer.entries().map(|(path, _)| path.clone()).collect();
         files::add(&mut layer, node, below, &contents)?;
+        if let Some(sshd) = sshd {
+            let key = access::authorized_deploy_key(node, self.secret)?;
+            sshd.add(&mut layer, below, key.as_deref())?;
+        }
         // The etcd layer has the parents of its programs, too, but does not know the base layer.
         if let Some((_, bin_dir)) = node.programs() {
             for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
@@ -287,6 +295,18 @@ impl<'a> Composer<'a> {
         logins::add(&mut layer, node, below)?;
         state::add(&mut layer, system, below, &generated)?;
         Ok(layer.into_tree())
+    }
+
+    /// Returns the configuration of a node's ssh server, if `[access]` gives it one.
+    ///
+    /// # Errors
+    /// Returns [`ComposeNodeError::Sshd`] for settings that cannot work.
+    pub fn sshd<'n>(&self, node: &'n Node) -> Result<Option<Sshd<'n>>, ComposeNodeError> {
+        Sshd::read(node, &self.masked(Scope::Node(node)))
+    }
+
+    fn ssh_port(&self, node: &Node) -> Option<u16> {
+        self.sshd(node).ok()??.unusual_port()
     }
 
     fn masked<'s>(&'s self, scope: Scope<'s>) -> Contents<'s> {
@@ -416,7 +436,10 @@ impl<'a> Composer<'a> {
     /// Fails like [`Composer::node`].
     pub fn admin(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
-        admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
+        let issuing = self.issuing_for_clients();
+        admin::add(&mut layer, self.recipe, &issuing, &|node| {
+            self.ssh_port(node)
+        })?;
         Ok(layer.into_tree())
     }
 
@@ -426,8 +449,11 @@ impl<'a> Composer<'a> {
     /// Fails like [`Composer::node`].
     pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
-        admin::add(&mut layer, self.recipe, &self.issuing_for_clients())?;
-        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issuing_for_clients());
+        let issuing = self.issuing_for_clients();
+        admin::add(&mut layer, self.recipe, &issuing, &|node| {
+            self.ssh_port(node)
+        })?;
+        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &issuing);
         let contents = self.masked(Scope::Admin).revealing(&reveal);
         admin::add_files(&mut layer, self.recipe, &contents)?;
         Ok(layer.into_tree())
@@ -480,6 +506,12 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// Returns [`ComposeNodeError::Validity`] if a validity period extends beyond 2106.
     pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
-        ClusterSummary::of(self.recipe, &self.issuing())
+        let mut summary = ClusterSummary::of(self.recipe, &self.issuing())?;
+        let nodes = self.recipe.nodes.iter();
+        let mut servers = nodes.filter_map(|node| self.sshd(node).ok()?);
+        summary
+            .warnings
+            .extend(servers.find_map(|sshd| sshd.warning()));
+        Ok(summary)
     }
 }

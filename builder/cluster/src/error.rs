@@ -61,6 +61,16 @@ pub enum ComposeNodeError {
     HostKey(String, PrivateKeyError),
     #[error("the key of `imgbuild deploy`")]
     DeployKey(#[source] PrivateKeyError),
+    /// A line of the ssh server's configuration that cannot work.
+    #[error("/{file}, line {line}: {problem}; {instead}")]
+    Sshd {
+        file: String,
+        line: usize,
+        problem: String,
+        instead: String,
+    },
+    #[error("the user name {0} is reserved for `imgbuild deploy`: choose a different one")]
+    DeployUser(&'static str),
     #[error("{0} is on a wireless network, but its passphrase was not given")]
     NoPassphrase(NodeName),
     /// A user missing from the base layer, and the list of existing users.

@@ -157,6 +157,21 @@ impl LayerTree {
     }
 
     /// Whether an entry exists at `path`.
+    /// Returns the text of a file that was added earlier.
+    pub(crate) fn text_of(&self, path: &str) -> Option<String> {
+        let bytes = self.tree.file(path)?;
+        Some(String::from_utf8_lossy(bytes).into_owned())
+    }
+
+    /// Sets the text of a file. If it was added earlier, it keeps its owner and mode.
+    pub(crate) fn rewrite(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
+        let Some(entry) = self.tree.get_mut(&TreePath::new(path)?) else {
+            return self.text(path, text);
+        };
+        entry.kind = Kind::File(imgbuild_base::Body::new(text));
+        Ok(())
+    }
+
     pub(crate) fn has(&self, path: &TreePath) -> bool {
         self.kind(path).is_some()
     }

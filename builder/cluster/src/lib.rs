@@ -57,6 +57,7 @@ mod rights;
 pub mod secrets;
 mod snapshots;
 mod sources;
+pub mod sshd;
 mod state;
 mod summary;
 mod template;

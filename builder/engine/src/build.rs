@@ -72,6 +72,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     let images = formats::write(&assembly, &composer, &secret, &mut out)?;
     let admin = composer.admin_bundle()?;
     let admin = out.put_tree(ADMIN, &admin)?;
+    crate::output::ssh_addresses::record(&composer, &request.project.recipe, out.path())?;
     write_enrolment(&assembly, &out)?;
     summary::write(&assembly, secret.fingerprint(), &mut out)?;
     let path = out.path().to_owned();

@@ -89,7 +89,7 @@ pub struct Lab {
     nodes: Vec<Running>,
     switch: Switch,
     accelerator: Accelerator,
-    _gateway: Gateway,
+    gateway: Gateway,
     /// Held for the lifetime of the lab.
     _lock: Flock<std::fs::File>,
 }
@@ -188,7 +188,7 @@ impl Lab {
             nodes,
             switch,
             accelerator,
-            _gateway: gateway,
+            gateway,
             _lock: lock,
         })
     }
@@ -279,6 +279,9 @@ impl Lab {
             .iter_mut()
             .map(|node| {
                 let console = ConsoleLog::read(&node.machine.console, node.said_before);
+                if let Some((loopback, port)) = node.ports.ssh.zip(console.ssh_port()) {
+                    self.gateway.redirect(loopback, port);
+                }
                 NodeStatus {
                     name: node.node.name.clone(),
                     machine: node.node.machine_name,

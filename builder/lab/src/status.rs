@@ -2,6 +2,7 @@
 
 use crate::gateway::Ports;
 use crate::health::Health;
+use crate::spec::SSH_PORT;
 use imgbuild_base::NodeName;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
@@ -18,6 +19,8 @@ pub enum Phase {
     /// Booting failed in the initramfs or systemd, with the given reason.
     CannotStart(String),
     System,
+    /// The system has started, but without the address in its recipe.
+    NoAddress,
     /// etcd exits on every start. Contains its last message.
     Failing(String),
     /// etcd responds, but has no quorum.
@@ -54,6 +57,7 @@ pub(crate) fn phase(health: Health, console: &ConsoleLog) -> Phase {
     match health {
         Health::Healthy { leader, version } => Phase::Healthy { leader, version },
         Health::Unhealthy(reason) => Phase::Unhealthy(reason),
+        Health::Silent(_) if console.says("address=missing") => Phase::NoAddress,
         Health::Silent(_) if console.says("etcd=failing") => {
             let message = console.failed.last().cloned();
             Phase::Failing(message.unwrap_or_else(|| "no reason given".to_owned()))
@@ -64,7 +68,9 @@ pub(crate) fn phase(health: Health, console: &ConsoleLog) -> Phase {
 
 /// Returns the phase of a non-member node, based only on its console report.
 pub(crate) fn non_member_phase(console: &ConsoleLog) -> Phase {
-    if console.says("state=running") {
+    if console.says("address=missing") {
+        Phase::NoAddress
+    } else if console.says("state=running") {
         Phase::Running
     } else if console.says("state=degraded") {
         Phase::Degraded(console.failed.clone())
@@ -121,6 +127,13 @@ impl ConsoleLog {
             failed: failed.map(|(_, what)| what.trim().to_owned()).collect(),
             report,
         }
+    }
+
+    /// Returns the port of the node's ssh server, once the node has reported.
+    pub(crate) fn ssh_port(&self) -> Option<u16> {
+        let mut words = self.report.as_deref()?.split_whitespace();
+        let port = words.find_map(|word| word.strip_prefix("ssh=")?.parse().ok());
+        Some(port.unwrap_or(SSH_PORT))
     }
 
     /// Whether the node's latest report contains this word.
@@ -193,6 +206,8 @@ mod tests {
         assert_eq!(phase(report), Phase::System);
         let report = "imgbuild: node=a state=running failed=0 err=1 up=9\nimgbuild-err: x\n";
         assert_eq!(phase(report), Phase::Running);
+        let report = "imgbuild: node=a state=running failed=0 err=0 address=missing up=9\n";
+        assert_eq!(phase(report), Phase::NoAddress);
         let report =
             "imgbuild: node=a state=degraded failed=1 err=0 up=9\nimgbuild-failed: b.service\n";
         assert_eq!(phase(report), Phase::Degraded(vec!["b.service".to_owned()]));

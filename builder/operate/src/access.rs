@@ -1,6 +1,6 @@
 //! The administrator's credentials.
 
-use crate::node::SshKeys;
+use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::{ComposeNodeError, Composer, RecipeFiles};
 use imgbuild_engine::project::Project;
@@ -51,11 +51,21 @@ impl Credentials {
                  copy of a build's admin/ directory with --admin DIR",
             )
         })?;
-        // Certificates do not depend on the recipe's local files.
-        let sources = RecipeFiles::default();
+        // Certificates do not depend on the recipe's local files, but the ssh port may.
+        let recipe = &project.recipe;
+        let sources = if recipe
+            .nodes
+            .iter()
+            .any(imgbuild_cluster::sshd::may_be_configured)
+        {
+            project.sources().unwrap_or_default()
+        } else {
+            RecipeFiles::default()
+        };
         let composer = authority::composer(project, authority, &secret, issuance, &sources)?;
-        let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
-        let keys = can_change.then(|| SshKeys::new(&secret, &project.recipe, lock.keys().ssh));
+        let can_change = recipe.nodes.iter().any(|node| node.access.deploy);
+        let logins = Logins::new(&composer, recipe, &project.out_path()).into();
+        let keys = can_change.then(|| SshKeys::new(&secret, recipe, lock.keys().ssh, logins));
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 

@@ -3,6 +3,7 @@
 use crate::api::{Endpoint, EndpointError};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::config::{client_urls, http_url};
+use imgbuild_cluster::sshd;
 use imgbuild_recipe::Recipe;
 use std::fs::TryLockError;
 use std::io::{self, Write};
@@ -35,8 +36,6 @@ pub struct MemberAddress {
     /// The node's ssh server, if known.
     pub ssh: Option<SocketAddr>,
 }
-
-const SSH_PORT: u16 = 22;
 
 impl Addresses {
     /// Returns the node names that are known.
@@ -91,7 +90,7 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
                     _ => None,
                 },
                 endpoint: url.parse()?,
-                ssh: Some(SocketAddr::new(node.address, SSH_PORT)),
+                ssh: Some(SocketAddr::new(node.address, sshd::DEFAULT_PORT)),
             })
         })
         .collect::<Result<_, EndpointError>>()?;
@@ -101,7 +100,7 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
         .filter(|node| node.member().is_none())
         .map(|node| OtherAddress {
             node: node.name.to_string(),
-            ssh: Some(SocketAddr::new(node.address, SSH_PORT)),
+            ssh: Some(SocketAddr::new(node.address, sshd::DEFAULT_PORT)),
         });
     Ok(Addresses {
         members,

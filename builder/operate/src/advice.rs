@@ -77,7 +77,7 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
                 finding: format!("{name} does not respond: {reason}"),
-                remedy: "check its console, and that it can be reached at port 22".to_owned(),
+                remedy: "check its console, and that it can be reached over ssh".to_owned(),
             }),
         }
     }

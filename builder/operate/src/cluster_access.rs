@@ -3,8 +3,9 @@
 use crate::access::Credentials;
 use crate::addresses::{self, Addresses, LocalCluster};
 use crate::api::EtcdClient;
-use crate::node::SshKeys;
+use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Failure};
+use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::Request;
 use imgbuild_pki::ClusterSecret;
 
@@ -33,9 +34,14 @@ impl ClusterAccess {
         let secret = request
             .secret()
             .read(request.secret_record(), &request.events)?;
+        let composer = request.composer(&secret)?;
+        ssh_addresses::record(&composer, recipe, &request.out)?;
+        let logins = Logins::new(&composer, recipe, &request.out).into();
+        let credentials = Credentials::of(&composer)?;
+        drop(composer);
         Ok(Self {
-            keys: SshKeys::new(&secret, recipe, request.lock.keys().ssh)?,
-            client: EtcdClient::new(&Credentials::of(&request.composer(&secret)?)?)?,
+            keys: SshKeys::new(&secret, recipe, request.lock.keys().ssh, logins)?,
+            client: EtcdClient::new(&credentials)?,
             addresses: match LocalCluster::find(&request.out) {
                 Some(running) => running,
                 None => addresses::of_recipe(recipe)?,

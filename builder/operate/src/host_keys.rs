@@ -13,7 +13,8 @@ pub(crate) fn revoke_old(request: &Request) -> Result<HostKeyGenerations, AnyErr
     let accepted = request.lock.keys().ssh;
     let current = accepted.current_only();
     let cluster = ClusterAccess::find(request)?;
-    let keys = SshKeys::new(&cluster.secret, &request.project.recipe, current)?;
+    let logins = cluster.keys.logins.clone();
+    let keys = SshKeys::new(&cluster.secret, &request.project.recipe, current, logins)?;
     let mut outdated = Vec::new();
     for node in request.nodes() {
         let remote = RemoteNode::find(node.name.as_str(), &cluster.addresses, &keys)?;

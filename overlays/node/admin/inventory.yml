@@ -6,6 +6,9 @@
 {%- for node in group.nodes %}
     {{ node.name }}:
       ansible_host: "{{ node.address }}"
+{%- if node.port %}
+      ansible_port: {{ node.port }}
+{%- endif %}
 {%- endfor %}
   vars:
     ansible_user: root

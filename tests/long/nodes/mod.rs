@@ -3,6 +3,7 @@
 mod debian;
 mod firmware;
 mod many_layers;
+mod network;
 mod overlays;
 mod packages;
 mod screens;

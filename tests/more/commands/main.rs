@@ -53,6 +53,7 @@ mod secured_disks;
 mod security;
 mod service_secrets;
 mod sizes;
+mod sshd;
 mod store;
 mod sync_state;
 mod templates;

@@ -16,7 +16,7 @@ use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, Quorum, access};
 use imgbuild_pki::{Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, PkiClient, ROOT};
+use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, Node, PkiClient, ROOT};
 use minijinja::{Value, context};
 
 const ENV: Template = overlay!("node/admin/env");
@@ -44,6 +44,7 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
+    ssh_port: &dyn Fn(&Node) -> Option<u16>,
 ) -> Result<(), ComposeNodeError> {
     let client = administrator(recipe, issuing)?;
     layer.certificates("ca.crt", issuing.trusted)?;
@@ -80,7 +81,7 @@ pub(crate) fn add(
         }
     }
     if recipe.any_ssh() {
-        add_ssh(layer, recipe, issuing)
+        add_ssh(layer, recipe, issuing, ssh_port)
     } else {
         Ok(())
     }
@@ -177,6 +178,7 @@ fn add_ssh(
     layer: &mut LayerTree,
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
+    ssh_port: &dyn Fn(&Node) -> Option<u16>,
 ) -> Result<(), ComposeNodeError> {
     let mut lines = String::new();
     let mut groups: Vec<(&str, Vec<Value>)> = match recipe.members().next() {
@@ -189,6 +191,10 @@ fn add_ssh(
             .map(ToString::to_string)
             .chain([node.address.to_string()])
             .collect();
+        let port = ssh_port(node);
+        // ssh looks a host up as `[name]:port` unless the port is 22.
+        let with_port = |name: &String| Some(format!("[{name}]:{}", port?));
+        let names = [names.clone(), names.iter().filter_map(with_port).collect()].concat();
         let keys = issuing.issuance.keys.ssh;
         lines.push_str(&access::known_hosts(issuing.secret, node, keys, &names)?);
         let group = match node.part {
@@ -196,8 +202,9 @@ fn add_ssh(
             ClusterRole::Member(_) | ClusterRole::None {} => groups.first_mut(),
         };
         if let Some((_, nodes)) = group {
-            nodes
-                .push(context! { name => node.name.as_str(), address => node.address.to_string() });
+            nodes.push(
+                context! { name => node.name.as_str(), address => node.address.to_string(), port },
+            );
         }
     }
     layer.text("ssh_known_hosts", lines)?;

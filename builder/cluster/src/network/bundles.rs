@@ -2,13 +2,19 @@
 //! member interface.
 
 use crate::ComposeNodeError;
+use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_recipe::resolved::{BundleKind, InterfaceBundle, Network};
+use imgbuild_recipe::resolved::{
+    Addressing, BundleKind, ExtraAddressing, InterfaceBundle, Network,
+};
 use imgbuild_recipe::values::{InterfaceName, Mtu};
 use minijinja::context;
 
 const BUNDLE: Template = overlay!("node/bundle.netdev");
 const PORT: Template = overlay!("node/port.network");
+const LINK: Template = overlay!("node/bundle.link");
+const CARD_ADDRESS: &str = include_str!("../../../../overlays/node/card-address");
+const CARD_ADDRESS_UNIT: Template = overlay!("node/card-address.service");
 
 /// Returns the names and contents of the files. Interfaces with an address get theirs from `links`.
 pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeNodeError> {
@@ -19,7 +25,11 @@ pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeN
             BundleKind::Bridge => ("bridge", None),
         };
         let name = bundle.name.as_str();
-        let text = BUNDLE.render(context! { name, kind, mode })?;
+        let card_address = needs_card_address(network, bundle);
+        if card_address {
+            files.push((format!("10-{name}.link"), LINK.render(context! { name })?));
+        }
+        let text = BUNDLE.render(context! { name, kind, mode, card_address })?;
         files.push((format!("10-{name}.netdev"), text));
         for interface in &bundle.interfaces {
             files.push(port(network, interface, Some(bundle))?);
@@ -33,6 +43,52 @@ pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeN
         }
     }
     Ok(files)
+}
+
+/// Adds the service that fixes the MAC address of each bundle that needs its card's.
+pub(super) fn add_card_addresses(
+    layer: &mut LayerTree,
+    network: &Network,
+) -> Result<(), ComposeNodeError> {
+    const UNIT: &str = "imgbuild-card-address.service";
+    let devices: Vec<String> = network
+        .bundles
+        .iter()
+        .filter(|bundle| needs_card_address(network, bundle))
+        .map(|bundle| format!("{} {}", bundle.name, cards(network, bundle).join(" ")))
+        .collect();
+    if devices.is_empty() {
+        return Ok(());
+    }
+    let program = "usr/lib/imgbuild/card-address";
+    layer.file(program, 0o755, Owner::ROOT, CARD_ADDRESS)?;
+    let path = format!("etc/systemd/system/{UNIT}");
+    layer.text(&path, CARD_ADDRESS_UNIT.render(context! { devices })?)?;
+    let link = format!("etc/systemd/system/systemd-networkd.service.wants/{UNIT}");
+    layer.link(&link, &format!("/{path}"))
+}
+
+/// Whether DHCP is used on a bundle, on one of its VLANs, or on the bridge that contains it.
+fn needs_card_address(network: &Network, bundle: &InterfaceBundle) -> bool {
+    let own = network.interface == bundle.name && network.addressing == Addressing::Dhcp;
+    let extra = network.extra.iter().any(|extra| {
+        extra.interface == bundle.name && matches!(extra.addressing, ExtraAddressing::Dhcp { .. })
+    });
+    let outer = network
+        .bundles
+        .iter()
+        .any(|outer| outer.interfaces.contains(&bundle.name) && needs_card_address(network, outer));
+    !bundle.interfaces.is_empty() && (own || extra || outer)
+}
+
+/// Returns the network cards of a bundle and of the bonds in it, in the recipe's order.
+fn cards<'a>(network: &'a Network, bundle: &'a InterfaceBundle) -> Vec<&'a str> {
+    let of =
+        |name: &'a InterfaceName| match network.bundles.iter().find(|inner| inner.name == *name) {
+            Some(inner) => cards(network, inner),
+            None => vec![name.as_str()],
+        };
+    bundle.interfaces.iter().flat_map(of).collect()
 }
 
 fn has_address(network: &Network, name: &InterfaceName) -> bool {
@@ -74,11 +130,15 @@ fn member_mtu(network: &Network, name: &InterfaceName) -> Option<u16> {
         .extra
         .iter()
         .map(|extra| (&extra.interface, extra.mtu));
-    let own = std::iter::once(own)
+    let mtus: Vec<Option<Mtu>> = std::iter::once(own)
         .chain(extras)
         .filter(|(interface, _)| *interface == name)
-        .filter_map(|(_, mtu)| mtu)
-        .max()
+        .map(|(_, mtu)| mtu)
+        .collect();
+    // A small MTU on one VLAN must not limit the links that use the default.
+    let largest = mtus.iter().flatten().max().copied();
+    let own = largest
+        .filter(|mtu| *mtu > Mtu::ETHERNET || !mtus.contains(&None))
         .map(Mtu::get);
     let mut outer = network
         .bundles

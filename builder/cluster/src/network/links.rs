@@ -190,7 +190,7 @@ fn template_defaults() -> Value {
         firmware => (), mtu => (), ipv4_only => false, router => (), subnet => (), mac => (), family => (), idle => false, dhcp => (), addresses => Vec::<String>::new(),
         further => Vec::<String>::new(), ra => (), routes => Vec::<Value>::new(),
         gateway => (), on_link => false, metric => (), default_route => false, dns => Vec::<String>::new(),
-        domains => (), wireless => false, vlans => Vec::<String>::new(),
+        domains => (), wireless => false, no_cards => false, vlans => Vec::<String>::new(),
     }
 }
 
@@ -217,6 +217,9 @@ fn text(
         mac => mac.map(|mac| mac.to_string()),
         vlans,
         wireless,
+        no_cards => network.bundles.iter().any(|bundle| {
+            bundle.name == *link.interface && bundle.interfaces.is_empty()
+        }),
     };
     let own = match &link.kind {
         LinkKind::Cluster(addressing) => {
@@ -284,11 +287,13 @@ fn routes(
         .iter()
         .filter(|route| network.interface_for(route.gateway, &recipe.subnet) == Some(link))
         .map(|route| {
+            // networkd cannot check a gateway against an address that it has yet to lease.
+            let is_leased = link == Interface::Own && network.addressing == Addressing::Dhcp;
             context! {
                 destination => route.destination.to_string(),
                 gateway => route.gateway.to_string(),
                 metric => route.metric,
-                on_link => is_on_link(Some(route.gateway), networks),
+                on_link => is_leased || is_on_link(Some(route.gateway), networks),
             }
         })
         .collect()

@@ -1,12 +1,12 @@
 //! A node's network configuration: systemd-networkd files for its interfaces, name servers, time
 //! servers, Wi-Fi and the firewall. Templates are in `overlays/node`.
 
+mod address;
 mod bundles;
-mod firewall;
+pub(crate) mod firewall;
 mod links;
 mod wifi;
 
-pub use firewall::ruleset;
 pub use wifi::{Passphrase, PassphraseError, Passphrases};
 
 use crate::ComposeNodeError;
@@ -53,15 +53,8 @@ pub(crate) fn add(
     if let Some(own) = &network.wifi {
         wifi::add(layer, node, own, passphrases)?;
     }
-    if let Some(own) = &node.firewall {
-        layer.text("etc/nftables.conf", ruleset(recipe, node, own)?)?;
-        // nftables.service is ordered before the network, so the rules load first.
-        layer.link(
-            "etc/systemd/system/sysinit.target.wants/nftables.service",
-            "/usr/lib/systemd/system/nftables.service",
-        )?;
-    }
-    Ok(())
+    bundles::add_card_addresses(layer, network)?;
+    address::add(layer, node)
 }
 
 /// Adds `/etc/resolv.conf`, using the recipe's name servers if it sets any and DHCP otherwise.

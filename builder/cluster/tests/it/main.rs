@@ -5,7 +5,9 @@
 )]
 
 mod clients;
+mod combinations;
 mod common;
+mod forwarding;
 mod golden;
 mod judges;
 mod network;
@@ -13,6 +15,7 @@ mod networkd;
 mod overrides;
 mod pinned;
 mod rights;
+mod sshd;
 mod state;
 mod system;
 mod walkthroughs;

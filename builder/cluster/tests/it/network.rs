@@ -29,7 +29,7 @@ pub(crate) fn recipe(board: &str, subnet: &str, network: &str, own: &str) -> Rec
 }
 
 /// Builds the first node's layer.
-fn first(recipe: &Recipe, passphrases: &Passphrases) -> Tree {
+pub(crate) fn first(recipe: &Recipe, passphrases: &Passphrases) -> Tree {
     with_passphrases(recipe, passphrases, |composer| {
         composer.node(&recipe.nodes[0], &below()).unwrap()
     })

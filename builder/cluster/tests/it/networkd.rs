@@ -4,6 +4,7 @@
 use crate::common::*;
 use crate::network::recipe;
 use fs_err as fs;
+use imgbuild_base::Tree;
 use imgbuild_recipe::Recipe;
 use std::path::Path;
 
@@ -59,19 +60,23 @@ fn with_machines(recipe: &Recipe, script: &str) -> String {
     with(recipe, |composer| {
         for node in &recipe.nodes {
             let tree = composer.node(node, &below()).unwrap();
-            let own = dir.path().join(node.name.as_str());
-            fs::create_dir(&own).unwrap();
-            for (path, _) in tree.iter() {
-                if let Some(name) = path.as_str().strip_prefix("etc/systemd/network/") {
-                    fs::write(own.join(name), text(&tree, path.as_str())).unwrap();
-                }
-            }
+            write_files(&tree, &dir.path().join(node.name.as_str()));
         }
     });
     run_machines(dir.path(), script)
 }
 
-fn run_machines(dir: &Path, script: &str) -> String {
+/// Writes a layer's files for networkd into a new directory.
+pub(crate) fn write_files(tree: &Tree, dir: &Path) {
+    fs::create_dir(dir).unwrap();
+    for (path, _) in tree.iter() {
+        if let Some(name) = path.as_str().strip_prefix("etc/systemd/network/") {
+            fs::write(dir.join(name), text(tree, path.as_str())).unwrap();
+        }
+    }
+}
+
+pub(crate) fn run_machines(dir: &Path, script: &str) -> String {
     let script = format!("{PRELUDE}{script}");
     let (done, output) = run(dir, "unshare", &["-rnm", "sh", "-euc", &script]);
     assert!(done, "{output}");

@@ -104,6 +104,21 @@ fn compose_with(
                     let mistakes = project.underline(&node.name, &[found]);
                     mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
                 }
+                ComposeNodeError::Sshd {
+                    file,
+                    line,
+                    problem,
+                    instead,
+                } => {
+                    let found = TreePath::new(file).map(|path| NodeMistake {
+                        path,
+                        problem: format!("/{file}, line {line}: {problem}"),
+                        instead: instead.clone(),
+                    });
+                    let found: Vec<_> = found.into_iter().collect();
+                    let mistakes = project.underline(&node.name, &found);
+                    mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
+                }
                 _ => NodeLayerError::Compose(error),
             })
     };

@@ -11,6 +11,7 @@ pub mod gitignore;
 pub mod names;
 pub mod partial;
 pub mod permissions;
+pub mod ssh_addresses;
 
 use crate::output::names::NameTemplate;
 use crate::output::partial::Partial;

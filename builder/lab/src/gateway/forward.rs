@@ -7,6 +7,8 @@ use smoltcp::time::Duration;
 use smoltcp::wire::{IpAddress, IpListenEndpoint};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Buffer size for each direction of a connection, in bytes.
 const BUFFER: usize = 64 << 10;
@@ -18,6 +20,8 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A loopback listener and its open connections.
 pub(super) struct ForwardListener {
     forward: Forward,
+    /// The node's port, which can change while the gateway runs.
+    pub(super) target: Arc<AtomicU16>,
     listener: TcpListener,
     port: u16,
     next: u16,
@@ -41,6 +45,7 @@ impl ForwardListener {
         listener.set_nonblocking(true)?;
         Ok(Self {
             forward,
+            target: Arc::new(forward.to.port().into()),
             port: listener.local_addr()?.port(),
             listener,
             next: FIRST_PORT,
@@ -64,6 +69,9 @@ impl ForwardListener {
                 port: self.next_port(),
             };
             let ready = here.set_nonblocking(true).is_ok() && here.set_nodelay(true).is_ok();
+            self.forward
+                .to
+                .set_port(self.target.load(Ordering::Relaxed));
             let begun = socket.connect(interface.context(), self.forward.to, from);
             // Otherwise, dropping the stream closes it.
             if ready && begun.is_ok() {

@@ -26,7 +26,7 @@ use smoltcp::wire::{EthernetAddress, HardwareAddress, IpCidr};
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -55,6 +55,8 @@ pub struct Ports {
 pub struct Gateway {
     address: IpAddr,
     ports: Vec<u16>,
+    /// The nodes' ports, in the order of `ports`.
+    targets: Vec<Arc<AtomicU16>>,
     over: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -92,6 +94,7 @@ impl Gateway {
             .map(|forward| ForwardListener::new(*forward))
             .collect::<io::Result<Vec<_>>>()?;
         let ports = listening.iter().map(ForwardListener::port).collect();
+        let targets = listening.iter().map(|one| one.target.clone()).collect();
         let mut server = Server::new(own, subnet, hosts, rules, &mut sockets);
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
@@ -126,6 +129,7 @@ impl Gateway {
         Ok(Self {
             address: own,
             ports,
+            targets,
             over,
             thread: Some(thread),
         })
@@ -139,6 +143,14 @@ impl Gateway {
     /// Returns the loopback ports, in the order of the forwards.
     pub fn ports(&self) -> &[u16] {
         &self.ports
+    }
+
+    /// Forwards new connections at a loopback port to a different port of the same node.
+    pub fn redirect(&self, loopback: u16, to: u16) {
+        let mut forwards = self.ports.iter().zip(&self.targets);
+        if let Some((_, target)) = forwards.find(|(port, _)| **port == loopback) {
+            target.store(to, Ordering::Relaxed);
+        }
     }
 }
 

@@ -71,8 +71,9 @@ impl NodeError {
                  not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
             }
             Self::Unreachable { .. } => {
-                "check that it is switched on, has started, and can be reached at port 22. Where its disk was \
-                 written without `deploy = true` in [access], nothing answers there"
+                "check that it is switched on, has started, and can be reached at that port. Where its disk was \
+                 written without `deploy = true` in [access], nothing answers there. If it still uses a different \
+                 ssh port, list both as `Port` in the recipe for one deploy"
             }
             Self::Refused {
                 kind: Refusal::Busy,
@@ -107,6 +108,17 @@ impl NodeError {
                 ..
             }
         )
+    }
+
+    /// Whether the node rejected the login, and so ran nothing.
+    pub(super) fn is_denied(&self) -> bool {
+        // `RefuseConnection` and a low `MaxAuthTries` end the connection instead of the attempt.
+        let signs = [
+            KEY_REJECTED,
+            "Connection closed by",
+            "Too many authentication",
+        ];
+        matches!(self, Self::Unreachable { message, .. } if signs.iter().any(|sign| message.contains(sign)))
     }
 
     pub(crate) fn is_unknown_host_key(&self) -> bool {

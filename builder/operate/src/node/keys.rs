@@ -2,6 +2,7 @@
 //! the cluster secret. The user's own ssh configuration is neither read nor changed.
 
 use super::held::Held;
+use super::logins::Logins;
 use super::signer::{SigningSocket, remove_abandoned};
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Failure, with_causes};
@@ -13,6 +14,7 @@ use imgbuild_recipe::Recipe;
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 /// Prefix of the temporary directories.
 const PREFIX: &str = "imgbuild-";
@@ -23,16 +25,18 @@ const PREFIX: &str = "imgbuild-";
 pub struct SshKeys {
     /// The node locks that this run holds.
     pub(super) held: Held,
+    pub(crate) logins: Arc<Logins>,
     signer: SigningSocket,
     dir: Partial,
 }
 
 impl SshKeys {
     /// Derives the cluster's keys and starts the signing agent.
-    pub fn new(
+    pub(crate) fn new(
         secret: &ClusterSecret,
         recipe: &Recipe,
         hosts: HostKeyGenerations,
+        logins: Arc<Logins>,
     ) -> Result<Self, AnyError> {
         remove_abandoned(&std::env::temp_dir(), PREFIX);
         let key = deploy_key(secret)?;
@@ -42,17 +46,18 @@ impl SshKeys {
         }
         let agent =
             SshAgent::new(&key).map_err(|error| Failure::Other.error(with_causes(&error)))?;
-        Self::write(key.public(), &known, agent)
+        Self::write(key.public(), &known, agent, logins)
             .map_err(|error| AnyError::from(error).while_doing("writing the ssh keys"))
     }
 
-    fn write(public: &str, known: &str, agent: SshAgent) -> io::Result<Self> {
+    fn write(public: &str, known: &str, agent: SshAgent, logins: Arc<Logins>) -> io::Result<Self> {
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
         let dir = Partial::new(dir.keep());
         private(&dir.path().join("key.pub"), public)?;
         private(&dir.path().join("known_hosts"), known)?;
         Ok(Self {
             held: Held::default(),
+            logins,
             signer: SigningSocket::start(agent, dir.path())?,
             dir,
         })

@@ -5,6 +5,7 @@ mod error;
 mod generation;
 mod held;
 mod keys;
+mod logins;
 mod protection;
 mod protocol;
 mod signer;
@@ -15,6 +16,7 @@ pub(crate) use generation::own_layers;
 pub use generation::{Generation, Loader};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
+pub(crate) use logins::Logins;
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub use protocol::{PROTOCOL_VERSION, Refusal};
@@ -26,6 +28,7 @@ use held::Holding;
 use imgbuild_base::event::Task;
 use imgbuild_base::{Digest, Epoch, Events, TreePath};
 use imgbuild_cluster::trust;
+use logins::Login;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::SocketAddr;
@@ -131,8 +134,9 @@ impl<'a> RemoteNode<'a> {
         if held.contains(self.name) {
             return Ok(());
         }
-        let mut ssh = self.ssh();
-        ssh.arg(self.login()).arg(format!("hold {}", held.name()));
+        let login = self.login();
+        let mut ssh = self.ssh(login, &[]);
+        ssh.arg(format!("hold {}", held.name()));
         let mut ssh = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         let mut answer = String::new();
         if let Some(output) = ssh.stdout.take() {
@@ -144,7 +148,7 @@ impl<'a> RemoteNode<'a> {
             return Ok(());
         }
         let output = ssh.wait_with_output().map_err(NodeError::NoSsh)?;
-        match self.judge(&output) {
+        match self.judge(login, &output) {
             Err(error) if error.is_unknown() => Ok(()),
             answer => answer.map(drop),
         }
@@ -311,8 +315,9 @@ impl<'a> RemoteNode<'a> {
 
     /// Runs the `before_restart` commands of the running system. Older agents have none.
     pub fn before_restart(&self) -> Result<(), NodeError> {
-        let output = self.call("before-restart", &mut io::empty(), None)?;
-        match self.judge(&output) {
+        let login = self.login();
+        let output = self.call(login, "before-restart", &mut io::empty(), None)?;
+        match self.judge(login, &output) {
             Err(error) if error.is_unknown() => Ok(()),
             Err(NodeError::Refused { node, message, .. }) => Err(NodeError::BeforeRestart {
                 node,
@@ -327,24 +332,26 @@ impl<'a> RemoteNode<'a> {
         self.ask("reboot")?;
         self.keys.held.end(self.name);
         // Requests over the shared connection would hang after the reboot.
-        let mut end = self.ssh();
-        end.args(["-O", "exit"]).arg(self.login());
+        let mut end = self.ssh(self.login(), &["-O", "exit"]);
         let _ = end.stdout(Stdio::null()).stderr(Stdio::null()).status();
+        self.keys.logins.forget_address(self.name);
         Ok(())
     }
 
-    fn login(&self) -> String {
-        format!("root@{}", self.address.ip())
+    fn login(&self) -> Login {
+        self.keys.logins.current(self.name, self.address)
     }
 
-    /// Returns an ssh command with this node's options.
-    fn ssh(&self) -> Command {
+    /// Returns an ssh command with this node's options, up to its destination.
+    fn ssh(&self, login: Login, options: &[&str]) -> Command {
         let mut ssh = Command::new("ssh");
         // Keep Ctrl-C from reaching ssh. The agent then sees its input end early, and discards the
         // partial upload.
         ssh.process_group(0);
         ssh.args(self.keys.options(self.name));
-        ssh.args(["-p", &self.address.port().to_string()]);
+        ssh.args(["-p", &login.address.port().to_string()]);
+        ssh.args(options);
+        ssh.arg(format!("{}@{}", login.user, login.address.ip()));
         ssh
     }
 
@@ -356,7 +363,20 @@ impl<'a> RemoteNode<'a> {
     }
 
     fn ask(&self, words: &str) -> Result<String, NodeError> {
-        self.send(words, &mut io::empty(), None)
+        let send = || self.send(words, &mut io::empty(), None);
+        // The running generation may differ from the recipe in which user name it accepts.
+        let denied = match send() {
+            Err(error) if error.is_denied() => error,
+            answer => return answer,
+        };
+        self.keys.logins.switch_user(self.name);
+        match send() {
+            Err(error) if error.is_denied() => {
+                self.keys.logins.switch_user(self.name);
+                Err(denied)
+            }
+            answer => answer,
+        }
     }
 
     fn send(
@@ -365,17 +385,18 @@ impl<'a> RemoteNode<'a> {
         input: &mut dyn Read,
         progress: Option<&Task>,
     ) -> Result<String, NodeError> {
-        self.judge(&self.call(words, input, progress)?)
+        let login = self.login();
+        self.judge(login, &self.call(login, words, input, progress)?)
     }
 
     fn call(
         &self,
+        login: Login,
         words: &str,
         input: &mut dyn Read,
         progress: Option<&Task>,
     ) -> Result<Output, NodeError> {
-        let mut ssh = self.ssh();
-        ssh.arg(self.login());
+        let mut ssh = self.ssh(login, &[]);
         let held = &self.keys.held;
         if held.contains(self.name) {
             ssh.arg(format!("as {} {words}", held.name()));
@@ -399,17 +420,20 @@ impl<'a> RemoteNode<'a> {
         child.wait_with_output().map_err(NodeError::NoSsh)
     }
 
-    fn judge(&self, output: &Output) -> Result<String, NodeError> {
+    fn judge(&self, login: Login, output: &Output) -> Result<String, NodeError> {
         let stderr = String::from_utf8_lossy(&output.stderr);
         let message = protocol::error_message(&stderr).to_owned();
         let node = self.name.to_owned();
         match output.status.code() {
             Some(0) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            Some(SSH_FAILURE) => Err(NodeError::Unreachable {
-                node,
-                address: self.address,
-                message,
-            }),
+            Some(SSH_FAILURE) => {
+                self.keys.logins.forget_address(self.name);
+                Err(NodeError::Unreachable {
+                    node,
+                    address: login.address,
+                    message,
+                })
+            }
             status => Err(NodeError::Refused {
                 node,
                 kind: Refusal::classify(status, &stderr),

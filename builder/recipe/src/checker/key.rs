@@ -1,5 +1,6 @@
 //! Typed key declarations, used by [`Table`](super::Table) to read values.
 
+use super::unknown::example;
 use super::{Checker, Reported, mistake};
 use crate::language::{
     DefaultPerWord, DefaultSpec, EtcdOptions, HasShape, KeySpec, Nodes, OFF,
@@ -12,6 +13,11 @@ use toml::de::DeValue;
 pub(crate) trait Form<T>: HasShape {
     /// Parses an explicit or default value.
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported>;
+
+    /// Returns the valid value that was probably meant by `text`, as TOML.
+    fn mend(&'static self, _text: &str) -> Option<String> {
+        None
+    }
 }
 
 /// The location of a value, for error messages.
@@ -25,6 +31,47 @@ pub(crate) struct At<'a> {
 impl At<'_> {
     /// Reports a value of the wrong type.
     pub(crate) fn wrong_type(&self, expected: &str, value: &Spanned<DeValue<'_>>) -> Reported {
+        let help = match (expected, self.key.off) {
+            ("a section", Some(instead)) if is_off(value.get_ref()) => instead.to_owned(),
+            ("a section", _) => format!("write a section [{}]", self.path),
+            ("one or more sections", _) => format!("write each as [[{}]]", self.path),
+            _ => self.key.doc.to_owned(),
+        };
+        self.report_type(expected, value, help)
+    }
+
+    /// Reports a value of the wrong type, and proposes one that `form` accepts.
+    pub(crate) fn wrong_type_for<T, F: Form<T> + ?Sized>(
+        &self,
+        form: &'static F,
+        expected: &str,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Reported {
+        let (name, shape) = (self.key.name, form.shape());
+        let text = scalar(value.get_ref());
+        let mended = text.as_deref().and_then(|text| form.mend(text));
+        let help = match (mended, &shape, value.get_ref()) {
+            (Some(list), Shape::List(_), _) => format!("write it in brackets: {name} = {list}"),
+            (Some(item), _, DeValue::Array(_)) => format!("write it without brackets: {item}"),
+            (Some(quoted), ..)
+                if text.as_deref()
+                    == quoted.strip_prefix('"').and_then(|it| it.strip_suffix('"')) =>
+            {
+                format!("write it in quotes: {quoted}")
+            }
+            (Some(bare), ..) if text.as_ref() == Some(&bare) => {
+                format!("write it without quotes: {bare}")
+            }
+            (Some(other), ..) => format!("did you mean {other}?"),
+            (None, Shape::Text(_) | Shape::List(_) | Shape::Choice(_), _) => {
+                format!("for example {}", example(&shape).unwrap_or_default())
+            }
+            (None, ..) => self.key.doc.to_owned(),
+        };
+        self.report_type(expected, value, help)
+    }
+
+    fn report_type(&self, expected: &str, value: &Spanned<DeValue<'_>>, help: String) -> Reported {
         let found = value.get_ref().type_str();
         let message = format!(
             "`{}` must be {expected}, not {} {found}",
@@ -36,32 +83,19 @@ impl At<'_> {
             },
         );
         let found = mistake(value.span(), message).label(format!("expected {expected}"));
-        let found = match (expected, value.get_ref()) {
-            ("a string", DeValue::Integer(number)) => {
-                let text = number.as_str();
-                let guess = match self.key.form.shape() {
-                    Shape::Text(form) => (form.mend)(text),
-                    _ => None,
-                };
-                match guess.filter(|guess| guess != text) {
-                    Some(guess) => found.help(format!("did you mean \"{guess}\"?")),
-                    None => found.help(format!("write it in quotes: \"{text}\"")),
-                }
-            }
-            ("a whole number", DeValue::String(text)) if text.parse::<u64>().is_ok() => {
-                found.help(format!("write it without quotes: {text}"))
-            }
-            ("an array", _) => {
-                found.help(format!("write it in brackets: {} = [...]", self.key.name))
-            }
-            ("a section", value) => match self.key.off.filter(|_| is_off(value)) {
-                Some(instead) => found.help(instead),
-                None => found.help(format!("write a section [{}]", self.path)),
-            },
-            ("one or more sections", _) => found.help(format!("write each as [[{}]]", self.path)),
-            _ => found.help(self.key.doc),
-        };
-        self.checker.report(found)
+        self.checker.report(found.help(help))
+    }
+}
+
+/// Returns a single value as text, also if it is the only item of an array.
+fn scalar(value: &DeValue<'_>) -> Option<String> {
+    match value {
+        DeValue::String(text) => Some(text.to_string()),
+        DeValue::Integer(number) => Some(number.as_str().to_owned()),
+        DeValue::Float(number) => Some(number.as_str().to_owned()),
+        DeValue::Boolean(flag) => Some(flag.to_string()),
+        DeValue::Array(items) if items.len() == 1 => scalar(items.first()?.get_ref()),
+        DeValue::Array(_) | DeValue::Datetime(_) | DeValue::Table(_) => None,
     }
 }
 

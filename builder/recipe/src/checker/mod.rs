@@ -7,6 +7,7 @@ mod forms;
 mod found;
 mod key;
 mod table;
+mod unknown;
 
 pub(crate) use forms::{AnyValues, Between, Flag, ListOf, OneOf, Pair};
 pub(crate) use found::{Located, OptionalValue, own_or};

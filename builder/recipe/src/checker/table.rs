@@ -2,10 +2,11 @@
 
 use super::found::{Located, OptionalValue};
 use super::key::{At, Key, KeyDeclaration, OptionsKey, Required, TableKey, TablesKey};
+use super::unknown::UnknownKey;
 use super::{Checker, Reported, mistake};
-use crate::error::{nearest, one_of};
+use crate::error::one_of;
 use crate::language::{
-    DefaultPerWord, DefaultSpec, KeySpec, Nodes, OptionalDefaultPerWord, RecipeWord, Section, Shape,
+    DefaultPerWord, DefaultSpec, KeySpec, OptionalDefaultPerWord, RecipeWord, Section, Shape,
 };
 use std::ops::Range;
 use toml::Spanned;
@@ -103,8 +104,6 @@ impl<'a> Table<'a> {
             "" => "a recipe".to_owned(),
             name => format!("[{name}]"),
         };
-        let specs = || self.section.keys().map(|key| key.spec);
-        let names = || specs().map(|spec| spec.name);
         let lower = word.to_ascii_lowercase();
         if let Some(instead) = self.off.filter(|_| SWITCHES.contains(&lower.as_str())) {
             let unknown = mistake(span, format!("{place} has no key `{word}`"));
@@ -112,32 +111,15 @@ impl<'a> Table<'a> {
             self.checker.report(unknown);
             return None;
         }
-        let meant = specs()
-            .find(|spec| spec.aka.contains(&lower.as_str()))
-            .map(|spec| spec.name)
-            .or_else(|| nearest(word, names()));
-        let shared = match self.section.name {
-            "node" => Some(self.language),
-            _ => self.section.overrides,
-        };
-        let never = shared.and_then(|shared| match shared.key(word)?.spec.nodes {
-            Nodes::Never(why) => Some((shared, why)),
-            _ => None,
-        });
-        let help = match (meant, never) {
-            (_, Some((shared, why))) => {
-                let place = match shared.name {
-                    "" => format!("write [[{word}]]"),
-                    name => format!("set it in [{name}]"),
-                };
-                format!("it applies to all nodes, so {place}: {why}")
-            }
-            (Some(name), None) => format!("did you mean `{name}`?"),
-            (None, None) => match elsewhere(self.language, self.section, word) {
-                Some(section) => format!("`{word}` belongs in [{section}]"),
-                None => format!("valid keys in {place} are {}", one_of(names())),
-            },
-        };
+        let entries = self.entries?;
+        let (help, meant) = UnknownKey {
+            language: self.language,
+            section: self.section,
+            entries,
+            word,
+            value: entries.get(word)?.get_ref(),
+        }
+        .hint();
         self.checker.report(
             mistake(span, format!("{place} has no key `{word}`"))
                 .label("unknown key")
@@ -455,25 +437,4 @@ pub(crate) fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
         }
         _ => false,
     }
-}
-
-/// Finds a section that has the key `word`, preferring the node counterpart of `here`, then the
-/// first match from the root.
-fn elsewhere(
-    language: &'static Section,
-    here: &'static Section,
-    word: &str,
-) -> Option<&'static str> {
-    let mut all: Vec<&'static Section> = language.sections().collect();
-    let mut next = 0;
-    while let Some(section) = all.get(next).copied() {
-        all.extend(section.sections());
-        next += 1;
-    }
-    all.retain(|section| section.key(word).is_some());
-    let of_nodes = format!("node.{}", here.name);
-    all.iter()
-        .find(|section| section.name == of_nodes)
-        .or(all.first())
-        .map(|section| section.name)
 }

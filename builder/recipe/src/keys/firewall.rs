@@ -1,10 +1,10 @@
 //! Keys of `[firewall]` and `[node.firewall]`.
 
-use super::forms::{NET, PORT};
-use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
+use super::forms::{NET, PORT, TRAFFIC_END};
+use crate::checker::{Flag, Key, ListOf, Located, Many, Optional, Required, TablesKey};
 use crate::keys::texts::Subnet;
-use crate::language::Section;
-use crate::values::OpenPort;
+use crate::language::{DefaultSpec, KeySpec, Section};
+use crate::values::{OpenPort, TrafficEnd};
 
 pub(crate) static FIREWALL: Section = Section {
     name: "firewall",
@@ -16,6 +16,9 @@ pub(crate) static FIREWALL: Section = Section {
         &PEERS.spec,
         &SSH.spec,
         &OPEN.spec,
+        &CONTAINERS.spec,
+        &INPUT.spec,
+        &FORWARD.spec,
     ],
 };
 
@@ -23,7 +26,7 @@ pub(crate) static NODE_FIREWALL: Section = Section {
     name: "node.firewall",
     doc: "This node's firewall, where it differs.",
     overrides: Some(&FIREWALL),
-    own: &[],
+    own: &[&NODE_INPUT.spec, &NODE_FORWARD.spec],
 };
 
 pub(crate) static ENABLED: Key<bool, Required> = Key::default(
@@ -31,7 +34,7 @@ pub(crate) static ENABLED: Key<bool, Required> = Key::default(
     &Flag,
     "false",
     "Whether there is a firewall (nftables). Traffic that no rule allows is dropped. Replies, ICMP \
-     and DHCP are always allowed, and nothing is forwarded.",
+     and DHCP are always allowed.",
 )
 .aka(&["enable", "on", "active"]);
 
@@ -64,6 +67,116 @@ pub(crate) static OPEN: Key<Vec<Located<OpenPort>>, Required> = Key::default(
     "open",
     &ListOf(&PORT),
     "[]",
-    "Additional ports that are open to everyone.",
+    "Additional ports that are open to everyone: `tcp/443`, a range such as `udp/60000-61000`, or \
+     a whole protocol such as `vrrp`, `esp`, `gre` or `ip/112`.",
 )
 .aka(&["ports", "open_ports", "allow_ports"]);
+
+pub(crate) static CONTAINERS: Key<bool, Required> = Key::default(
+    "containers",
+    &Flag,
+    "true",
+    "Whether containers and virtual machines on the node can reach the network and the node's name \
+     server, and be reached at their published ports. They are recognized by the usual interface \
+     names of podman, Docker, Kubernetes, libvirt and Incus.",
+)
+.aka(&["docker", "podman", "kubernetes", "cni"]);
+
+const INPUT_AKA: &[&str] = &["rule", "rules", "inbound", "ingress", "trusted"];
+const FORWARD_AKA: &[&str] = &["forwarding", "nat", "route", "masquerade"];
+
+pub(crate) static INPUT: TablesKey = TablesKey::new(
+    "input",
+    &Many(&INPUT_SECTION),
+    DefaultSpec::Depends("none"),
+    "Traffic to the nodes that is allowed from some sources only.",
+)
+.aka(INPUT_AKA);
+
+pub(crate) static NODE_INPUT: TablesKey = TablesKey::new(
+    "input",
+    &Many(&NODE_INPUT_SECTION),
+    DefaultSpec::Inherited("firewall"),
+    "Traffic to this node that is allowed from some sources only.",
+)
+.aka(INPUT_AKA);
+
+pub(crate) static FORWARD: TablesKey = TablesKey::new(
+    "forward",
+    &Many(&FORWARD_SECTION),
+    DefaultSpec::Depends("none"),
+    "Traffic that the nodes route.",
+)
+.aka(FORWARD_AKA);
+
+pub(crate) static NODE_FORWARD: TablesKey = TablesKey::new(
+    "forward",
+    &Many(&NODE_FORWARD_SECTION),
+    DefaultSpec::Inherited("firewall"),
+    "Traffic that this node routes.",
+)
+.aka(FORWARD_AKA);
+
+static INPUT_SECTION: Section = Section {
+    name: "firewall.input",
+    doc: "Allows traffic to every node.",
+    overrides: None,
+    own: INPUT_KEYS,
+};
+
+static NODE_INPUT_SECTION: Section = Section {
+    name: "node.firewall.input",
+    doc: "Allows traffic to this node. These sections replace all of `[[firewall.input]]`.",
+    overrides: None,
+    own: INPUT_KEYS,
+};
+
+static FORWARD_SECTION: Section = Section {
+    name: "firewall.forward",
+    doc: "Allows traffic through every node, with its replies, and turns forwarding on in the kernel.",
+    overrides: None,
+    own: FORWARD_KEYS,
+};
+
+static NODE_FORWARD_SECTION: Section = Section {
+    name: "node.firewall.forward",
+    doc: "Allows traffic through this node. These sections replace all of `[[firewall.forward]]`.",
+    overrides: None,
+    own: FORWARD_KEYS,
+};
+
+const INPUT_KEYS: &[&KeySpec] = &[&FROM.spec, &PORTS.spec];
+const FORWARD_KEYS: &[&KeySpec] = &[&FROM.spec, &TO.spec, &PORTS.spec, &MASQUERADE.spec];
+
+pub(crate) static FROM: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
+    "from",
+    &ListOf(&TRAFFIC_END),
+    "anywhere",
+    "The sources: networks, addresses, interfaces (`wg0`, `tap*`), names of nodes, `nodes` for all \
+     of them, or `subnet`.",
+)
+.aka(&["source", "sources", "src", "saddr", "interface", "in"]);
+
+pub(crate) static TO: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
+    "to",
+    &ListOf(&TRAFFIC_END),
+    "anywhere",
+    "The destinations, written like `from`.",
+)
+.aka(&["destination", "dest", "dst", "daddr", "out"]);
+
+pub(crate) static PORTS: Key<Vec<Located<OpenPort>>, Optional> = Key::optional(
+    "ports",
+    &ListOf(&PORT),
+    "all traffic",
+    "The destination ports and protocols, written like `firewall.open`.",
+)
+.aka(&["open", "allow", "protocol", "protocols", "dport"]);
+
+pub(crate) static MASQUERADE: Key<bool, Required> = Key::default(
+    "masquerade",
+    &Flag,
+    "false",
+    "Whether the traffic leaves with the node's address as its source (NAT).",
+)
+.aka(&["nat", "snat"]);

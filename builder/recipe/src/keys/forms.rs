@@ -269,10 +269,16 @@ pub(super) static HOSTS: TextForm = TextForm {
     mend: suggest::nothing,
 };
 pub(super) static PORT: TextForm = TextForm {
-    what: "port",
-    pattern: "^(tcp|udp)/[1-9][0-9]*$",
+    what: "port, port range or protocol",
+    pattern: "^((tcp|udp|sctp)/[1-9][0-9]*(-[1-9][0-9]*)?|ip/[1-9][0-9]*|[a-z][a-z0-9]+)$",
     example: "tcp/9100",
     mend: suggest::port,
+};
+pub(super) static TRAFFIC_END: TextForm = TextForm {
+    what: "network, interface or node",
+    pattern: "^[A-Za-z0-9._@:/-]+[*]?$",
+    example: "10.1.0.0/16",
+    mend: suggest::network,
 };
 pub(super) static SSID: TextForm = TextForm {
     what: "name of a wireless network",

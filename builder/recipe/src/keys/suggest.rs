@@ -194,9 +194,27 @@ pub(crate) fn mac(text: &str) -> Option<String> {
     if_valid::<MacAddress>(pairs.join(":").to_ascii_lowercase())
 }
 
-/// Suggests `protocol/port` for input such as `9100` or `9100/tcp`.
+/// Suggests `protocol/port` for input such as `9100`, `9100/tcp`, `6000:6007` or `https`.
 pub(crate) fn port(text: &str) -> Option<String> {
+    const SERVICES: [(&str, &str); 8] = [
+        ("ssh", "tcp/22"),
+        ("http", "tcp/80"),
+        ("https", "tcp/443"),
+        ("dns", "udp/53"),
+        ("ntp", "udp/123"),
+        ("mdns", "udp/5353"),
+        ("postgresql", "tcp/5432"),
+        ("wireguard", "udp/51820"),
+    ];
     let lower = text.trim().to_ascii_lowercase();
+    if let Some((_, port)) = SERVICES.iter().find(|(name, _)| *name == lower) {
+        return Some((*port).to_owned());
+    }
+    let lower = match lower.split_once([':', ' ']) {
+        Some((protocol @ ("tcp" | "udp"), ports)) => format!("{protocol}/{ports}"),
+        _ => lower,
+    };
+    let lower = lower.replace(':', "-").replace("..", "-");
     let turned = match lower.split_once('/') {
         Some((port, protocol)) => format!("{protocol}/{port}"),
         None => format!("tcp/{lower}"),

@@ -1,10 +1,10 @@
 //! Reads `[firewall]` and `[node.firewall]`.
 
 use super::disabled_section::DisabledSection;
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use crate::checker::{Key, KeyDeclaration, Located, Optional, Reported, Table, TablesKey, mistake};
 use crate::keys::firewall as keys;
 use crate::keys::texts::Subnet;
-use crate::resolved::Firewall;
+use crate::resolved::{Firewall, FirewallRule};
 use crate::values::OpenPort;
 use ipnet::IpNet;
 
@@ -26,6 +26,9 @@ pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterF
         .list(&keys::SSH)
         .and_then(|found| check_networks(table, &keys::SSH, found));
     let open = table.list(&keys::OPEN);
+    let containers = table.get(&keys::CONTAINERS);
+    let input = rules(table, &keys::INPUT);
+    let forward = rules(table, &keys::FORWARD);
     let enabled = enabled?.value;
     if !enabled {
         OFF.check(table)?;
@@ -38,6 +41,9 @@ pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterF
             peers: peers?,
             ssh: ssh?,
             open: ports(open?),
+            containers: containers?.value,
+            input: input?.unwrap_or_default(),
+            forward: forward?.unwrap_or_default(),
         },
     })
 }
@@ -57,6 +63,9 @@ pub(super) fn read_node(
         .given(&keys::SSH)
         .and_then(|found| networks(table, &keys::SSH, found));
     let open = table.given(&keys::OPEN);
+    let containers = table.given(&keys::CONTAINERS);
+    let input = rules(table, &keys::NODE_INPUT);
+    let forward = rules(table, &keys::NODE_FORWARD);
     let cluster = cluster?;
     let enabled = enabled?.map_or(cluster.enabled, |found| found.value);
     if !enabled {
@@ -68,6 +77,9 @@ pub(super) fn read_node(
         peers: peers?.unwrap_or_else(|| shared.peers.clone()),
         ssh: ssh?.unwrap_or_else(|| shared.ssh.clone()),
         open: open?.map_or_else(|| shared.open.clone(), |found| ports(found.value)),
+        containers: containers?.map_or(shared.containers, |found| found.value),
+        input: input?.unwrap_or_else(|| shared.input.clone()),
+        forward: forward?.unwrap_or_else(|| shared.forward.clone()),
     };
     Ok(enabled.then_some(firewall))
 }
@@ -79,6 +91,48 @@ const OFF: DisabledSection = DisabledSection {
     except: &[],
     on: "true",
 };
+
+/// Reads the rules of `key`, or returns `None` if it is omitted.
+fn rules(
+    table: &Table<'_>,
+    key: &'static TablesKey,
+) -> Result<Option<Vec<FirewallRule>>, Reported> {
+    let all: Vec<_> = table.sections(key)?.iter().map(rule).collect();
+    let all = all.into_iter().collect::<Result<_, _>>()?;
+    Ok(table.written_at(key).map(|_| all))
+}
+
+fn rule(table: &Table<'_>) -> Result<FirewallRule, Reported> {
+    let from = restriction(table, &keys::FROM);
+    let to = restriction(table, &keys::TO);
+    let ports = restriction(table, &keys::PORTS);
+    let masquerade = table.get(&keys::MASQUERADE);
+    Ok(FirewallRule {
+        from: from?,
+        to: to?,
+        ports: ports?,
+        masquerade: masquerade?.value,
+    })
+}
+
+/// Reads a list that restricts a rule. An empty one is rejected, since it could mean either
+/// everything or nothing.
+fn restriction<T>(
+    table: &Table<'_>,
+    key: &'static Key<Vec<Located<T>>, Optional>,
+) -> Result<Vec<T>, Reported> {
+    let Some(found) = table.given(key)? else {
+        return Ok(Vec::new());
+    };
+    if found.value.is_empty() {
+        return Err(table.checker().report(
+            mistake(found.span, format!("`{}` is empty", table.path(key)))
+                .label("expected at least one")
+                .help("to allow all, remove the key; to allow none, remove the section"),
+        ));
+    }
+    Ok(found.value.into_iter().map(|one| one.value).collect())
+}
 
 fn networks(
     table: &Table<'_>,

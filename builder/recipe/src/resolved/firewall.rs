@@ -1,6 +1,6 @@
 //! The nodes' firewall.
 
-use crate::values::OpenPort;
+use crate::values::{OpenPort, TrafficEnd};
 use ipnet::IpNet;
 use serde::Serialize;
 use std::net::IpAddr;
@@ -16,6 +16,24 @@ pub struct Firewall {
     pub ssh: Vec<IpNet>,
     /// Ports that are open to all hosts.
     pub open: Vec<OpenPort>,
+    /// Whether containers and virtual machines on the node can use the network.
+    pub containers: bool,
+    /// Additional traffic to the node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub input: Vec<FirewallRule>,
+    /// Traffic that the node routes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub forward: Vec<FirewallRule>,
+}
+
+/// Traffic that is allowed. An empty list does not restrict it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FirewallRule {
+    pub from: Vec<TrafficEnd>,
+    pub to: Vec<TrafficEnd>,
+    pub ports: Vec<OpenPort>,
+    /// Whether it leaves with the node's address as its source. Only for forwarded traffic.
+    pub masquerade: bool,
 }
 
 impl Firewall {

@@ -24,6 +24,7 @@ mod rights;
 mod secret;
 mod snapshots;
 mod system;
+mod traffic;
 mod updates;
 mod warning;
 
@@ -40,7 +41,7 @@ pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
 pub use file::{AdminFile, ContentSource, FileContent, UserFile};
-pub use firewall::Firewall;
+pub use firewall::{Firewall, FirewallRule};
 pub use image::{
     ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
 };
@@ -66,6 +67,7 @@ pub use rights::{
 pub use secret::{Secret, SecretKind, SecretSource};
 pub use snapshots::{Period, Snapshots, Upload};
 pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
+pub use traffic::TrafficMatch;
 pub use updates::{BeforeRestart, UpdateSettings};
 pub use warning::{Warning, majority};
 

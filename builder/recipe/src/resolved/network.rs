@@ -75,6 +75,9 @@ impl Network {
             || self.addressing == Addressing::Dhcp
             || self.accept_ra == Some(true)
             || self.addresses.iter().any(|own| own.addr().is_ipv6())
+            || self.routes.iter().any(
+                |route| matches!(route.gateway, IpAddr::V6(six) if six.is_unicast_link_local()),
+            )
     }
 
     /// Returns the interface that can reach `router` directly, or `None` if it is not in any known

@@ -1,4 +1,4 @@
-//! Network value types: MAC addresses, VLANs, domain names, interface addresses and ports.
+//! Network value types: MAC addresses, VLANs, domain names and interface addresses.
 
 use super::{InterfaceName, San, ValueError, ip_address, is_mapped, serialize_as_text, wrong};
 use ipnet::IpNet;
@@ -7,7 +7,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-serialize_as_text!(MacAddress, DomainName, HostsEntry, OpenPort);
+serialize_as_text!(MacAddress, DomainName, HostsEntry);
 
 /// A unicast MAC address (EUI-48).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -196,56 +196,6 @@ impl FromStr for HostsEntry {
     }
 }
 
-/// A port that is open to all hosts, such as `tcp/9100`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct OpenPort {
-    pub protocol: Protocol,
-    /// Never 0.
-    pub port: u16,
-}
-
-/// A transport protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Protocol {
-    Tcp,
-    Udp,
-}
-
-impl Protocol {
-    /// Returns the name used by recipes and nftables.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Tcp => "tcp",
-            Self::Udp => "udp",
-        }
-    }
-}
-
-impl fmt::Display for OpenPort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.protocol.as_str(), self.port)
-    }
-}
-
-impl FromStr for OpenPort {
-    type Err = ValueError;
-
-    fn from_str(text: &str) -> Result<Self, ValueError> {
-        let bad = || wrong(text, "a port: expected tcp/PORT or udp/PORT");
-        let (protocol, port) = text.split_once('/').ok_or_else(bad)?;
-        let protocol = match protocol {
-            "tcp" => Protocol::Tcp,
-            "udp" => Protocol::Udp,
-            _ => return Err(bad()),
-        };
-        if port.starts_with(['0', '+']) {
-            return Err(bad());
-        }
-        let port = port.parse().map_err(|_| bad())?;
-        Ok(Self { protocol, port })
-    }
-}
-
 /// An interface address with its prefix length, such as `10.1.0.5/24`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct InterfaceAddress(pub(crate) IpNet);
@@ -322,21 +272,6 @@ mod tests {
             "10.0.0.1",
             "registry 10.0.0.1",
             "10.0.0.1 10.0.0.2"
-        ]));
-    }
-
-    #[test]
-    fn parses_open_ports() {
-        let port: OpenPort = "udp/161".parse().unwrap();
-        assert_eq!((port.protocol, port.port), (Protocol::Udp, 161));
-        assert!(bad::<OpenPort>(&[
-            "",
-            "161",
-            "tcp/0",
-            "tcp/65536",
-            "sctp/5",
-            "tcp/+5",
-            "TCP/5"
         ]));
     }
 

@@ -24,7 +24,7 @@ fn json(table: &Table) -> serde_json::Value {
 }
 
 /// Returns a valid value for `shape`.
-fn right(shape: &Shape) -> Value {
+pub(crate) fn right(shape: &Shape) -> Value {
     match shape {
         Shape::Text(text) => text.example.into(),
         Shape::Integer { min, .. } => i64::try_from(*min).unwrap().into(),
@@ -111,13 +111,13 @@ fn wrong(shape: &Shape) -> Vec<Value> {
 }
 
 /// A key's path from the root, and its shape.
-struct Place {
-    path: Vec<&'static str>,
-    shape: Shape,
+pub(crate) struct Place {
+    pub(crate) path: Vec<&'static str>,
+    pub(crate) shape: Shape,
 }
 
 /// Returns all keys below `section`, including subsections.
-fn places(section: &'static Section, above: &[&'static str]) -> Vec<Place> {
+pub(crate) fn places(section: &'static Section, above: &[&'static str]) -> Vec<Place> {
     let mut all = Vec::new();
     for key in section.keys() {
         let mut path = above.to_vec();
@@ -134,7 +134,7 @@ fn places(section: &'static Section, above: &[&'static str]) -> Vec<Place> {
 }
 
 /// Returns a valid recipe with `value` at `path`. Intermediate sections get their required keys.
-fn with(path: &[&'static str], value: Value) -> Table {
+pub(crate) fn with(path: &[&'static str], value: Value) -> Table {
     fn put(table: &mut Table, section: &'static Section, path: &[&'static str], value: Value) {
         let [name, rest @ ..] = path else {
             panic!("a path has a key")

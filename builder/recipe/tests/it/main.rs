@@ -21,6 +21,7 @@ mod public;
 mod recipes;
 mod secrets;
 mod shipped;
+mod suggestions;
 mod system;
 mod templates;
 mod without_etcd;

@@ -103,7 +103,7 @@ fn wrong_ways_to_disable_etcd_suggest_the_right_keys() {
         }
     }
     let (_, help) = mistake(&with_second("role = \"worker\""));
-    assert_eq!(help, "did you mean `member`?");
+    assert_eq!(help, "did you mean `member`? It is true or false");
 }
 
 #[test]

@@ -106,6 +106,7 @@ fn describe(phase: &Phase) -> String {
         Phase::Locked => "waiting for its state key".to_owned(),
         Phase::CannotStart(reason) => format!("unable to start: {reason}"),
         Phase::System => "starting services".to_owned(),
+        Phase::NoAddress => "running, but without its address".to_owned(),
         Phase::Failing(output) => format!("etcd does not start: {output}"),
         Phase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
         Phase::Unhealthy(reason) => format!("etcd unhealthy: {reason}"),

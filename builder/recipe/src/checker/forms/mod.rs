@@ -32,8 +32,15 @@ where
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
         match value.get_ref().as_str() {
             Some(text) => self.parse(at, at.path, text, value.span()),
-            None => Err(at.wrong_type("a string", value)),
+            None => Err(at.wrong_type_for::<T, _>(self, "a string", value)),
         }
+    }
+
+    fn mend(&'static self, text: &str) -> Option<String> {
+        let guesses = [Some(text.to_owned()), (self.mend)(text)];
+        let mut valid = guesses.into_iter().flatten();
+        let guess = valid.find(|guess| guess.parse::<T>().is_ok())?;
+        Some(format!("{guess:?}"))
     }
 }
 
@@ -51,9 +58,9 @@ impl TextForm {
         T::Err: Display,
     {
         text.parse().map_err(|why: T::Err| {
-            let help = match (self.mend)(text) {
-                Some(guess) if guess != text => format!("did you mean \"{guess}\"?"),
-                _ => format!("for example \"{}\"", self.example),
+            let help = match Form::<T>::mend(self, text) {
+                Some(guess) => format!("did you mean {guess}?"),
+                None => format!("for example \"{}\"", self.example),
             };
             at.checker.report(
                 mistake(span, format!("`{path}`: {why}"))
@@ -80,7 +87,7 @@ impl<T: TryFrom<u64>> Form<T> for Between {
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
         let Self(min, max) = self;
         let DeValue::Integer(number) = value.get_ref() else {
-            return Err(at.wrong_type("a whole number", value));
+            return Err(at.wrong_type_for::<T, _>(self, "a whole number", value));
         };
         u64::from_str_radix(number.as_str(), number.radix())
             .ok()
@@ -95,6 +102,13 @@ impl<T: TryFrom<u64>> Form<T> for Between {
                 )
             })
     }
+
+    fn mend(&'static self, text: &str) -> Option<String> {
+        let number: u64 = text.trim().parse().ok()?;
+        (self.0..=self.1)
+            .contains(&number)
+            .then(|| number.to_string())
+    }
 }
 
 pub(crate) struct Flag;
@@ -108,7 +122,15 @@ impl HasShape for Flag {
 impl Form<bool> for Flag {
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<bool, Reported> {
         let flag = value.get_ref().as_bool();
-        flag.ok_or_else(|| at.wrong_type("true or false", value))
+        flag.ok_or_else(|| at.wrong_type_for(self, "true or false", value))
+    }
+
+    fn mend(&'static self, text: &str) -> Option<String> {
+        match text.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "on" | "1" => Some("true".to_owned()),
+            "false" | "no" | "off" | "0" => Some("false".to_owned()),
+            _ => None,
+        }
     }
 }
 
@@ -138,7 +160,7 @@ impl<W: RecipeWord> HasShape for OneOf<W> {
 impl<W: RecipeWord> Form<W> for OneOf<W> {
     fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<W, Reported> {
         let Some(text) = value.get_ref().as_str() else {
-            return Err(at.wrong_type("a string", value));
+            return Err(at.wrong_type_for::<W, _>(self, "a string", value));
         };
         if let Some(&found) = W::ALL.iter().find(|word| word.word() == text) {
             return Ok(found);
@@ -159,6 +181,15 @@ impl<W: RecipeWord> Form<W> for OneOf<W> {
                 .help(help),
         ))
     }
+
+    fn mend(&'static self, text: &str) -> Option<String> {
+        let text = match text {
+            "false" => "no",
+            other => other,
+        };
+        let word = nearest(text, W::ALL.iter().map(|word| word.word()))?;
+        Some(format!("{word:?}"))
+    }
 }
 
 /// An array whose elements all have the same form.
@@ -177,12 +208,24 @@ impl<T> Form<Vec<Located<T>>> for ListOf<T> {
         value: &Spanned<DeValue<'_>>,
     ) -> Result<Vec<Located<T>>, Reported> {
         let Some(array) = value.get_ref().as_array() else {
-            return Err(at.wrong_type("an array", value));
+            return Err(at.wrong_type_for(self, "an array", value));
         };
         let read_all: Vec<Result<Located<T>, Reported>> = array
             .iter()
             .map(|item| Ok(Located::written(self.0.read(at, item)?, item.span())))
             .collect();
         read_all.into_iter().collect()
+    }
+
+    fn mend(&'static self, text: &str) -> Option<String> {
+        let words = || {
+            let words = text.split([',', ' ']).filter(|word| !word.is_empty());
+            let items: Vec<String> = words.map(|word| self.0.mend(word)).collect::<Option<_>>()?;
+            Some(items.join(", "))
+        };
+        let whole = self.0.mend(text);
+        let is_valid = whole == Some(format!("{text:?}"));
+        let items = if is_valid { whole } else { words().or(whole) };
+        Some(format!("[{}]", items?))
     }
 }

@@ -1,13 +1,49 @@
-//! Warns if the firewall blocks access that the recipe grants elsewhere.
+//! Checks that firewall rules can match, and warns if the firewall blocks access that the recipe
+//! grants elsewhere.
 
 use super::one_node::OneNode;
-use crate::resolved::Warning;
+use crate::checker::{TablesKey, mistake};
+use crate::keys::{self, firewall, node};
+use crate::resolved::{FirewallRule, Warning};
 
 pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
-    let firewall = at.node.firewall.as_ref();
-    if at.node.access.ssh.is_some() && firewall.is_some_and(|own| own.ssh.is_empty()) {
+    let Some(own) = &at.node.firewall else {
+        return;
+    };
+    if at.node.access.ssh.is_some() && own.ssh.is_empty() {
         warnings.push(Warning::ClosedSsh {
             node: at.node.name.clone(),
         });
+    }
+    for rule in &own.input {
+        check_rule(at, rule, &firewall::INPUT);
+    }
+    for rule in &own.forward {
+        check_rule(at, rule, &firewall::FORWARD);
+    }
+}
+
+fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
+    let refuse = |why: String, help: &str| {
+        let (span, path) = at.place(&node::FIREWALL, &keys::FIREWALL, key);
+        let never = mistake(span, format!("`{path}`: {why}")).label("a rule never matches");
+        at.report(never.help(help));
+    };
+    let [from, to] = [&rule.from, &rule.to].map(|ends| at.recipe().traffic(ends));
+    if !(from.has_ipv4() && to.has_ipv4() || from.has_ipv6() && to.has_ipv6()) {
+        let why = "one of `from` and `to` is IPv4, the other IPv6".to_owned();
+        refuse(why, "use networks of the same family");
+    }
+    let network = &at.node.network;
+    let extras = network.extra.iter().map(|one| (&one.interface, one.mac));
+    for (label, mac) in extras.chain([(&network.interface, network.mac)]) {
+        let mut names = from.interfaces.iter().chain(&to.interfaces);
+        if mac.is_some() && names.any(|name| name == label.as_str()) {
+            let why = format!(
+                "{} finds {label} by its MAC address, so the kernel may name it differently",
+                at.node.name
+            );
+            refuse(why, "name the interface's network instead");
+        }
     }
 }

@@ -3,8 +3,8 @@
 use crate::checker::{KeyDeclaration, Located, Reported, Table, TablesKey, mistake};
 use crate::keys::network as keys;
 use crate::keys::network::bundle;
-use crate::resolved::{BondMode, BundleKind, InterfaceBundle, Network};
-use crate::values::InterfaceName;
+use crate::resolved::{Addressing, BondMode, BundleKind, InterfaceBundle, Network};
+use crate::values::{InterfaceName, link_name};
 
 /// The bond and bridge sections of the cluster or a node. A field is `None` if there are no
 /// sections of that kind.
@@ -147,6 +147,12 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
     let extras = network.extra.iter().map(|extra| &extra.interface);
     let addressed: Vec<&InterfaceName> =
         std::iter::once(&network.interface).chain(extras).collect();
+    let extras = network.extra.iter().map(|one| (&one.interface, one.vlan));
+    let vlans: Vec<String> = extras
+        .chain([(&network.interface, network.vlan)])
+        .filter(|(_, vlan)| vlan.is_some())
+        .map(|(interface, vlan)| link_name(interface, vlan))
+        .collect();
     for bundle in &network.bundles {
         let name = &bundle.name;
         let section: &'static dyn KeyDeclaration = match bundle.kind {
@@ -164,7 +170,41 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 "remove it: a bond or bridge is found by its name".to_owned(),
             );
         }
+        let mut extras = network.extra.iter();
+        if extras.any(|extra| extra.interface == *name && extra.mac.is_some()) {
+            return refuse(
+                &keys::EXTRA,
+                format!("{name} is not a network card, so it cannot have `mac`"),
+                "no card has this address and this name",
+                "remove `mac`: a bond or bridge is found by its name".to_owned(),
+            );
+        }
+        if vlans.contains(&name.to_string()) {
+            return refuse(
+                section,
+                format!("{name} is also the name of a VLAN"),
+                "taken",
+                "choose a different name".to_owned(),
+            );
+        }
+        let is_leased = network.addressing == Addressing::Dhcp;
+        if network.interface == *name && is_leased && bundle.interfaces.is_empty() {
+            return refuse(
+                section,
+                format!("{name} has no network card, so no DHCP server can reach it"),
+                "not connected",
+                "add `interfaces = [\"eth0\"]`".to_owned(),
+            );
+        }
         for port in &bundle.interfaces {
+            if vlans.contains(&port.to_string()) {
+                return refuse(
+                    section,
+                    format!("the VLAN {port} is part of {name}, so it cannot have addresses"),
+                    "one interface for both",
+                    format!("put the VLAN on {name} instead, and its network card into {name}"),
+                );
+            }
             let inner = network.bundles.iter().find(|other| other.name == *port);
             if inner.is_some_and(|inner| bundle.kind.is_bond() || !inner.kind.is_bond()) {
                 return refuse(

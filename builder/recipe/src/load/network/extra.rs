@@ -247,12 +247,29 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         let earlier = links.get(..at).unwrap_or_default();
         if earlier
             .iter()
-            .any(|other| (other.0, other.1) == (interface, *vlan))
+            .any(|other| link_name(other.0, other.1) == name)
         {
             return Err(table.checker().report(
                 mistake(place(), format!("the interface {name} is defined twice"))
                     .label("each interface and VLAN once")
                     .help("the cluster's interface is `network.interface`; put one of the two on a VLAN"),
+            ));
+        }
+        if vlan.is_some() && links.iter().any(|other| other.0.as_str() == name) {
+            let message = format!("{name} is the name of both a VLAN and an `interface`");
+            return Err(table.checker().report(
+                mistake(place(), message)
+                    .label("one name for two interfaces")
+                    .help("name the network card in `interface`, and the VLAN's ID in `vlan`"),
+            ));
+        }
+        let mut others = earlier.iter().filter(|other| other.0 != *interface);
+        if let Some((other, ..)) = others.find(|other| mac.is_some() && other.2 == *mac) {
+            let message = format!("{other} and {interface} have the same `mac`");
+            return Err(table.checker().report(
+                mistake(place(), message)
+                    .label("one network card under two names")
+                    .help("use one `interface` for each card"),
             ));
         }
         let other_card = earlier

@@ -1,0 +1,147 @@
+//! Rejects settings with which sshd would not start, or `imgbuild deploy` could not log in.
+
+use super::parse::{Setting, matches, matches_list};
+use crate::ComposeNodeError;
+
+/// Common settings that sshd rejects in a `Match` block.
+const ONLY_GLOBAL: [&str; 16] = [
+    "AddressFamily",
+    "Ciphers",
+    "Compression",
+    "DebianBanner",
+    "HostKey",
+    "HostKeyAlgorithms",
+    "KexAlgorithms",
+    "ListenAddress",
+    "MACs",
+    "MaxStartups",
+    "PermitUserEnvironment",
+    "Port",
+    "PrintMotd",
+    "StrictModes",
+    "UseDNS",
+    "UsePAM",
+];
+
+const ROOT_LOGINS: [&str; 5] = [
+    "yes",
+    "no",
+    "prohibit-password",
+    "without-password",
+    "forced-commands-only",
+];
+
+/// Authentication methods, with the settings that enable them and whether sshd does by default.
+const METHODS: [(&str, &[&str], bool); 5] = [
+    ("publickey", &["PubkeyAuthentication"], true),
+    ("password", &["PasswordAuthentication"], true),
+    (
+        "keyboard-interactive",
+        &[
+            "KbdInteractiveAuthentication",
+            "ChallengeResponseAuthentication",
+        ],
+        true,
+    ),
+    ("hostbased", &["HostbasedAuthentication"], false),
+    ("gssapi-with-mic", &["GSSAPIAuthentication"], false),
+];
+
+/// Checks that sshd starts.
+pub(super) fn starts(settings: &[Setting]) -> Result<(), ComposeNodeError> {
+    for setting in settings {
+        if !setting.is_global() && ONLY_GLOBAL.iter().any(|keyword| setting.is(keyword)) {
+            return Err(setting.refuse(
+                "is in a Match block, where sshd does not accept it",
+                "move it above the first Match line",
+            ));
+        }
+        let value = setting.value().to_ascii_lowercase();
+        if setting.is("PermitRootLogin") && !ROOT_LOGINS.contains(&value.as_str()) {
+            return Err(setting.refuse(
+                "is not valid, and sshd does not start",
+                "use yes, no, prohibit-password or forced-commands-only",
+            ));
+        }
+        if setting.is("AuthenticationMethods") {
+            check_methods(settings, setting)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that at least one list of an `AuthenticationMethods` has only enabled methods.
+fn check_methods(settings: &[Setting], methods: &Setting) -> Result<(), ComposeNodeError> {
+    let disabled = |method: &str| {
+        let name = method.split(':').next()?;
+        let (_, keywords, by_default) = METHODS.iter().find(|known| known.0 == name)?;
+        let switches = || {
+            let is_switch = |setting: &&Setting| keywords.iter().any(|one| setting.is(one));
+            settings.iter().filter(is_switch)
+        };
+        let is_on = |setting: &Setting| setting.value().eq_ignore_ascii_case("yes");
+        let global = switches().find(|one| one.is_global());
+        let in_block = !methods.is_global() && switches().any(is_on);
+        (!in_block && !global.map_or(*by_default, is_on)).then_some(keywords[0])
+    };
+    let lists = methods.arguments.iter();
+    let missing: Option<Vec<&str>> = lists
+        .map(|list| list.split(',').find_map(disabled))
+        .collect();
+    match missing.as_deref() {
+        Some([keyword, ..]) => Err(methods.refuse(
+            "needs a method that is turned off",
+            &format!("set `{keyword} yes` in the same file"),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Checks for the few settings that the `Match` block of `user` cannot override.
+pub(super) fn admits(settings: &[Setting], user: &str) -> Result<(), ComposeNodeError> {
+    const HOST_KEY: &str = "ssh-ed25519";
+    if let Some(setting) = settings.iter().find(|one| one.is("HostKeyAlgorithms")) {
+        let list = setting.value();
+        let is_offered = match list.strip_prefix('-') {
+            Some(removed) => !matches_list(removed, HOST_KEY),
+            None => list.starts_with(['+', '^']) || matches_list(list, HOST_KEY),
+        };
+        if !is_offered {
+            return Err(setting.refuse(
+                "hides the host key by which `imgbuild deploy` recognizes the node",
+                "allow ssh-ed25519",
+            ));
+        }
+    }
+    // sshd adds up the lists of all blocks that match.
+    let in_blocks = settings.iter().filter(|one| !one.criteria.is_empty());
+    for setting in in_blocks.filter(|one| can_match(&one.criteria, user)) {
+        let denies = |name| {
+            let patterns = setting.arguments.iter();
+            let mut names = patterns.filter_map(|pattern| pattern.split('@').next());
+            names.any(|pattern| matches(pattern, name))
+        };
+        if setting.is("DenyUsers") && denies(user) || setting.is("DenyGroups") && denies("root") {
+            return Err(setting.refuse(
+                "in this Match block would lock `imgbuild deploy` out",
+                &format!(
+                    "add `User *,!{user}` to the Match line; to limit deploys by address, set \
+                     `firewall.ssh`"
+                ),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a `Match` block can apply to `user`, whose only group is root.
+fn can_match(criteria: &[String], user: &str) -> bool {
+    let words: Vec<&str> = criteria.iter().flat_map(|word| word.split('=')).collect();
+    words
+        .windows(2)
+        .all(|pair| match pair[0].to_ascii_lowercase().as_str() {
+            "user" => matches_list(pair[1], user),
+            "group" => matches_list(pair[1], "root"),
+            _ => true,
+        })
+}

@@ -1,0 +1,157 @@
+//! Reads sshd_config(5) as sshd does: in order, with `Include` expanded in place.
+
+use crate::ComposeNodeError;
+
+/// sshd's limit for nested `Include` directives.
+const MAX_DEPTH: usize = 16;
+/// Stops files that include each other many times.
+const MAX_SETTINGS: usize = 100_000;
+
+/// One line of the configuration.
+#[derive(Clone, Debug)]
+pub(super) struct Setting {
+    /// Path relative to the root.
+    pub(super) file: String,
+    pub(super) line: usize,
+    pub(super) keyword: String,
+    pub(super) arguments: Vec<String>,
+    /// The criteria of the enclosing `Match` blocks. Empty outside of them.
+    pub(super) criteria: Vec<String>,
+}
+
+impl Setting {
+    pub(super) fn is(&self, keyword: &str) -> bool {
+        self.keyword.eq_ignore_ascii_case(keyword)
+    }
+
+    /// Returns the first argument.
+    pub(super) fn value(&self) -> &str {
+        self.arguments.first().map_or("", String::as_str)
+    }
+
+    /// Whether it applies to every connection.
+    pub(super) fn is_global(&self) -> bool {
+        let mut criteria = self.criteria.iter();
+        criteria.all(|word| word.eq_ignore_ascii_case("all"))
+    }
+
+    /// Returns the error that rejects this line.
+    pub(super) fn refuse(&self, problem: &str, instead: &str) -> ComposeNodeError {
+        let (keyword, arguments) = (&self.keyword, self.arguments.join(" "));
+        ComposeNodeError::Sshd {
+            file: self.file.clone(),
+            line: self.line,
+            problem: format!("`{keyword} {arguments}` {problem}"),
+            instead: instead.to_owned(),
+        }
+    }
+}
+
+/// The files that the configuration can consist of.
+pub(super) struct Files<'a> {
+    /// Paths relative to the root, sorted.
+    pub(super) paths: Vec<&'a str>,
+    pub(super) read: &'a dyn Fn(&str) -> String,
+}
+
+impl Files<'_> {
+    /// Returns the settings of `file` and of the files that it includes.
+    pub(super) fn settings(&self, file: &str) -> Result<Vec<Setting>, ComposeNodeError> {
+        let mut settings = Vec::new();
+        self.append(file, &[], 0, &mut settings)?;
+        Ok(settings)
+    }
+
+    fn append(
+        &self,
+        file: &str,
+        outer: &[String],
+        depth: usize,
+        settings: &mut Vec<Setting>,
+    ) -> Result<(), ComposeNodeError> {
+        // A `Match` block ends with its file.
+        let mut criteria = outer.to_vec();
+        for (text, line) in (self.read)(file).lines().zip(1..) {
+            let Some((keyword, arguments)) = split(text) else {
+                continue;
+            };
+            let setting = Setting {
+                file: file.to_owned(),
+                line,
+                keyword,
+                arguments,
+                criteria: criteria.clone(),
+            };
+            settings.push(setting.clone());
+            if setting.is("Match") {
+                criteria = [outer, &setting.arguments].concat();
+            } else if setting.is("Include") {
+                if depth == MAX_DEPTH || settings.len() > MAX_SETTINGS {
+                    let problem = "includes itself, and sshd does not start";
+                    return Err(setting.refuse(problem, "remove the line"));
+                }
+                for path in self.paths.iter().filter(|path| includes(&setting, path)) {
+                    self.append(path, &criteria, depth + 1, settings)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether `setting` is an `Include` of the file at `path`.
+pub(super) fn includes(setting: &Setting, path: &str) -> bool {
+    let names = |pattern: &String| {
+        let pattern = match pattern.strip_prefix('/') {
+            Some(absolute) => absolute.to_owned(),
+            None => format!("etc/ssh/{pattern}"),
+        };
+        pattern.split('/').count() == path.split('/').count() && matches(&pattern, path)
+    };
+    setting.is("Include") && setting.arguments.iter().any(names)
+}
+
+/// Splits a line into its keyword and arguments. Returns `None` for comments and empty lines.
+fn split(line: &str) -> Option<(String, Vec<String>)> {
+    let line = line.trim();
+    if line.is_empty() || line.starts_with('#') {
+        return None;
+    }
+    let (keyword, rest) = line.split_once([' ', '\t', '=']).unwrap_or((line, ""));
+    let arguments = rest
+        .trim_start_matches([' ', '\t', '='])
+        .split_whitespace()
+        .take_while(|word| !word.starts_with('#'))
+        .map(|word| word.replace(['"', '\''], ""));
+    Some((keyword.to_owned(), arguments.collect()))
+}
+
+/// Whether `text` matches a pattern with the wildcards `*` and `?`.
+pub(super) fn matches(pattern: &str, text: &str) -> bool {
+    let text = text.as_bytes();
+    // Whether the pattern so far matches the first `n` bytes of the text.
+    let mut reached = vec![false; text.len() + 1];
+    reached[0] = true;
+    for wanted in pattern.bytes() {
+        if wanted == b'*' {
+            for at in 1..reached.len() {
+                reached[at] |= reached[at - 1];
+            }
+        } else {
+            for at in (1..reached.len()).rev() {
+                reached[at] = reached[at - 1] && (wanted == b'?' || wanted == text[at - 1]);
+            }
+            reached[0] = false;
+        }
+    }
+    reached[text.len()]
+}
+
+/// Whether `text` matches a comma-separated list of patterns, in which `!` excludes.
+pub(super) fn matches_list(list: &str, text: &str) -> bool {
+    let excludes = |pattern: &str| {
+        let negated = pattern.strip_prefix('!');
+        negated.is_some_and(|pattern| matches(pattern, text))
+    };
+    !list.split(',').any(excludes) && list.split(',').any(|pattern| matches(pattern, text))
+}

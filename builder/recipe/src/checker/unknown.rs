@@ -1,0 +1,268 @@
+//! Hints for unknown keys. A key is only suggested if it can take the value that was written.
+
+use crate::error::{nearest, one_of};
+use crate::language::{DefaultSpec, KeySpec, Nodes, Section, Shape};
+use regex::Regex;
+use toml::de::{DeTable, DeValue};
+
+/// A key that its section does not have.
+pub(super) struct UnknownKey<'a> {
+    /// The root section.
+    pub(super) language: &'static Section,
+    pub(super) section: &'static Section,
+    /// All keys written in the section, including this one.
+    pub(super) entries: &'a DeTable<'a>,
+    pub(super) word: &'a str,
+    pub(super) value: &'a DeValue<'a>,
+}
+
+/// A section and whether it is repeated.
+#[derive(Clone, Copy)]
+struct Place {
+    section: &'static Section,
+    is_repeated: bool,
+}
+
+impl Place {
+    fn header(self) -> String {
+        if self.is_repeated {
+            format!("[[{}]]", self.section.name)
+        } else {
+            format!("[{}]", self.section.name)
+        }
+    }
+
+    fn is_of_node(self) -> bool {
+        self.section.name.split('.').next() == Some("node")
+    }
+}
+
+impl UnknownKey<'_> {
+    /// Returns the hint, and the key of this section that was probably intended.
+    pub(super) fn hint(&self) -> (String, Option<&'static str>) {
+        if let Some(hint) = self.for_all_nodes() {
+            return (hint, None);
+        }
+        let lower = self.word.to_ascii_lowercase();
+        let free = || {
+            let specs = self.section.keys().map(|key| key.spec);
+            specs.filter(|spec| !self.entries.contains_key(spec.name))
+        };
+        let is_fit = |spec: &&KeySpec| fits(&spec.form.shape(), self.value);
+        let is_synonym = |spec: &&KeySpec| spec.aka.contains(&lower.as_str());
+        let meant = |name| (format!("did you mean `{name}`?"), Some(name));
+        if let Some(spec) = free().filter(is_synonym).find(is_fit) {
+            return meant(spec.name);
+        }
+        if let Some(hint) = self.elsewhere() {
+            return (hint, None);
+        }
+        let near = free().filter(|spec| nearest(self.word, [spec.name]).is_some());
+        if let Some(name) = nearest(self.word, near.filter(is_fit).map(|spec| spec.name)) {
+            return meant(name);
+        }
+        // With a value of the wrong type as well, only a synonym or a slip of one letter is likely.
+        let is_slip = |spec: &&KeySpec| strsim::osa_distance(&lower, spec.name) <= 1;
+        if let Some(spec) = free().find(is_synonym).or_else(|| free().find(is_slip)) {
+            let hint = match spec.form.shape() {
+                Shape::Tables(inner) => format!("did you mean a section [[{}]]?", inner.name),
+                Shape::Table(inner) => format!("did you mean a section [{}]?", inner.name),
+                Shape::Flag => format!("did you mean `{}`? It is true or false", spec.name),
+                shape => match example(&shape) {
+                    Some(value) => format!("did you mean `{0}`, as in `{0} = {value}`?", spec.name),
+                    None => format!("did you mean a section [{}]?", self.path(spec.name)),
+                },
+            };
+            return (hint, Some(spec.name));
+        }
+        // The key of a subsection, with a value that is wrong there too.
+        let inner = self.section.keys().find_map(|key| match key.shape() {
+            Shape::Table(inner) if !self.section.name.is_empty() => {
+                Some((inner.name, example(&inner.key(self.word)?.shape())?))
+            }
+            _ => None,
+        });
+        if let Some((name, value)) = inner {
+            let word = self.word;
+            return (
+                format!("`{word}` belongs in [{name}], as in `{word} = {value}`"),
+                None,
+            );
+        }
+        let names = self.section.keys().map(|key| key.spec.name);
+        let place = match self.section.name {
+            "" => "a recipe".to_owned(),
+            name => format!("[{name}]"),
+        };
+        (format!("valid keys in {place} are {}", one_of(names)), None)
+    }
+
+    fn path(&self, key: &str) -> String {
+        match self.section.name {
+            "" => key.to_owned(),
+            section => format!("{section}.{key}"),
+        }
+    }
+
+    /// Returns the hint for a cluster key that nodes cannot override.
+    fn for_all_nodes(&self) -> Option<String> {
+        let shared = match self.section.name {
+            "node" => self.language,
+            _ => self.section.overrides?,
+        };
+        let key = shared.key(self.word)?;
+        let Nodes::Never(why) = key.spec.nodes else {
+            return None;
+        };
+        if matches!(key.shape(), Shape::Tables(_)) && self.value.is_str() {
+            return None;
+        }
+        let place = match (shared.name, key.shape()) {
+            ("", Shape::Table(_)) => format!("write [{}]", self.word),
+            ("", _) => format!("write [[{}]]", self.word),
+            (name, _) => format!("set it in [{name}]"),
+        };
+        Some(format!("it applies to all nodes, so {place}: {why}"))
+    }
+
+    /// Returns the hint for a key of a different section, if it is clear which one is meant.
+    fn elsewhere(&self) -> Option<String> {
+        let word = self.word;
+        let all = places(self.language);
+        let here = *all.iter().find(|it| it.section.name == self.section.name)?;
+        let takes = |place: &Place, name: &str, value| {
+            let key = place.section.key(name);
+            key.is_some_and(|key| fits(&key.shape(), value))
+        };
+        let mut found = all;
+        found.retain(|place| takes(place, word, self.value));
+
+        // All keys of this section may be those of another kind of section.
+        let takes_all = |place: &&Place| {
+            let mut entries = self.entries.iter();
+            place.is_repeated
+                && place.is_of_node() == here.is_of_node()
+                && entries.all(|(name, value)| takes(place, name.get_ref(), value.get_ref()))
+        };
+        let has_more = self.entries.keys().any(|name| {
+            let name: &str = name.get_ref();
+            name != word && name != "name"
+        });
+        if here.is_repeated
+            && has_more
+            && let Some(place) = found.iter().find(takes_all)
+        {
+            let (other, own) = (place.header(), here.header());
+            return Some(format!(
+                "`{word}` is a key of {other}: write {other} instead of {own}"
+            ));
+        }
+
+        // Prefer the same scope, since a node's section and the cluster's often have the same keys.
+        if found.iter().any(|it| it.is_of_node() == here.is_of_node()) {
+            found.retain(|it| it.is_of_node() == here.is_of_node());
+        }
+        let name = self.section.name;
+        let is_related = |place: &Place| {
+            let other = place.section.name;
+            parent(other) == name || parent(name) == other || other == format!("node.{name}")
+        };
+        if !name.is_empty() && found.iter().any(is_related) {
+            found.retain(is_related);
+        }
+        // A key of a repeated section means little without the rest of that section.
+        if found.iter().any(|place| !place.is_repeated) {
+            found.retain(|place| !place.is_repeated);
+        }
+        let [place] = found[..] else {
+            return None;
+        };
+        if place.section.name.is_empty() {
+            return Some(format!(
+                "`{word}` belongs at the top of the recipe, outside of any section"
+            ));
+        }
+        let needed: Vec<String> = place
+            .section
+            .keys()
+            .filter(|key| matches!(key.absent, DefaultSpec::Mistake) && key.spec.name != word)
+            .map(|key| format!("`{}`", key.spec.name))
+            .collect();
+        let header = place.header();
+        Some(if place.is_repeated && !needed.is_empty() {
+            format!(
+                "`{word}` belongs in {header}, next to {}",
+                needed.join(" and ")
+            )
+        } else {
+            format!("`{word}` belongs in {header}")
+        })
+    }
+}
+
+fn parent(section: &str) -> &str {
+    section.rsplit_once('.').map_or("", |(parent, _)| parent)
+}
+
+/// Returns all sections, outer ones first.
+fn places(language: &'static Section) -> Vec<Place> {
+    let mut all = vec![Place {
+        section: language,
+        is_repeated: false,
+    }];
+    let mut next = 0;
+    while let Some(place) = all.get(next).copied() {
+        all.extend(place.section.keys().filter_map(|key| {
+            let (section, is_repeated) = match key.shape() {
+                Shape::Table(section) => (section, false),
+                Shape::Tables(section) => (section, true),
+                _ => return None,
+            };
+            Some(Place {
+                section,
+                is_repeated,
+            })
+        }));
+        next += 1;
+    }
+    all
+}
+
+/// Whether `value` has the type of `shape`, and matches its pattern, words or range.
+fn fits(shape: &Shape, value: &DeValue<'_>) -> bool {
+    match (shape, value) {
+        (Shape::Flag, DeValue::Boolean(_)) => true,
+        // A pattern with look-ahead does not compile, and then any text may fit.
+        (Shape::Text(form), DeValue::String(text)) => Regex::new(form.pattern)
+            .ok()
+            .is_none_or(|pattern| pattern.is_match(text)),
+        (Shape::Choice(choices), DeValue::String(text)) => {
+            choices.iter().any(|choice| choice.name == text)
+        }
+        (Shape::Integer { min, max }, DeValue::Integer(number)) => {
+            let number = u64::from_str_radix(number.as_str(), number.radix());
+            number.is_ok_and(|number| (*min..=*max).contains(&number))
+        }
+        (Shape::List(item), DeValue::Array(items)) => {
+            items.iter().all(|one| fits(item, one.get_ref()))
+        }
+        (Shape::Tables(_), DeValue::Array(items)) => {
+            items.iter().all(|one| one.get_ref().is_table())
+        }
+        (Shape::Text(_) | Shape::Flag | Shape::Choice(_) | Shape::Integer { .. }, _)
+        | (Shape::List(_) | Shape::Tables(_), _) => false,
+        (_, value) => value.is_table(),
+    }
+}
+
+/// Returns a valid value of `shape` as TOML, unless it is a section.
+pub(super) fn example(shape: &Shape) -> Option<String> {
+    match shape {
+        Shape::Text(form) => Some(format!("{:?}", form.example)),
+        Shape::Integer { min, .. } => Some(min.to_string()),
+        Shape::Flag => Some("true".to_owned()),
+        Shape::Choice(choices) => Some(format!("{:?}", choices.first()?.name)),
+        Shape::List(item) => Some(format!("[{}]", example(item)?)),
+        _ => None,
+    }
+}
