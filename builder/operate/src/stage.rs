@@ -1,6 +1,6 @@
 //! Intermediate results that operations report as they become available.
 
-use crate::deploy::Effect;
+use crate::deploy::{Effect, PackageChange};
 use crate::snapshot::Snapshot;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::Exchange;
@@ -46,6 +46,8 @@ pub struct NodeReport {
     /// The changed items: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`),
     /// and paths of files in the node layer.
     pub changes: Vec<String>,
+    /// Sorted by name.
+    pub packages: Vec<PackageChange>,
     /// Bytes to upload.
     pub size: ByteSize,
     /// The running generation.

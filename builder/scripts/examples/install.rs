@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .collect::<Result<_, _>>()?;
     let started = Instant::now();
     let installed = install(&InstallRequest {
+        ids: &imgbuild_base::AccountIds::default(),
         packages: &packages,
         arch: Arch::Amd64,
         now: Epoch::from_u32(1_765_000_000),

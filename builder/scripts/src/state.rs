@@ -3,6 +3,7 @@
 use crate::debconf::Debconf;
 use crate::dpkg::packages::Packages;
 use crate::dpkg::triggers::Triggers;
+use imgbuild_base::AccountIds;
 use std::collections::BTreeSet;
 
 /// In-memory state that exists while scripts run: dpkg's packages and triggers, and the debconf
@@ -12,6 +13,7 @@ pub struct DpkgState {
     pub(crate) packages: Packages,
     pub(crate) triggers: Triggers,
     pub(crate) debconf: Debconf,
+    pub(crate) pinned_ids: AccountIds,
     pub(crate) manager: ServiceManager,
 }
 

@@ -1,7 +1,7 @@
 //! Creates the accounts declared in a recipe's files. Nodes do not create them at boot, because
 //! /etc is finalised at build time.
 
-use imgbuild_base::{Digest, Epoch, Tree, TreePath};
+use imgbuild_base::{AccountIds, Digest, Epoch, Tree, TreePath};
 use imgbuild_scripts::install::add_accounts;
 use std::fmt::Write as _;
 
@@ -14,11 +14,17 @@ const FILES: [&str; 3] = ["etc/passwd", "etc/group", "etc/shadow"];
 const FIRST: u32 = 300;
 const COUNT: u32 = 400;
 
-/// Returns the account files of `tree` with the sysusers.d(5) `lines` applied.
+/// Whether a number is in one of the ranges for the recipe's accounts.
+pub fn is_of_recipe(id: u32) -> bool {
+    (FIRST..FIRST + COUNT).contains(&id) || id >= 1000
+}
+
+/// Returns the account files of `tree` with the sysusers.d(5) `lines` applied. Accounts without an
+/// explicit number get their `pinned` one, if it is free.
 ///
 /// # Errors
 /// Returns a message if a line is invalid.
-pub fn with_accounts(tree: &Tree, lines: &str) -> Result<Tree, String> {
+pub fn with_accounts(tree: &Tree, lines: &str, pinned: &AccountIds) -> Result<Tree, String> {
     let now = tree
         .at("etc/passwd")
         .map_or(Epoch::ZERO, |entry| entry.meta.mtime);
@@ -37,6 +43,14 @@ pub fn with_accounts(tree: &Tree, lines: &str) -> Result<Tree, String> {
         .lines()
         .filter_map(|line| line.split(':').nth(2)?.parse().ok())
         .collect();
+    let pinned = usable(pinned, &AccountIds::of(&files), lines);
+    taken.extend(
+        pinned
+            .users
+            .iter()
+            .chain(pinned.groups.iter())
+            .map(|(_, id)| id),
+    );
     let mut numbered = String::new();
     for line in lines.lines() {
         let mut words = line.split_whitespace();
@@ -59,9 +73,33 @@ pub fn with_accounts(tree: &Tree, lines: &str) -> Result<Tree, String> {
             }
         }
     }
-    let mut made = add_accounts(files, now, &(numbered + lines))?;
+    let mut made = add_accounts(files, now, &(numbered + lines), pinned)?;
     made.retain(|path, _| FILES.contains(&path.as_str()));
     Ok(made)
+}
+
+/// Returns the pins that conflict neither with existing accounts nor with numbers in `lines`.
+fn usable(pinned: &AccountIds, existing: &AccountIds, lines: &str) -> AccountIds {
+    let explicit: Vec<(&str, u32)> = lines
+        .lines()
+        .filter_map(|line| {
+            let mut words = line.split_whitespace();
+            words.next().filter(|kind| kind.starts_with(['u', 'g']))?;
+            Some((
+                words.next()?,
+                words.next()?.split(':').next()?.parse().ok()?,
+            ))
+        })
+        .collect();
+    pinned
+        .combine(existing, |pins, existing| {
+            pins.filter(|_, id| !existing.has_id(id))
+        })
+        .filter(|name, id| {
+            explicit
+                .iter()
+                .all(|other| other.0 != name && other.1 != id)
+        })
 }
 
 #[cfg(test)]
@@ -80,7 +118,7 @@ mod tests {
         put("etc/group", "root:x:0:\n");
         put("etc/shadow", "root:*:1::::::\n");
         let ids = |lines: &str| {
-            let made = with_accounts(&tree, lines).unwrap();
+            let made = with_accounts(&tree, lines, &AccountIds::default()).unwrap();
             let text = String::from_utf8(made.file("etc/passwd").unwrap().to_vec()).unwrap();
             let of = |name: &str| {
                 let line = text
@@ -94,6 +132,19 @@ mod tests {
         assert!(app.is_some_and(|id| (FIRST..FIRST + COUNT).contains(&id)));
         assert_eq!(other, Some(870));
         assert_eq!(ids("u other -\nu app -\n").0, app);
-        assert!(with_accounts(&tree, "u app 5:nowhere\n").is_err());
+        assert!(with_accounts(&tree, "u app 5:nowhere\n", &AccountIds::default()).is_err());
+
+        let users = imgbuild_base::IdTable::parse(b"app:x:401\nother:x:402\n");
+        let pinned = AccountIds {
+            groups: users.clone(),
+            users,
+        };
+        let made = with_accounts(&tree, "u app -\nu other 870\n", &pinned).unwrap();
+        let made = AccountIds::of(&made);
+        assert_eq!(
+            (made.users.get("app"), made.groups.get("app")),
+            (Some(401), Some(401))
+        );
+        assert_eq!(made.users.get("other"), Some(870));
     }
 }

@@ -36,10 +36,11 @@ mod triggers;
 pub mod units;
 mod users;
 
-pub use accounts::with_accounts;
+pub use accounts::{is_of_recipe, with_accounts};
 pub use base_outline::outline;
 pub use compose::{
-    BaseRequest, BaseSystem, ComposeError, EfiPrograms, InstalledKernel, PackageChoices, compose,
+    BaseRequest, BaseSystem, ComposeError, EfiPrograms, InstalledKernel, PackageChoices,
+    account_ids, compose,
 };
 pub use imgbuild_recipe::resolved::Board;
 pub use imgbuild_scripts::install::Problem;

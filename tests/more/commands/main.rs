@@ -46,6 +46,7 @@ mod releases;
 mod repositories;
 mod reproducible;
 mod rights;
+mod second_deploy;
 mod secret_encrypted;
 mod secrets;
 mod secure_boot;

@@ -3,6 +3,7 @@
 use crate::lock::SuiteName;
 use crate::relation::PackageName;
 use crate::version::VersionError;
+use imgbuild_base::VersionPattern;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ResolveError {
@@ -15,6 +16,13 @@ pub enum ResolveError {
         suites: String,
         /// Similar package names to suggest.
         similar: Vec<String>,
+    },
+    #[error("no version of {package} matches {wanted}: {}", list(available))]
+    NoVersion {
+        package: PackageName,
+        wanted: VersionPattern,
+        /// Newest first.
+        available: Vec<String>,
     },
     #[error("{0} is both wanted and excluded")]
     Excluded(PackageName),
@@ -33,6 +41,14 @@ pub enum ResolveError {
         package: String,
         why: String,
     },
+}
+
+fn list(versions: &[String]) -> String {
+    match versions {
+        [] => "it is a virtual package, or not in the chosen suite".to_owned(),
+        [one] => format!("the only available version is {one}"),
+        all => format!("the available versions are {}", all.join(", ")),
+    }
 }
 
 fn guess(similar: &[String]) -> String {

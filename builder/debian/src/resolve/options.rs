@@ -3,7 +3,7 @@
 use crate::lock::SuiteName;
 use crate::relation::PackageName;
 use crate::version::Version;
-use imgbuild_base::Arch;
+use imgbuild_base::{Arch, VersionPattern};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Constraints on the resolution.
@@ -16,6 +16,8 @@ pub struct ResolveOptions {
     pub exclude: BTreeSet<PackageName>,
     /// Packages pinned to a version or suite.
     pub pins: BTreeMap<PackageName, Pin>,
+    /// Versions that the user chose. They apply in addition to `pins`, and are never forgotten.
+    pub versions: BTreeMap<PackageName, VersionPattern>,
 }
 
 /// The version or suite that a package is pinned to.
@@ -33,6 +35,7 @@ impl ResolveOptions {
             arch,
             exclude: BTreeSet::new(),
             pins: BTreeMap::new(),
+            versions: BTreeMap::new(),
         }
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod archive;
 pub mod assembly;
 pub mod formats;
+pub mod layer_contents;
 pub mod layout;
 pub mod node_disk;
 pub(crate) mod node_layer;

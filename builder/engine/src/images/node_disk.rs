@@ -7,7 +7,9 @@ use crate::images::node_layer::{self, NodeLayerError};
 use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Hasher, NodeName, Tree};
+use imgbuild_base::{
+    AccountIds, AnyError, ByteSize, Digest, Epoch, Hasher, IdTable, NodeName, Tree,
+};
 use imgbuild_cluster::{Composer, config};
 use imgbuild_formats::bmap::{self, RangeDigests};
 use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
@@ -50,6 +52,7 @@ pub struct NodeSystem {
     pub settings: BTreeSet<String>,
     /// Operating system users, by name.
     pub users: BTreeMap<String, u32>,
+    pub groups: IdTable,
 }
 
 impl<'a> NodeDisk<'a> {
@@ -137,6 +140,11 @@ impl<'a> NodeDisk<'a> {
                 Some(member) => config::files(member.etcd).collect(),
                 None => BTreeSet::new(),
             },
+            groups: self
+                .shared
+                .ids()
+                .overlaid(&AccountIds::of(&self.tree))
+                .groups,
             users: {
                 // A layer defines either all users or none.
                 let mut users = self.shared.users().clone();

@@ -126,7 +126,8 @@ fn compose_with(
     let mut tree = if accounts.trim().is_empty() {
         composed(below)?
     } else {
-        let made = with_accounts(outline, &accounts).map_err(NodeLayerError::Accounts)?;
+        let made = with_accounts(outline, &accounts, &node.system.pinned_ids)
+            .map_err(NodeLayerError::Accounts)?;
         let mut outline = outline.clone();
         for (path, entry) in made.iter() {
             outline.put(path.clone(), entry.clone());

@@ -10,7 +10,7 @@ use crate::plan::{Plan, PlatformSteps};
 use crate::project::Project;
 use crate::realise::{Realisation, SharedLayer, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
-use imgbuild_base::{AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
+use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::{DiskSize, Firmware};
@@ -101,6 +101,11 @@ impl SharedDisk {
     /// Returns the operating system's users, by name.
     pub fn users(&self) -> &BTreeMap<String, u32> {
         self.stack.below.users()
+    }
+
+    /// Returns the users and groups of the base layer.
+    pub fn ids(&self) -> AccountIds {
+        self.stack.ids()
     }
 
     /// Returns a disk without a node layer, which is safe to publish. Adding a node layer under

@@ -4,7 +4,7 @@ use crate::images::node_layer::{self, NodeLayerError};
 use crate::project::Project;
 use crate::realise::StepError;
 use crate::steps::content_layer::{self, PartOrigin, PartOutline};
-use imgbuild_base::{Entry, Events, Kind, Tree, TreePath};
+use imgbuild_base::{AccountIds, Entry, Events, Kind, Tree, TreePath};
 use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_recipe::resolved::{ArtifactPlace, Node};
@@ -31,6 +31,10 @@ pub(crate) struct Stack {
 }
 
 impl Stack {
+    pub(crate) fn ids(&self) -> AccountIds {
+        AccountIds::of(&self.base)
+    }
+
     pub(crate) fn new(
         base: Tree,
         parts: Vec<PartOutline>,

@@ -5,6 +5,7 @@
 
 mod remedies;
 
+use crate::graph::StepGraph;
 use crate::images::node_layer::NodeLayerError;
 use crate::images::stack::Stack;
 use crate::lock::{Lock, ScriptProblem};
@@ -15,7 +16,7 @@ use crate::project::local_content;
 use crate::realise::{self, Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::content_layer::PartOutline;
-use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_base::{AccountIds, AnyError, Events, Failure, NodeName};
 use imgbuild_cluster::{ComposeNodeError, Composer, Passphrase, RecipeFiles, secrets};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::{KeyKind, Node, PkiAuthority};
@@ -51,25 +52,13 @@ pub fn install(
     events: &Events,
 ) -> Result<Lock, AnyError> {
     let recipe = &project.recipe;
-    let formats = recipe.image.formats.iter().copied().collect();
-    let nodes: Vec<_> = recipe.nodes.iter().collect();
-    let (sources, owner) = (project.sources()?, project.root_owner());
-    let local = local_content::read(project)?;
-    let (graph, systems) = Plan::systems(&PlanInput {
-        recipe,
-        lock: &lock,
-        epoch: lock.epoch,
-        shared: None,
-        nodes: &nodes,
-        formats: &formats,
-        sources: &sources,
-        local: &local,
-        owner: &owner,
-    })?;
+    let sources = project.sources()?;
+    let (graph, systems) = plan_systems(project, &lock, &Vec::from_iter(&recipe.nodes))?;
     let bases = realise::try_systems(&graph, &systems, resources, events)?;
     check_answers(&bases)?;
     let mut services = BTreeSet::new();
     let mut problems = BTreeSet::new();
+    let mut accounts = BTreeMap::new();
     for (system, base) in systems.iter().zip(&bases) {
         let remedies = PackageSuggestions {
             archive,
@@ -77,7 +66,7 @@ pub fn install(
         };
         check_system(system, base, &remedies, events)?;
         let stacks = stacks(project, system, base, resources, events)?;
-        check_nodes(project, &lock, &sources, &stacks, &remedies)?;
+        accounts.extend(check_nodes(project, &lock, &sources, &stacks, &remedies)?);
         for warning in check::idle_jobs(&base.tree) {
             events.warn_once(warning);
         }
@@ -86,7 +75,29 @@ pub fn install(
     }
     lock.debian.services = services;
     lock.debian.problems = problems;
+    lock.ids.recipe.record(recipe, &accounts);
     Ok(lock)
+}
+
+/// Plans the base systems of `nodes`.
+pub(crate) fn plan_systems<'a>(
+    project: &Project,
+    lock: &Lock,
+    nodes: &[&'a Node],
+) -> Result<(StepGraph, Vec<SharedSystem<'a>>), AnyError> {
+    let recipe = &project.recipe;
+    let input = PlanInput {
+        recipe,
+        lock,
+        epoch: lock.epoch,
+        shared: None,
+        nodes,
+        formats: &recipe.image.formats.iter().copied().collect(),
+        sources: &project.sources()?,
+        local: &local_content::read(project)?,
+        owner: &project.root_owner(),
+    };
+    Ok(Plan::systems(&input, nodes)?)
 }
 
 /// Checks that every debconf answer in the recipe matches a question in some node's packages.
@@ -179,15 +190,17 @@ fn stacks<'a>(
     Ok(stacks)
 }
 
-/// Composes each node layer on top of the system, as a build would, using throwaway keys.
+/// Composes each node layer on top of the system, as a build would, using throwaway keys. Returns
+/// the accounts that each adds.
 fn check_nodes(
     project: &Project,
     lock: &Lock,
     sources: &RecipeFiles,
     stacks: &[(Stack, Vec<&Node>)],
     remedies: &PackageSuggestions<'_>,
-) -> Result<(), AnyError> {
+) -> Result<BTreeMap<NodeName, AccountIds>, AnyError> {
     let mut recipe = project.recipe.clone();
+    lock.ids.apply(&mut recipe);
     with_quick_keys(&mut recipe);
     // A user-supplied CA is checked elsewhere, and only where its files are available.
     let leaves = recipe.nodes.iter().map(|node| node.pki.leaf.days);
@@ -211,6 +224,7 @@ fn check_nodes(
     let composer = composer
         .with_passphrases(passphrases)
         .with_secret_files(secrets::placeholders(&recipe));
+    let mut accounts = BTreeMap::new();
     let find_package = |missing: &Finding| remedies.of(std::iter::once(missing)).pop_first();
     let nodes = stacks
         .iter()
@@ -219,7 +233,12 @@ fn check_nodes(
         stack.check(project, wanted, &find_package)?;
         let own = recipe.nodes.iter().find(|node| node.name == wanted.name);
         let Some(own) = own else { continue };
-        if let Err(error) = stack.node_layer(project, &composer, own, &find_package) {
+        let layer = stack.node_layer(project, &composer, own, &find_package);
+        if let Ok(tree) = &layer {
+            let added = AccountIds::of(tree).difference(&stack.ids());
+            accounts.insert(own.name.clone(), added);
+        }
+        if let Err(error) = layer {
             let packages = match &error {
                 NodeLayerError::Check(CheckError(findings)) => remedies.of(findings.iter()),
                 NodeLayerError::Compose(ComposeNodeError::NoUnit(unit)) => {
@@ -235,5 +254,5 @@ fn check_nodes(
             return Err(with_package_hint(error, &packages));
         }
     }
-    Ok(())
+    Ok(accounts)
 }

@@ -3,6 +3,7 @@
 use super::diff::{LockChange, diff};
 use super::format::Lock;
 use super::pin_content::ContentPinner;
+use super::pin_ids::IdPinner;
 use super::resolve::{Locked, Resolver, snapshot_time};
 use super::update_policy::UpdatePolicy;
 use super::{own_packages, repositories};
@@ -89,7 +90,7 @@ impl NewLock {
         .pin()?;
         let mut others = repositories::indexes(project, &resources, now, events)?;
         others.extend(own_packages::index(project, &resources, events)?);
-        let Locked { lock, archive } = Resolver {
+        let Locked { mut lock, archive } = Resolver {
             others: &others,
             content: &content,
             recipe: &project.recipe,
@@ -108,9 +109,19 @@ impl NewLock {
         let is_same = |old: &Lock| {
             old.debian == lock.debian && old.inputs == lock.inputs && old.content == lock.content
         };
-        let new = if options.diff_only || old.as_ref().is_some_and(is_same) {
+        let is_same = old.as_ref().is_some_and(is_same);
+        if !options.diff_only {
+            lock.ids.pin_users(&project.recipe);
+        }
+        let new = if options.diff_only || is_same {
             lock
         } else {
+            let pinner = IdPinner {
+                project,
+                resources: &resources,
+                events,
+            };
+            pinner.pin(&mut lock, old.as_ref(), &resource_options)?;
             install_check::install(project, lock, &archive, &resources, events)?
         };
         repositories::warn_of_deletion(&project.recipe, old.as_ref(), &new, events);

@@ -32,9 +32,13 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
 
 /// Maps each input to its version. Digests distinguish different content with the same version.
 fn versions(lock: &Lock) -> BTreeMap<String, String> {
-    let packages = lock.debian.packages.iter().map(|package| {
-        let version = format!("{} ({})", package.version, package.sha256.short());
-        (package.name.to_string(), version)
+    let by_name = lock.debian.packages.chunk_by(|a, b| a.name == b.name);
+    let packages = by_name.map(|all| {
+        let versions: Vec<String> = all
+            .iter()
+            .map(|package| format!("{} ({})", package.version, package.sha256.short()))
+            .collect();
+        (all[0].name.to_string(), versions.join(", "))
     });
     let etcd = lock.etcds().enumerate().flat_map(|(at, etcd)| {
         // If nodes use several etcd versions, label all but the first with their version.

@@ -2,6 +2,7 @@
 
 use super::content::ContentLock;
 use super::error::LockError;
+use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
 use imgbuild_base::Epoch;
@@ -48,6 +49,8 @@ pub struct Lock {
     keys: Option<KeyGenerations>,
     /// The recipe settings that this lock was created for.
     pub inputs: LockInputs,
+    #[serde(default, skip_serializing_if = "LockedIds::is_empty")]
+    pub ids: LockedIds,
     pub debian: Debian,
     /// The first pinned etcd. `None` if etcd comes from Debian.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -126,8 +129,22 @@ impl Debian {
         Ok(self
             .packages
             .iter()
-            .filter(|package| set.packages.contains(&package.name))
+            .filter(|package| set.contains(package))
             .collect())
+    }
+
+    /// Returns the locked versions that a base layer can keep when it is resolved again. Of two
+    /// versions of a package, the preferred one comes last.
+    pub(super) fn versions_for<'d>(
+        &'d self,
+        base: &'d BaseSpec,
+        board: Board,
+    ) -> impl Iterator<Item = &'d LockedPackage> {
+        let own = self.of(base, board).unwrap_or_default();
+        self.packages.iter().chain(own).filter(|package| {
+            let chosen = base.versions.get(&package.name);
+            chosen.is_none_or(|chosen| chosen.matches(&package.version.to_string()))
+        })
     }
 }
 
@@ -155,6 +172,7 @@ impl Lock {
             certificates_before: None,
             keys: None,
             inputs: LockInputs::of(recipe),
+            ids: LockedIds::default(),
             debian,
             etcd: etcds.next(),
             further_etcd: etcds.collect(),
@@ -187,12 +205,13 @@ impl Lock {
         }
     }
 
-    /// Carries over the secret fingerprint and key state from the cluster's previous lock.
+    /// Carries over the secret fingerprint, key state and account numbers from the cluster's previous lock.
     pub fn of_same_cluster(self, old: Option<&Self>) -> Self {
         Self {
             secret: old.and_then(|old| old.secret.clone()),
             certificates_before: old.and_then(|old| old.replaced_at(self.certificates())),
             keys: old.and_then(|old| old.keys),
+            ids: old.map(|old| old.ids.clone()).unwrap_or_default(),
             ..self
         }
     }

@@ -175,7 +175,9 @@ pub(super) fn fetch_index(
 /// Returns the suites that a recipe's packages come from, each with its archive.
 fn suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
     let suite = recipe.image.suite.as_str();
-    let from_backports = recipe.bases().iter().any(|base| !base.backports.is_empty());
+    let from_backports = recipe.bases().iter().any(|base| {
+        !base.backports.is_empty() || base.versions.values().any(|one| one.is_backport())
+    });
     let backports = (recipe.image.suite.backports().to_owned(), Archive::Main);
     let usual = [
         (suite.to_owned(), Archive::Main),

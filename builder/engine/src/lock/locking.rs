@@ -106,6 +106,14 @@ impl Classified for LockingError {
                     all.join(", ")
                 ))
             }
+            Self::Resolve(ResolveError::NoVersion {
+                package, available, ..
+            }) => Failure::Recipe.hint(match available.first() {
+                Some(newest) => {
+                    format!("write \"{package}={newest}\", or \"{package}\" for any version")
+                }
+                None => format!("write \"{package}\" without a version"),
+            }),
             Self::Wanted(_) | Self::Resolve(_) => Failure::Recipe.into(),
             Self::NoRelease { tries, .. } => {
                 let mut kinds = tries.iter().map(|(_, error)| error.class().failure);

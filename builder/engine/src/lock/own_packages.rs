@@ -148,7 +148,9 @@ pub(crate) fn provide(
     for package in local_packages(project) {
         let OwnPackage { name, source, file } = &package;
         let mut locked = lock.debian.packages.iter();
-        let Some(locked) = locked.find(|one| one.name == **name) else {
+        let Some(locked) =
+            locked.find(|one| one.name == **name && one.origin() == PackageOrigin::Local)
+        else {
             continue;
         };
         let what = source.to_string();

@@ -294,6 +294,7 @@ impl Resolver<'_> {
             arch: self.recipe.image.arch,
             exclude: BTreeSet::new(),
             pins: self.pins(indexes, base)?,
+            versions: base.versions.clone(),
         };
         let mut whole = BTreeSet::new();
         if !wished.is_empty() {
@@ -387,8 +388,7 @@ impl Resolver<'_> {
             .collect();
         let mut pins: BTreeMap<_, _> = old
             .debian
-            .packages
-            .iter()
+            .versions_for(base, self.recipe.image.board)
             .filter(|package| !self.update.updates(package.name.as_str()))
             .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
             .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))

@@ -1,12 +1,14 @@
 //! Maps a lock's packages to the nodes that use them.
 //!
 //! If nodes request different additional packages, each distinct request is resolved separately and
-//! gets its own base layer. The lock lists each package once, plus the resolved names for each
+//! gets its own base layer. The lock lists each version once, plus the resolved names for each
 //! request. If all nodes are the same, the lock has no sets.
 
 use super::error::LockError;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
+use imgbuild_debian::version::Version;
+use imgbuild_etcd::debian::PACKAGES as ETCD_PACKAGES;
 use imgbuild_recipe::LockInputs;
 use imgbuild_recipe::resolved::{BaseSpec, Board};
 use serde::{Deserialize, Serialize};
@@ -19,9 +21,12 @@ pub(super) struct PackageSet {
     /// Additional packages requested for these nodes, including cluster-wide ones.
     pub(super) wished: Vec<String>,
     #[serde(default, skip_serializing_if = "LockInputs::is_empty")]
-    inputs: LockInputs,
+    pub(super) inputs: LockInputs,
     /// All packages installed on these nodes.
     pub(super) packages: BTreeSet<PackageName>,
+    /// Their versions of the packages that the lock has in several versions.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    versions: BTreeMap<PackageName, Version>,
 }
 
 impl PackageSet {
@@ -30,7 +35,13 @@ impl PackageSet {
             wished: base.packages.iter().map(ToString::to_string).collect(),
             inputs: LockInputs::of_base(base, board),
             packages,
+            versions: BTreeMap::new(),
         }
+    }
+
+    pub(super) fn contains(&self, package: &LockedPackage) -> bool {
+        let version = self.versions.get(&package.name);
+        self.packages.contains(&package.name) && version.is_none_or(|own| *own == package.version)
     }
 
     /// Whether this set belongs to the given base layer.
@@ -60,7 +71,7 @@ pub(super) fn combine(
     board: Board,
     resolved: Vec<(&BaseSpec, BasePackages)>,
 ) -> Result<Combined, LockError> {
-    let mut all: BTreeMap<PackageName, LockedPackage> = BTreeMap::new();
+    let mut all: BTreeMap<PackageName, Vec<LockedPackage>> = BTreeMap::new();
     let mut combined = Combined::default();
     for (base, BasePackages { packages, whole }) in resolved {
         // Base layers with the same packages may differ in configuration.
@@ -68,25 +79,43 @@ pub(super) fn combine(
             continue;
         }
         let names = packages.iter().map(|package| package.name.clone());
-        let set = PackageSet::new(base, board, names.collect());
-        combined.sets.push(set);
+        let mut set = PackageSet::new(base, board, names.collect());
         combined.whole.extend(whole);
         for package in packages {
-            let known = all
-                .entry(package.name.clone())
-                .or_insert_with(|| package.clone());
-            if known.sha256 != package.sha256 {
-                return Err(LockError::TwoVersions {
-                    package: package.name.to_string(),
-                    one: known.version.to_string(),
-                    other: package.version.to_string(),
-                });
-            }
+            set.versions
+                .insert(package.name.clone(), package.version.clone());
+            add(all.entry(package.name.clone()).or_default(), package)?;
         }
+        combined.sets.push(set);
+    }
+    for set in &mut combined.sets {
+        set.versions.retain(|name, _| all[name].len() > 1);
     }
     if combined.sets.len() == 1 {
         combined.sets.clear();
     }
-    combined.packages = all.into_values().collect();
+    combined.packages = all.into_values().flatten().collect();
     Ok(combined)
+}
+
+/// Adds a package to its `known` versions, which stay sorted.
+fn add(known: &mut Vec<LockedPackage>, package: LockedPackage) -> Result<(), LockError> {
+    if known.iter().any(|known| known.sha256 == package.sha256) {
+        return Ok(());
+    }
+    // Sets tell files apart by version, and all nodes share the layer with Debian's etcd.
+    let is_etcd = ETCD_PACKAGES.contains(&package.name.as_str());
+    if let Some(other) = known
+        .iter()
+        .find(|known| is_etcd || known.version == package.version)
+    {
+        return Err(LockError::TwoVersions {
+            package: package.name.to_string(),
+            one: other.version.to_string(),
+            other: package.version.to_string(),
+        });
+    }
+    known.push(package);
+    known.sort_by(|a, b| a.version.cmp(&b.version));
+    Ok(())
 }

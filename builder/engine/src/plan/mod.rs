@@ -138,12 +138,13 @@ impl Plan {
     /// # Errors
     /// Fails if the recipe or the lock is unusable.
     pub fn systems<'a>(
-        input: &PlanInput<'a>,
+        input: &PlanInput<'_>,
+        nodes: &[&'a Node],
     ) -> Result<(StepGraph, Vec<SharedSystem<'a>>), PlanError> {
         let mut planner = Planner::new(input)?;
         planner.packages();
         let mut systems: Vec<SharedSystem<'a>> = Vec::new();
-        let nodes = if planner.has_disks { input.nodes } else { &[] };
+        let nodes = if planner.has_disks { nodes } else { &[] };
         for &node in nodes {
             let base = planner.base(node)?;
             let parts = content::parts(&mut planner.graph, input, &node.system.artifacts)?;

@@ -20,9 +20,8 @@ use crate::steps::node::add_node_layer;
 use crate::steps::squash::Squash;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
-use imgbuild_base::{ByteSize, PackageOrigin, Pocket};
+use imgbuild_base::{ByteSize, Digest, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
-use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{container, debian};
 use imgbuild_formats::squashfs::Level;
 use imgbuild_recipe::Recipe;
@@ -72,7 +71,8 @@ pub(super) struct Planner<'a> {
     /// False if only overlay archives are built. They need no operating system, and run etcd as a
     /// unit instead of a pod.
     pub(super) has_disks: bool,
-    unpacked: BTreeMap<PackageName, StepHandle<UnpackPackage>>,
+    /// By the package's digest: nodes may have different versions.
+    unpacked: BTreeMap<Digest, StepHandle<UnpackPackage>>,
     pub(super) graph: StepGraph,
 }
 
@@ -144,7 +144,7 @@ impl<'a> Planner<'a> {
                 }),
             };
             let unpack = self.graph.add(&name, cost, unpack);
-            self.unpacked.insert(package.name.clone(), unpack.clone());
+            self.unpacked.insert(package.sha256, unpack.clone());
             planned.push(unpack);
         }
         planned
@@ -198,13 +198,18 @@ impl<'a> Planner<'a> {
             known_problems: self.input.lock.debian.problems.clone(),
             packages: packages
                 .iter()
-                .filter_map(|package| self.unpacked.get(&package.name).cloned())
+                .filter_map(|package| self.unpacked.get(&package.sha256).cloned())
                 .collect(),
         };
         let subject = self.subject(recipe.image.arch.debian(), |other| {
-            other.system.base == node.system.base
+            self.has_same_base(other, node)
         });
         Ok(self.graph.add(subject, BASE_COST, compose))
+    }
+
+    fn has_same_base(&self, one: &Node, other: &Node) -> bool {
+        let ids = &self.input.lock.ids.packages;
+        one.system.base == other.system.base && ids.of(&one.name) == ids.of(&other.name)
     }
 
     /// Returns the recipe's package settings for a node.
@@ -224,6 +229,7 @@ impl<'a> Planner<'a> {
                 .map(|package| package.name.to_string())
                 .collect(),
             docs: base.docs,
+            ids: self.input.lock.ids.packages.of(&node.name),
             answers: answers
                 .map(|(question, answer)| (question.to_string(), answer.to_string()))
                 .collect(),
@@ -267,7 +273,7 @@ impl<'a> Planner<'a> {
         };
         let board = self.input.recipe.image.board;
         let subject = self.subject(board.as_str(), |other| {
-            other.system.base == node.system.base
+            self.has_same_base(other, node)
                 && other.system.kernel.args == node.system.kernel.args
                 && other.image.encrypt == node.image.encrypt
                 && other.system.config_txt == node.system.config_txt
@@ -312,14 +318,13 @@ impl<'a> Planner<'a> {
         let Some(image) = image else {
             return Ok(None);
         };
-        let pause = self
-            .unpacked
-            .iter()
-            .find(|(name, _)| name.as_str() == container::PAUSE_PACKAGE);
+        let pause = (self.input.lock.debian.packages.iter())
+            .find(|package| package.name.as_str() == container::PAUSE_PACKAGE)
+            .and_then(|package| self.unpacked.get(&package.sha256));
         Ok(Some(EtcdContainer {
             image: image.parse()?,
             pause: match pause {
-                Some((_, pause)) => pause.clone(),
+                Some(pause) => pause.clone(),
                 None => {
                     let packages = self.input.lock.debian.packages.len();
                     return Err(PlanError::NoPause { packages });
@@ -343,7 +348,7 @@ impl<'a> Planner<'a> {
                     .filter(|package| is_etcd(recipe, package));
                 ProvideEtcd::Debian {
                     packages: packages
-                        .filter_map(|package| self.unpacked.get(&package.name).cloned())
+                        .filter_map(|package| self.unpacked.get(&package.sha256).cloned())
                         .collect(),
                     arch,
                 }

@@ -125,6 +125,10 @@ impl Project {
         let ambiguity_warning =
             imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
         project.recipe.warnings.extend(ambiguity_warning);
+        // Commands that need the lock report its errors.
+        if let Ok(Some(lock)) = project.lock() {
+            lock.ids.apply(&mut project.recipe);
+        }
         Ok(project)
     }
 

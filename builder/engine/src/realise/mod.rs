@@ -23,5 +23,6 @@ mod traversal;
 pub use error::StepError;
 pub use layers::{SharedLayer, packages};
 pub use realisation::Realisation;
+pub(crate) use systems::account_ids;
 pub use systems::try_systems;
 pub use traversal::{StepCount, stored_steps};

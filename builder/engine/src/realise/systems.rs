@@ -2,11 +2,13 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use crate::graph::StepGraph;
+use crate::graph::{StepGraph, StepHandle};
 use crate::plan::SharedSystem;
 use crate::resources::Resources;
-use imgbuild_base::Events;
-use imgbuild_system::BaseSystem;
+use crate::steps::compose::ComposeBase;
+use crate::steps::unpack::newest;
+use imgbuild_base::{AccountIds, Events};
+use imgbuild_system::{BaseSystem, PackageChoices};
 use std::sync::Arc;
 
 /// Composes `systems` and returns them in the same order.
@@ -24,4 +26,26 @@ pub fn try_systems(
     let goals = steps.clone().map(|step| step.key().clone()).collect();
     run.realise(graph, &goals)?;
     steps.map(|step| run.base(step)).collect()
+}
+
+/// Returns the accounts that the packages of `base` create, given the `pinned` numbers.
+pub(crate) fn account_ids(
+    graph: &StepGraph,
+    base: &StepHandle<ComposeBase>,
+    pinned: AccountIds,
+    resources: &Resources,
+    events: &Events,
+) -> Result<AccountIds, StepError> {
+    let work = base.work();
+    let run = Realisation::new(resources, events);
+    let goals = work.packages.iter().map(|step| step.key().clone());
+    run.realise(graph, &goals.collect())?;
+    let packages = run.packages(&work.packages)?;
+    let packages: Vec<_> = packages.into_iter().map(Arc::unwrap_or_clone).collect();
+    let choices = PackageChoices {
+        ids: pinned,
+        ..work.choices.clone()
+    };
+    imgbuild_system::account_ids(&packages, work.arch, newest(&packages), &choices)
+        .map_err(|error| StepError::from(error).doing(base.name().doing()))
 }

@@ -79,6 +79,7 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
         answers,
         skip,
         third_party,
+        ids,
     } = choices;
     let answers = answers.iter();
     facts
@@ -90,6 +91,11 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
         )
         .list("skip", skip)
         .list("third-party", third_party);
+    for (what, table) in [("users", &ids.users), ("groups", &ids.groups)] {
+        if !table.is_empty() {
+            facts.list(what, table.iter().map(|(name, id)| format!("{name} {id}")));
+        }
+    }
 }
 
 impl Realisation {

@@ -20,10 +20,18 @@ use std::path::Path;
 
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
     let build = args.nodes.build(args.node.clone());
+    let report: Report<'_> = &|done| stage::print(terminal, done);
+    if args.keep_ids {
+        let source = RequestSource {
+            recipe: &args.nodes.name,
+            resources: &cache::resources(terminal, global)?,
+            build: &build.options(),
+            events: &terminal.events(),
+        };
+        return deploy::run_keeping_ids(&source, args.options(), report);
+    }
     let request = request(terminal, global, &args.nodes.name, &build)?;
-    deploy::run(&request, args.options(), &|done| {
-        stage::print(terminal, done)
-    })
+    deploy::run(&request, args.options(), report)
 }
 
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {

@@ -2,12 +2,12 @@
 
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::{ByteSize, counted};
+use imgbuild_base::{ByteSize, Untrusted, counted};
 use imgbuild_cluster::Exchange;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::lock::create::{LockOutcome, LockReport};
 use imgbuild_engine::project::request::Request;
-use imgbuild_operate::deploy::Effect;
+use imgbuild_operate::deploy::{Effect, PackageChange, PackageChangeKind};
 use imgbuild_operate::snapshot::Snapshot;
 use imgbuild_operate::stage::{DeployReport, NodeReport, Stage};
 use std::path::Path;
@@ -19,7 +19,7 @@ pub(super) fn print(terminal: &Terminal, stage: Stage<'_>) {
     match stage {
         Stage::Saved(file, snapshot) => saved(terminal, file, snapshot, INSPECT),
         Stage::Locked(report) => locked(terminal, report),
-        Stage::Planned(nodes) => terminal.summary(&planned(nodes)),
+        Stage::Planned(nodes) => terminal.summary(&(planned(nodes) + &packages(nodes))),
         Stage::Updated(0) => terminal.summary("all nodes are up to date"),
         Stage::Updated(some) => terminal.summary(&format!("{} updated", counted(some, "node"))),
         Stage::Deployed(request, report) => deployed(terminal, request, report),
@@ -106,6 +106,36 @@ fn planned(nodes: &[NodeReport]) -> String {
         &["node", "generation", "effect", "to send", "changes"],
         &rows.collect::<Vec<_>>(),
     )
+}
+
+/// Formats the changed packages, once for all nodes with the same changes.
+fn packages(nodes: &[NodeReport]) -> String {
+    let mut groups: Vec<(&[PackageChange], Vec<&str>)> = Vec::new();
+    for node in nodes.iter().filter(|node| !node.packages.is_empty()) {
+        match groups.iter_mut().find(|(same, _)| **same == *node.packages) {
+            Some((_, names)) => names.push(&node.node),
+            None => groups.push((&node.packages, vec![&node.node])),
+        }
+    }
+    let row = |change: &PackageChange| {
+        let (kind, no_old) = match change.kind {
+            PackageChangeKind::Added => ("added", "-"),
+            PackageChangeKind::Removed => ("removed", "unknown"),
+            PackageChangeKind::Changed => ("changed", "unknown"),
+        };
+        let old = change.old.as_deref().unwrap_or(no_old);
+        let new = change.new.as_deref().unwrap_or("-");
+        let cells = [change.name.as_str(), kind, old, new];
+        cells.map(|cell| Untrusted(cell).to_string()).to_vec()
+    };
+    groups
+        .into_iter()
+        .map(|(changes, names)| {
+            let rows: Vec<_> = changes.iter().map(row).collect();
+            let table = table(&["package", "change", "running", "new"], &rows);
+            format!("\n\npackages on {}:\n{table}", names.join(", "))
+        })
+        .collect()
 }
 
 fn deployed(terminal: &Terminal, request: &Request, report: &DeployReport) {

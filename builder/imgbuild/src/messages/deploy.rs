@@ -38,12 +38,39 @@ pub(crate) struct Node {
     /// The parts that change: `kernel`, shared layers (`operating system`, `kernel modules`,
     /// `etcd`), and paths of the node's own files.
     pub(crate) changes: Vec<String>,
+    /// The Debian packages that are added, removed or changed, and `etcd`, sorted by name.
+    pub(crate) packages: Vec<PackageChange>,
     /// Bytes to send to the node.
     pub(crate) size: u64,
     /// The running generation.
     pub(crate) generation: u32,
     /// Duration in seconds; null if nothing was done.
     pub(crate) seconds: Option<f64>,
+}
+
+/// A difference between the packages that a node runs and those that it gets.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct PackageChange {
+    /// The package's name.
+    pub(crate) name: String,
+    /// The kind of difference.
+    pub(crate) change: PackageChangeKind,
+    /// The running version; null if the package is added, or an older node cannot report it.
+    pub(crate) old: Option<String>,
+    /// The new version; null if the package is removed.
+    pub(crate) new: Option<String>,
+}
+
+/// What happens to a package.
+#[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum PackageChangeKind {
+    /// The node does not have it yet.
+    Added,
+    /// The new system does not have it.
+    Removed,
+    /// The new system has a different version.
+    Changed,
 }
 
 /// The effect of a change on a node.
@@ -100,9 +127,25 @@ impl From<&stage::NodeReport> for Node {
                 deploy::Effect::AwaitConfirmation => Effect::Judge,
             },
             changes: report.changes.clone(),
+            packages: report.packages.iter().map(Into::into).collect(),
             size: report.size.get(),
             generation: report.generation,
             seconds: report.took.map(|took| took.as_secs_f64()),
+        }
+    }
+}
+
+impl From<&deploy::PackageChange> for PackageChange {
+    fn from(change: &deploy::PackageChange) -> Self {
+        Self {
+            name: change.name.clone(),
+            change: match change.kind {
+                deploy::PackageChangeKind::Added => PackageChangeKind::Added,
+                deploy::PackageChangeKind::Removed => PackageChangeKind::Removed,
+                deploy::PackageChangeKind::Changed => PackageChangeKind::Changed,
+            },
+            old: change.old.clone(),
+            new: change.new.clone(),
         }
     }
 }

@@ -5,6 +5,7 @@
 //! caught up ([`rollout`]); a node that is not confirmed as healthy in time rolls back. A deploy
 //! can therefore be interrupted at any point and resumed, even from another machine.
 
+mod accounts;
 mod boot_chain;
 mod changes;
 mod clocks;
@@ -12,8 +13,10 @@ mod cluster_health;
 mod device_trees;
 mod gateway;
 mod generation_file;
+mod keep_ids;
 mod new_generation;
 mod node_files;
+mod packages;
 mod plan;
 mod renewal;
 mod rollout;
@@ -22,7 +25,9 @@ mod upload;
 mod versions;
 
 pub use changes::Effect;
+pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
+pub use packages::{PackageChange, PackageChangeKind};
 pub use run::run;
 pub use versions::VersionChangeError;
 
@@ -96,6 +101,7 @@ pub struct NodePlan<'a> {
     boot_chain: BootChainUpdate,
     size: ByteSize,
     pub changes: Changes,
+    packages: Vec<PackageChange>,
 }
 
 /// The origin of a node's next generation.
@@ -135,6 +141,7 @@ impl NodePlan<'_> {
             node: self.name().to_owned(),
             effect: self.changes.effect,
             changes: self.changes.what.clone(),
+            packages: self.packages.clone(),
             size: self.size,
             generation: self.state.running,
             took: None,

@@ -1,8 +1,8 @@
 //! The generation that a deploy installs on a node's boot partition.
 
-use super::device_trees;
 use super::generation_file::GenerationFile;
 use super::renewal::Renewal;
+use super::{accounts, device_trees};
 use crate::node::{FileRole, Generation, Loader, NodeState, own_directory, own_layers};
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
@@ -30,19 +30,7 @@ impl NewGeneration {
     /// Describes a built system as a generation, reusing files that the node already has.
     pub fn of_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
         let node = &system.node;
-        for (user, &new) in &system.users {
-            if let Some(&old) = state.users.get(user).filter(|old| **old != new) {
-                let error = Failure::Other.error(format!(
-                    "the user {user} has UID {old} on {node}, but {new} in the new system: its files in /var \
-                     would belong to another user"
-                ));
-                return Err(match old {
-                    // A regular user, whose UID the recipe can set.
-                    1000.. => error.hint(format!("set `uid = {old}` in the [[user]] {user}")),
-                    _ => error,
-                });
-            }
-        }
+        accounts::check(system, state)?;
         let mut parts = Vec::new();
         let mut words = String::new();
         let mut add = |role, bytes: Bytes, ending| -> String {

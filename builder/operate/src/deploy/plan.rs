@@ -7,18 +7,21 @@ use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
 use super::node_files::is_secret;
+use super::packages::{Layer, PackageChange, PackageComparison};
 use super::{
-    Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, no_previous_generation,
-    versions,
+    Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, accounts,
+    no_previous_generation, versions,
 };
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
+use crate::patience::with_progress;
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, ByteSize, EtcdNote, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::resources::Resources;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::values::EtcdVersion;
 use std::collections::BTreeSet;
@@ -33,6 +36,7 @@ pub(super) struct DeployPlanner<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) addresses: &'a Addresses,
     pub(super) keys: &'a SshKeys,
+    pub(super) resources: &'a Resources,
     pub(super) survey: &'a Survey,
     /// Whether this is a dry run. Otherwise the nodes stay locked against other runs until the keys
     /// are dropped.
@@ -62,7 +66,31 @@ impl<'a> DeployPlanner<'a> {
             plan.changes.effect = Effect::Restart;
             plan.changes.what.push(change);
         }
+        plan.packages = self.packages(&plan.node, &plan.state, &Layer::of_system(system))?;
         Ok(plan)
+    }
+
+    /// Compares the packages that the node runs with those of `target`.
+    fn packages(
+        &self,
+        node: &RemoteNode<'_>,
+        state: &NodeState,
+        target: &[Layer<'_>],
+    ) -> Result<Vec<PackageChange>, NodeError> {
+        let running = state
+            .generations
+            .get(&state.running)
+            .map(Layer::of_generation);
+        let comparison = PackageComparison {
+            node,
+            resources: self.resources,
+            events: self.events,
+            may_hash: self.looks_only,
+        };
+        let what = format!("comparing the packages of {}", node.name);
+        with_progress(&what, self.events, || {
+            comparison.between(&running.unwrap_or_default(), target)
+        })
     }
 
     /// Warns if the node has an API server certificate that is no longer issued to it, and returns
@@ -189,7 +217,9 @@ impl<'a> DeployPlanner<'a> {
             changes.what.push(format!("back to generation {before}"));
             (before, changes)
         };
+        let target = state.generations.get(&number).map(Layer::of_generation);
         Ok(NodePlan {
+            packages: self.packages(&node, &state, &target.unwrap_or_default())?,
             node,
             state,
             source: DeploySource::Before(number),
@@ -217,7 +247,8 @@ impl<'a> DeployPlanner<'a> {
         }
         let what = format!("looking at {name}");
         let task = self.events.start(what, None, Unit::Items);
-        let state = node.state()?;
+        let mut state = node.state()?;
+        accounts::add_groups(&mut state, self.resources);
         task.done();
         Ok((node, state))
     }
@@ -283,6 +314,7 @@ fn planned<'a>(
         boot_chain: BootChainUpdate::default(),
         size,
         changes,
+        packages: Vec::new(),
     })
 }
 

@@ -118,6 +118,7 @@ pub(crate) fn change_nodes(
         recipe: &request.project.recipe,
         addresses: &addresses,
         keys: &keys,
+        resources: &request.resources,
         survey: &survey,
         looks_only: options.dry_run,
         patience: match options.goal {

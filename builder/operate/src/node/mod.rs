@@ -221,6 +221,20 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
+    /// Returns the versions of the packages in a base layer, or `None` if the agent is too old.
+    pub fn packages(&self, layer: &str) -> Result<Option<BTreeMap<String, String>>, NodeError> {
+        let list = match self.ask(&format!("packages {layer}")) {
+            Err(error) if error.is_unknown() => return Ok(None),
+            answer => answer?,
+        };
+        let pairs = list.lines().filter_map(|line| line.split_once(' '));
+        Ok(Some(
+            pairs
+                .map(|(name, version)| (name.to_owned(), version.to_owned()))
+                .collect(),
+        ))
+    }
+
     /// Uploads a file to the boot partition.
     pub fn upload(&self, path: &str, bytes: &[u8], progress: &Task) -> Result<(), NodeError> {
         let words = format!("put {path} {}", Digest::of(bytes));

@@ -50,6 +50,8 @@ pub struct NodeState {
     pub files: BTreeMap<String, StoredFile>,
     /// UIDs by user name.
     pub users: BTreeMap<String, u32>,
+    /// GIDs by group name. Older agents do not report them.
+    pub groups: BTreeMap<String, u32>,
     /// Seconds since the kernel started.
     pub uptime: u64,
     /// The node's current time. Older agents do not report it.
@@ -154,6 +156,10 @@ impl NodeState {
                 ["user", uid, name] => {
                     let uid = uid.parse().map_err(|_| wrong())?;
                     state.users.insert(name.to_owned(), uid);
+                }
+                ["group", gid, name] => {
+                    let gid = gid.parse().map_err(|_| wrong())?;
+                    state.groups.insert(name.to_owned(), gid);
                 }
                 ["time", _] => state.time = number(1).and_then(|time| Epoch::try_from(time).ok()),
                 ["uptime", _] => state.uptime = number(1).unwrap_or(0),

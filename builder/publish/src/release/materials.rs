@@ -115,9 +115,10 @@ pub(super) fn contained(
             let kind = contained.material.kind;
             if matches!(kind, MaterialKind::Package | MaterialKind::Firmware) {
                 let name = contained.material.name.as_str();
-                let package = packages
-                    .iter()
-                    .find(|(locked, _)| locked.name.as_str() == name);
+                let package = packages.iter().find(|(locked, _)| {
+                    locked.name.as_str() == name
+                        && locked.version.to_string() == contained.material.version
+                });
                 contained.source = package.map(|(_, package)| {
                     let field = package.control().get("Source");
                     SourcePackage::new(field, name, &contained.material.version)

@@ -11,7 +11,7 @@
 //! - `boot SHA256 PATH` for each boot file, with its path on the boot partition
 //! - `kernel SHA256 SIZE PATH`, `initramfs …`, `command-line …` and `layer …`, lowest first, with their paths in
 //!   the release
-//! - `user NUMBER NAME`
+//! - `user NUMBER NAME` and `group NUMBER NAME`
 //!
 //! Nodes built before Secure Boot was supported expect the initramfs inside the kernel file. They
 //! request `updates/NODE`, which does not exist. After one deploy, they request the new path.
@@ -146,6 +146,9 @@ fn common(
     }
     for (user, number) in disk.users() {
         let _ = writeln!(lines, "user {number} {user}");
+    }
+    for (group, number) in disk.ids().groups.iter() {
+        let _ = writeln!(lines, "group {number} {group}");
     }
     Ok(lines)
 }

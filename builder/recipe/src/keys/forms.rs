@@ -34,6 +34,12 @@ pub(super) static PACKAGE: TextForm = TextForm {
     example: "htop",
     mend: suggest::package,
 };
+pub(super) static PACKAGE_REQUEST: TextForm = TextForm {
+    what: "package name",
+    pattern: "^[a-z0-9][a-z0-9+.-]+(=([A-Za-z0-9.+~:-]+[*]?|[*]))?$",
+    example: "htop",
+    mend: suggest::package_request,
+};
 pub(super) static KERNEL_PACKAGE: TextForm = TextForm {
     what: "`cloud`, `generic` or package name",
     pattern: "^(cloud|generic|linux-[a-z0-9+.-]+)$",

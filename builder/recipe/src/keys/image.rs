@@ -1,8 +1,8 @@
 //! Keys of `[image]` and `[node.image]`.
 
 use super::forms::{
-    BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR, PACKAGE,
-    SIZE as SIZE_FORM, TIME_ZONE,
+    BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR,
+    PACKAGE_REQUEST, SIZE as SIZE_FORM, TIME_ZONE,
 };
 use crate::checker::{Between, Flag, Key, ListOf, Located, OneOf, Optional, Pair, Required};
 use crate::keys::texts::DiskSizeText;
@@ -10,8 +10,8 @@ use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, MapSection, Section};
 use crate::resolved::{ArchiveComponent, Board, Encryption, Firmware, Format, ModuleSet, Suite};
 use crate::values::{
-    BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageName,
-    TimeZone,
+    BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl,
+    PackageRequest, TimeZone,
 };
 use imgbuild_base::{Arch, ByteSize};
 
@@ -135,11 +135,12 @@ pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord
 )
 .never_of_nodes("all nodes' packages are resolved from the same archive");
 
-pub(crate) static PACKAGES: Key<Vec<Located<PackageName>>, Required> = Key::default(
+pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::default(
     "packages",
-    &ListOf(&PACKAGE),
+    &ListOf(&PACKAGE_REQUEST),
     "[]",
-    "Additional Debian packages for all nodes, with their dependencies.",
+    "Additional Debian packages for all nodes, with their dependencies. `NAME=VERSION` chooses a \
+     version, as with apt; it may end in `*`.",
 )
 .added_to_by("node.packages");
 

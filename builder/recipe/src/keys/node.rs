@@ -5,7 +5,7 @@ use super::directory::NODE_DIRECTORY;
 use super::etcd::NODE_ETCD;
 use super::file::NODE_FILE;
 use super::firewall::NODE_FIREWALL;
-use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, IP, PACKAGE as PACKAGE_FORM};
+use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, IP, PACKAGE_REQUEST};
 use super::image::NODE_IMAGE;
 use super::kernel::NODE_KERNEL;
 use super::network::NODE_NETWORK;
@@ -17,7 +17,7 @@ use crate::checker::{
 };
 use crate::keys::texts::{CertificateName, Ip};
 use crate::language::{DefaultSpec, Section};
-use crate::values::{CheckCommand, PackageName, SourcePath, Vars};
+use crate::values::{CheckCommand, PackageRequest, SourcePath, Vars};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static NODE: Section = Section {
@@ -132,12 +132,12 @@ pub(crate) static PKI: TableKey = TableKey::new(
     "This node's certificates, where they differ.",
 );
 
-pub(crate) static PACKAGES: Key<Vec<Located<PackageName>>, Required> = Key::default(
+pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::default(
     "packages",
-    &ListOf(&PACKAGE_FORM),
+    &ListOf(&PACKAGE_REQUEST),
     "[]",
     "Further Debian packages for this node, in addition to `image.packages`. Such a node has its own \
-     base layer.",
+     base layer. `NAME=VERSION` replaces the cluster's choice of a version.",
 );
 
 pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(

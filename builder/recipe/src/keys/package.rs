@@ -66,4 +66,4 @@ pub(crate) static SUITE: Key<PackageSuite, Optional> = Key::optional(
     "The suite to install it from. Its dependencies come from there only if no other suite satisfies \
      them.",
 )
-.aka(&["release", "from", "version"]);
+.aka(&["release", "from"]);

@@ -67,6 +67,15 @@ pub(crate) fn package(text: &str) -> Option<String> {
     if_valid::<PackageName>(text.trim().to_ascii_lowercase())
 }
 
+/// Suggests `NAME=VERSION` without a shell's quotes, spaces or a second `=`.
+pub(crate) fn package_request(text: &str) -> Option<String> {
+    let Some((name, version)) = text.split_once('=') else {
+        return package(text);
+    };
+    let version = version.trim_matches([' ', '=', '\'', '"']);
+    if_valid::<crate::values::PackageRequest>(format!("{}={version}", package(name)?))
+}
+
 /// Suggests a capitalized time zone, or the zone that an abbreviation or legacy name refers to.
 pub(crate) fn time_zone(text: &str) -> Option<String> {
     let known = match text.trim().to_ascii_uppercase().as_str() {

@@ -34,8 +34,8 @@ pub(crate) static UID: Key<u32, Optional> = Key::optional(
     "uid",
     &Between(1000, 59_999),
     "1000 for the first section, 1001 for the second, and so on",
-    "Its number, and that of its group. Files in /var belong to the number: keep it when you add or \
-     remove other users.",
+    "Its number, and that of its group. Files in /var belong to the number. `imgbuild lock` pins the \
+     default, so that it stays when you add or remove other users.",
 )
 .aka(&["id", "user_id"]);
 

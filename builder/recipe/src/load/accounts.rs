@@ -3,7 +3,7 @@
 use super::paths::{not_hidden, resolve_home};
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::keys::user as keys;
-use crate::resolved::Account;
+use crate::resolved::{Account, FIRST_UID};
 use crate::values::AccountName;
 use imgbuild_base::TreePath;
 
@@ -15,9 +15,6 @@ const OWNED: [(&str, &str); 2] = [
     ),
     ("etcd", "etcd runs as this user: choose another name"),
 ];
-
-/// The default UID of the first user (`UID_MIN` in login.defs(5)).
-const FIRST_UID: u32 = 1000;
 
 /// The default parent of home directories.
 const HOMES: &str = "var/home";
@@ -73,6 +70,7 @@ fn read_one(
     Ok(Account {
         name,
         uid: uid?,
+        is_uid_set: table.written_at(&keys::UID).is_some(),
         groups: groups?.into_iter().map(|found| found.value).collect(),
         shell: shell?,
         home,

@@ -1,6 +1,7 @@
 //! Reads the settings for base layers: the package-related keys of `[image]`, `[[package]]`, and
 //! their per-node overrides.
 
+use super::package_list::PackageList;
 use super::repositories::check_known;
 use crate::checker::{KeyDeclaration, Located, Pair, Reported, Table, mistake};
 use crate::keys::image as image_keys;
@@ -25,11 +26,12 @@ pub(super) fn read(
     image: &Table<'_>,
     about: PackageSections<'_>,
     board: Board,
-    packages: &[PackageName],
+    packages: &PackageList,
 ) -> Result<BaseSpec, Reported> {
     let kernel = image.default_by(&image_keys::KERNEL, board)?;
     let without = BaseSpec {
-        packages: packages.to_vec(),
+        packages: packages.names.iter().cloned().collect(),
+        versions: packages.versions.clone(),
         essential: true,
         docs: false,
         kernel_package: kernel.value,
@@ -48,11 +50,12 @@ pub(super) fn read_node(
     image: &Table<'_>,
     about: PackageSections<'_>,
     board: Board,
-    packages: Vec<PackageName>,
+    packages: PackageList,
     cluster: &BaseSpec,
 ) -> Result<BaseSpec, Reported> {
     let mut base = over(cluster, image, about, board)?;
-    let all: BTreeSet<PackageName> = base.packages.into_iter().chain(packages).collect();
+    let all: BTreeSet<PackageName> = base.packages.into_iter().chain(packages.names).collect();
+    base.versions.extend(packages.versions);
     base.packages = all.into_iter().collect();
     Ok(base)
 }
@@ -165,31 +168,6 @@ fn check_answers(
             .label("answered twice")
             .also(zone.span.clone(), "the time zone")
             .help("remove the answer"),
-    ))
-}
-
-/// Rejects kernel packages in a package list, because an image has exactly one kernel.
-pub(super) fn check_packages(
-    table: &Table<'_>,
-    key: &'static dyn KeyDeclaration,
-    packages: Vec<Located<PackageName>>,
-) -> Result<Vec<PackageName>, Reported> {
-    let kernel = packages
-        .iter()
-        .find(|found| found.value.as_str().starts_with("linux-image-"));
-    let Some(kernel) = kernel else {
-        return Ok(packages.into_iter().map(|found| found.value).collect());
-    };
-    let (key, name) = (table.path(key), &kernel.value);
-    Err(table.checker().report(
-        mistake(
-            kernel.span.clone(),
-            format!("`{key}`: {name} is a kernel package"),
-        )
-        .label("the image already has a kernel")
-        .help(format!(
-            "to replace it with this one, set `kernel = \"{name}\"` in [image]"
-        )),
     ))
 }
 

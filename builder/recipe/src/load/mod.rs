@@ -26,6 +26,7 @@ mod listeners;
 mod network;
 mod nodes;
 mod options;
+mod package_list;
 mod paths;
 mod pki;
 mod program;

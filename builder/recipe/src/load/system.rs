@@ -2,6 +2,7 @@
 //! overrides.
 
 use super::image::ClusterImage;
+use super::package_list::check_packages;
 use super::selection::{self, Selection};
 use super::{
     access, accounts, base, config_txt, directories, files, groups, homes, kernel, repositories,
@@ -46,7 +47,7 @@ impl ClusterSystem {
                 sections: &about?,
                 repositories: inherited(&repositories)?,
             };
-            let base = base::read(table, about, board, &cluster.image.packages)?;
+            let base = base::read(table, about, board, &cluster.packages)?;
             Ok((base, board))
         });
         let config_txt =
@@ -102,7 +103,7 @@ impl ClusterSystem {
     ) -> Result<(System, Access), Reported> {
         let packages = table
             .list(&keys::PACKAGES)
-            .and_then(|packages| base::check_packages(table, &keys::PACKAGES, packages));
+            .and_then(|packages| check_packages(table, &keys::PACKAGES, &packages));
         let about = table.sections(&keys::PACKAGE);
         let base = inherited(&self.base).and_then(|(cluster, board)| {
             let about = base::PackageSections {
@@ -150,6 +151,7 @@ impl ClusterSystem {
             directories: over(&shared_directories, directories?, |one, other| {
                 one.path == other.path
             }),
+            pinned_ids: imgbuild_base::AccountIds::default(),
             files: over(&shared_files, files, |one, other| one.path == other.path),
             units: over(&shared_units, units, units::same),
             vars: vars?

@@ -168,6 +168,9 @@ impl LockInputs {
         if base.timezone.is_some() {
             keys.insert("image.timezone".to_owned(), "yes".to_owned());
         }
+        for (name, version) in &base.versions {
+            keys.insert(format!("package.{name}.version"), version.to_string());
+        }
         for (name, source) in &base.sources {
             keys.insert(format!("package.{name}.source"), source.to_string());
         }
@@ -182,7 +185,7 @@ impl LockInputs {
     }
 
     /// Returns the value of `key`, if it is recorded.
-    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+    pub fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(String::as_str)
     }
 

@@ -4,6 +4,7 @@ use crate::values::{
     DebconfAnswer, DebconfQuestion, KernelPackage, PackageName, RepositoryName, SourcePath,
     TimeZone,
 };
+use imgbuild_base::VersionPattern;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct BaseSpec {
     /// Additional Debian packages, sorted and deduplicated.
     pub packages: Vec<PackageName>,
+    /// The versions that the recipe chooses for some of `packages`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub versions: BTreeMap<PackageName, VersionPattern>,
     /// Whether all of Debian's Essential packages are installed.
     pub essential: bool,
     /// Whether documentation is installed.

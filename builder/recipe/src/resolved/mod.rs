@@ -66,6 +66,7 @@ pub use rights::{
 };
 pub use secret::{Secret, SecretKind, SecretSource};
 pub use snapshots::{Period, Snapshots, Upload};
+pub(crate) use system::FIRST_UID;
 pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
 pub use traffic::TrafficMatch;
 pub use updates::{BeforeRestart, UpdateSettings};

@@ -6,7 +6,7 @@ use crate::values::{
     AccountName, ConfigLine, DropInName, KernelArg, ModuleName, PasswordHash, SourcePath, SshKey,
     SysctlName, SysctlValue, UnitName, Vars,
 };
-use imgbuild_base::TreePath;
+use imgbuild_base::{AccountIds, TreePath};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -33,6 +33,9 @@ pub struct System {
     /// Directories, with unique paths.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub directories: Vec<Directory>,
+    /// The numbers that the lock pins; see [`Self::pin_ids`].
+    #[serde(skip)]
+    pub pinned_ids: AccountIds,
     /// Files, with unique paths.
     pub files: Vec<UserFile>,
     /// Unit changes, unique by unit name and drop-in name.
@@ -41,6 +44,9 @@ pub struct System {
     #[serde(skip_serializing_if = "Vars::is_empty")]
     pub vars: Vars,
 }
+
+/// The default UID of the first user (`UID_MIN` in login.defs(5)).
+pub(crate) const FIRST_UID: u32 = 1000;
 
 impl System {
     /// Whether any file or unit is in a shared layer.
@@ -52,6 +58,27 @@ impl System {
     pub fn retain_public(&mut self) {
         self.files.retain(|file| file.public);
         self.units.retain(|unit| unit.public);
+    }
+
+    /// Numbers the users without a `uid`: as pinned, or else by position, skipping the numbers of
+    /// other users, including removed ones.
+    pub fn pin_ids(&mut self, pinned: AccountIds) {
+        let set = self.accounts.iter().filter(|account| account.is_uid_set);
+        let mut taken: Vec<u32> = set.map(|account| account.uid).collect();
+        taken.extend(self.groups.iter().filter_map(|group| group.gid));
+        for (account, usual) in self.accounts.iter_mut().zip(FIRST_UID..) {
+            if account.is_uid_set {
+                continue;
+            }
+            let own = pinned.users.get(account.name.as_str());
+            let unpinned =
+                (usual..).filter(|id| !pinned.users.has_id(*id) && !pinned.groups.has_id(*id));
+            let mut candidates = own.into_iter().chain(unpinned);
+            let uid = candidates.find(|id| *id >= FIRST_UID && !taken.contains(id));
+            account.uid = uid.unwrap_or(usual);
+            taken.push(account.uid);
+        }
+        self.pinned_ids = pinned;
     }
 
     /// Returns the content of the units and single files.
@@ -87,6 +114,9 @@ pub struct Account {
     pub name: AccountName,
     /// The UID, which is also the GID of the user's primary group.
     pub uid: u32,
+    /// Whether the recipe sets `uid`. Otherwise the lock may pin it.
+    #[serde(skip)]
+    pub is_uid_set: bool,
     /// Supplementary groups.
     pub groups: Vec<AccountName>,
     /// The login shell. If `None`, users who can log in get the default shell and others get none.

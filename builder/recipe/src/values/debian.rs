@@ -1,11 +1,41 @@
 //! Debian package names and mirrors.
 
 use super::{ValueError, serialize_as_text, web, wrong};
-use imgbuild_base::PackageName;
+use imgbuild_base::{PackageName, PackageNameError, VersionPattern, VersionPatternError};
 use std::fmt;
 use std::str::FromStr;
 
 serialize_as_text!(MirrorUrl, KernelPackage);
+
+/// An entry of a package list: `NAME` or `NAME=VERSION`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PackageRequest {
+    pub(crate) name: PackageName,
+    pub(crate) version: Option<VersionPattern>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PackageRequestError {
+    #[error(transparent)]
+    Name(#[from] PackageNameError),
+    #[error(transparent)]
+    Version(#[from] VersionPatternError),
+}
+
+impl FromStr for PackageRequest {
+    type Err = PackageRequestError;
+
+    fn from_str(text: &str) -> Result<Self, PackageRequestError> {
+        let (name, version) = match text.split_once('=') {
+            Some((name, version)) => (name, Some(version)),
+            None => (text, None),
+        };
+        Ok(Self {
+            name: name.parse()?,
+            version: version.map(str::parse).transpose()?,
+        })
+    }
+}
 
 /// A Debian kernel: one of the two flavours, or a specific package.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,7 +110,27 @@ mod tests {
     use crate::values::testing::{bad, good};
 
     #[test]
-    fn validates_package_names() {}
+    fn package_requests_may_have_a_version() {
+        let is_valid = |text: &str| text.parse::<PackageRequest>().is_ok();
+        for text in [
+            "htop",
+            "htop=3.4.1-5",
+            "kubeadm=1.34.1-*",
+            "docker-ce=5:28.*",
+        ] {
+            assert!(is_valid(text), "{text}");
+        }
+        for text in [
+            "htop=",
+            "=1",
+            "htop==1",
+            "htop>=1",
+            "htop=1.*.2",
+            "htop='1'",
+        ] {
+            assert!(!is_valid(text), "{text}");
+        }
+    }
 
     #[test]
     fn validates_kernel_packages() {

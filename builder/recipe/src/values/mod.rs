@@ -34,6 +34,7 @@ pub use certificate::{BesidePath, PkiFileName, SubjectName};
 pub use config_txt::ConfigLine;
 pub use container_image::ImageName;
 pub use debconf::{DebconfAnswer, DebconfQuestion};
+pub(crate) use debian::PackageRequest;
 pub use debian::{KernelPackage, MirrorUrl};
 pub use download::{ArtifactName, DownloadUrl, UrlWord};
 pub(crate) use download::{Checksum, MemberName};

@@ -1,6 +1,7 @@
 //! ID allocation for new users and groups.
 
 use super::Accounts;
+use imgbuild_base::IdTable;
 
 /// The order in which to search for a free ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,18 +44,52 @@ impl IdRange {
 }
 
 impl Accounts {
+    fn is_uid_free(&self, id: u32) -> bool {
+        self.user_by_id(id).is_none() && !self.pinned.users.has_id(id)
+    }
+
+    fn is_gid_free(&self, id: u32) -> bool {
+        self.group_by_id(id).is_none() && !self.pinned.groups.has_id(id)
+    }
+
     pub(crate) fn free_uid(&self, range: IdRange) -> Option<u32> {
-        range.find(|id| self.user_by_id(id).is_none())
+        range.find(|id| self.is_uid_free(id))
     }
 
     pub(crate) fn free_gid(&self, range: IdRange) -> Option<u32> {
-        range.find(|id| self.group_by_id(id).is_none())
+        range.find(|id| self.is_gid_free(id))
     }
 
     /// Returns an ID that is free as both a UID and a GID.
     pub(crate) fn free_id(&self, range: IdRange) -> Option<u32> {
-        range.find(|id| self.user_by_id(id).is_none() && self.group_by_id(id).is_none())
+        range.find(|id| self.is_uid_free(id) && self.is_gid_free(id))
     }
+
+    /// Returns the UID that a new user must get, if any: its pinned one, or else `requested`.
+    pub(crate) fn fixed_uid(&self, name: &str, requested: Option<u32>) -> Option<u32> {
+        fixed(&self.pinned.users, name, requested)
+    }
+
+    /// Like [`Self::fixed_uid`], for a group.
+    pub(crate) fn fixed_gid(&self, name: &str, requested: Option<u32>) -> Option<u32> {
+        fixed(&self.pinned.groups, name, requested)
+    }
+
+    /// Adds the group named after a new user, if possible with the user's number.
+    pub(crate) fn add_user_group(&mut self, name: &str, uid: u32, range: IdRange) -> u32 {
+        // A pinned UID was not chosen to be free as a GID.
+        let is_taken = self.pinned.users.has_id(uid) && self.group_by_id(uid).is_some();
+        let gid = self.fixed_gid(name, Some(uid).filter(|_| !is_taken));
+        let gid = gid.or_else(|| self.free_gid(range)).unwrap_or(uid);
+        self.add_group(name, gid, "!");
+        gid
+    }
+}
+
+/// A requested number that is pinned to a different name is refused: it owns files in /var.
+fn fixed(pinned: &IdTable, name: &str, requested: Option<u32>) -> Option<u32> {
+    let requested = requested.filter(|id| !pinned.has_id(*id));
+    pinned.get(name).or(requested)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Parsing and editing of passwd, group, shadow and gshadow.
 
+use imgbuild_base::AccountIds;
 use std::fmt::Write as _;
 
 /// A malformed line in an account file.
@@ -82,6 +83,8 @@ pub(crate) struct Accounts {
     /// `None` if the file does not exist because pwconv(8) has not been run.
     passwords: Option<Vec<Password>>,
     group_passwords: Option<Vec<GroupPassword>>,
+    /// Numbers that are reserved for these names, whether or not the accounts exist.
+    pub(crate) pinned: AccountIds,
 }
 
 impl Accounts {
@@ -93,6 +96,7 @@ impl Accounts {
         gshadow: Option<&str>,
     ) -> Result<Self, AccountsError> {
         Ok(Self {
+            pinned: AccountIds::default(),
             users: lines("passwd", passwd, 7, |fields| {
                 Some(PasswdEntry {
                     name: fields[0].to_owned(),

@@ -17,13 +17,15 @@ pub(crate) fn of(world: &mut World) -> Result<Accounts, String> {
     let mut text = |path| access::text(&mut world.files, path);
     let (passwd, group) = (text("/etc/passwd"), text("/etc/group"));
     let (shadow, gshadow) = (text("/etc/shadow"), text("/etc/gshadow"));
-    Accounts::parse(
+    let mut accounts = Accounts::parse(
         &passwd.unwrap_or_default(),
         &group.unwrap_or_default(),
         shadow.as_deref(),
         gshadow.as_deref(),
     )
-    .map_err(|error| error.to_string())
+    .map_err(|error| error.to_string())?;
+    accounts.pinned.clone_from(&world.state.pinned_ids);
+    Ok(accounts)
 }
 
 /// Writes the account files back.

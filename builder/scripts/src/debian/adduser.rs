@@ -146,7 +146,10 @@ fn add_group(
         IdRange::REGULAR
     };
     let wished = options.value("gid").and_then(|text| text.parse().ok());
-    let Some(gid) = wished.or_else(|| accounts.free_gid(range)) else {
+    let Some(gid) = accounts
+        .fixed_gid(name, wished)
+        .or_else(|| accounts.free_gid(range))
+    else {
         call.complain("no group id is free")?;
         return Ok(CommandStatus::FAILURE);
     };
@@ -211,13 +214,12 @@ fn add_user(
             accounts.free_uid(range)
         }
     };
-    let Some(uid) = wished.or_else(free) else {
+    let Some(uid) = accounts.fixed_uid(name, wished).or_else(free) else {
         call.complain("no user id is free")?;
         return Ok(CommandStatus::FAILURE);
     };
     let gid = if own_group {
-        accounts.add_group(name, uid, "!");
-        uid
+        accounts.add_user_group(name, uid, range)
     } else {
         gid
     };

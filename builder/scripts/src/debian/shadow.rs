@@ -70,7 +70,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             accounts.free_uid(range)
         }
     };
-    let Some(uid) = wished.or_else(free) else {
+    let Some(uid) = accounts.fixed_uid(name, wished).or_else(free) else {
         call.complain("no user id is free")?;
         return Ok(NO_ID);
     };
@@ -89,8 +89,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
                 ))?;
                 return Ok(NAME_IN_USE);
             }
-            accounts.add_group(name, uid, "!");
-            uid
+            accounts.add_user_group(name, uid, range)
         }
         // The `GROUP=` default in /etc/default/useradd.
         None => 100,
@@ -232,7 +231,10 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         IdRange::REGULAR
     };
     let wished = options.value("gid").and_then(|text| text.parse().ok());
-    let Some(gid) = wished.or_else(|| accounts.free_gid(range)) else {
+    let Some(gid) = accounts
+        .fixed_gid(name, wished)
+        .or_else(|| accounts.free_gid(range))
+    else {
         call.complain("no group id is free")?;
         return Ok(NO_ID);
     };

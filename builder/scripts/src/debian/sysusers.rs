@@ -104,8 +104,8 @@ fn add_group(accounts: &mut Accounts, name: &str, id: Option<u32>) -> Result<u32
     if let Some(group) = accounts.named_group(name) {
         return Ok(group.gid);
     }
-    let gid = id
-        .filter(|&gid| accounts.group_by_id(gid).is_none())
+    let gid = accounts
+        .fixed_gid(name, id.filter(|&gid| accounts.group_by_id(gid).is_none()))
         .or_else(|| accounts.free_id(IdRange::SYSTEM))
         .ok_or_else(|| format!("no id is free for group {name}"))?;
     accounts.add_group(name, gid, LOCKED);
@@ -136,8 +136,10 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
     };
     let uid = uid.filter(|&uid: &u32| accounts.user_by_id(uid).is_none());
     // If a group has the user's name, reuse its ID.
-    let uid = uid
-        .or_else(|| other.filter(|&gid| group.is_none() && accounts.user_by_id(gid).is_none()))
+    let uid =
+        uid.or_else(|| other.filter(|&gid| group.is_none() && accounts.user_by_id(gid).is_none()));
+    let uid = accounts
+        .fixed_uid(name, uid)
         .or_else(|| accounts.free_id(IdRange::SYSTEM))
         .ok_or_else(|| format!("no id is free for user {name}"))?;
     let gid = match other {

@@ -19,7 +19,7 @@ use crate::{
 use crate::{debian, decode, utilities};
 use bytes::Bytes;
 use imgbuild_base::tree::Collision;
-use imgbuild_base::{Arch, Epoch, Tree};
+use imgbuild_base::{AccountIds, Arch, Epoch, Tree};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb::{ControlFile, UnpackedDeb};
 use order::{InstallAction, OrderError, order};
@@ -52,6 +52,8 @@ pub struct InstallRequest<'a> {
     /// sysusers.d(5) lines for accounts that are created before any package adds its own, so that
     /// their IDs do not depend on the package set.
     pub accounts: &'a str,
+    /// The numbers of accounts with these names. No other account gets one of them.
+    pub ids: &'a AccountIds,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -165,9 +167,10 @@ pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> 
 ///
 /// # Errors
 /// Returns a message if `lines` or the tree's account files are invalid.
-pub fn add_accounts(tree: Tree, now: Epoch, lines: &str) -> Result<Tree, String> {
+pub fn add_accounts(tree: Tree, now: Epoch, lines: &str, ids: AccountIds) -> Result<Tree, String> {
     // The architecture does not affect accounts.
     let mut world = World::new(tree, now, Arch::Amd64);
+    world.state.pinned_ids = ids;
     sysusers::make(&mut world, lines)?;
     Ok(world.files.into_tree())
 }
@@ -188,6 +191,7 @@ impl<'a> Installation<'a> {
         utilities::register(&mut registry);
         debian::register(&mut registry);
         let mut world = World::new(Tree::new(), request.now, request.arch);
+        world.state.pinned_ids = request.ids.clone();
         world.state.debconf = Debconf::new(request.answers.clone());
         unpack::prepare(&mut world);
         Self {

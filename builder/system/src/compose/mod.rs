@@ -20,7 +20,7 @@ use crate::prune::{Keep, PruneOptions};
 use crate::requested_packages::RequestedPackages;
 use crate::{Board, OverlayError, dpkg, ld_so, units, users};
 use bytes::Bytes;
-use imgbuild_base::{Kind, Meta, Tree, TreePath};
+use imgbuild_base::{AccountIds, Arch, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_scripts::install::{self, Installed, Problem, install};
 use kernel::take_folder;
@@ -64,6 +64,35 @@ pub struct BaseSystem {
     pub firmware: Tree,
 }
 
+fn install_packages(
+    packages: &[UnpackedDeb],
+    arch: Arch,
+    epoch: Epoch,
+    choices: &PackageChoices,
+) -> Result<Installed, install::InstallError> {
+    install(&install::InstallRequest {
+        packages,
+        arch,
+        now: epoch,
+        answers: &choices.answers,
+        skip: &packages_to_skip(&choices.skip),
+        third_party: &choices.third_party,
+        accounts: users::FIRST,
+        ids: &choices.ids,
+    })
+}
+
+/// Returns the accounts that a base layer with these packages has.
+pub fn account_ids(
+    packages: &[UnpackedDeb],
+    arch: Arch,
+    epoch: Epoch,
+    choices: &PackageChoices,
+) -> Result<AccountIds, ComposeError> {
+    let installed = install_packages(packages, arch, epoch, choices)?;
+    Ok(AccountIds::of(&installed.tree))
+}
+
 /// Composes packages and our own files into a base layer and its boot components.
 pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     let BaseRequest {
@@ -77,15 +106,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         mut tree,
         problems,
         unasked,
-    } = install(&install::InstallRequest {
-        packages,
-        arch: request.arch,
-        now: epoch,
-        answers: &choices.answers,
-        skip: &packages_to_skip(&choices.skip),
-        third_party: &choices.third_party,
-        accounts: users::FIRST,
-    })?;
+    } = install_packages(packages, request.arch, epoch, choices)?;
     let named = RequestedPackages::of(packages, &choices.named);
     let kernel = kernel::take_kernel(&mut tree, request)?;
     let busybox = kernel::take_busybox(&mut tree)?;
@@ -211,7 +232,6 @@ fn put_all(tree: &mut Tree, from: Tree) {
 mod tests {
     use super::*;
     use crate::{Overlays, testing};
-    use imgbuild_base::{Arch, Epoch};
 
     #[test]
     fn composes_packages_into_a_root_file_system() {

@@ -2,7 +2,7 @@
 
 use crate::packages::Feature;
 use crate::{Board, Overlays};
-use imgbuild_base::{Arch, Epoch};
+use imgbuild_base::{AccountIds, Arch, Epoch};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_recipe::values::ModuleName;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,4 +42,6 @@ pub struct PackageChoices {
     pub skip: BTreeSet<String>,
     /// Packages that are not from Debian.
     pub third_party: BTreeSet<String>,
+    /// The numbers that the lock pins for the packages' accounts.
+    pub ids: AccountIds,
 }

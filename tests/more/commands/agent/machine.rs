@@ -84,6 +84,7 @@ impl Machine {
             own: Tree::new(),
             settings: BTreeSet::new(),
             users: BTreeMap::new(),
+            groups: imgbuild_base::IdTable::default(),
         }
     }
 

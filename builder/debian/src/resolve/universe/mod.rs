@@ -93,6 +93,7 @@ impl<'a> Universe<'a> {
         }
         universe.order(indexes);
         universe.pin(indexes, options);
+        universe.choose_versions(options)?;
         Ok(universe)
     }
 
@@ -204,6 +205,34 @@ impl<'a> Universe<'a> {
                 }
             }
         }
+    }
+
+    /// Rules out the versions that the user did not choose.
+    fn choose_versions(&mut self, options: &ResolveOptions) -> Result<(), ResolveError> {
+        for (package, wanted) in &options.versions {
+            let all = match self.by_name.get(package.as_str()) {
+                Some(&name) => self.of_name[name].clone(),
+                None if self.providers.contains_key(package.as_str()) => Vec::new(),
+                // The request for it fails, with similar names.
+                None => continue,
+            };
+            let (matching, mut others): (Vec<usize>, Vec<usize>) = all
+                .into_iter()
+                .filter(|at| !self.ruled_out.contains_key(at))
+                .partition(|&at| wanted.matches(self.packages[at].record.version));
+            if matching.is_empty() {
+                others.sort_by_key(|&at| Reverse(&self.packages[at].version));
+                let versions = others.iter().map(|&at| &self.packages[at].version);
+                return Err(ResolveError::NoVersion {
+                    package: package.clone(),
+                    wanted: wanted.clone(),
+                    available: versions.map(ToString::to_string).collect(),
+                });
+            }
+            let reason = self.string(format!("the recipe asks for {package}={wanted}"));
+            self.ruled_out.extend(others.iter().map(|&at| (at, reason)));
+        }
+        Ok(())
     }
 
     pub(super) fn package(&self, number: usize) -> &PackageVersion<'a> {

@@ -113,13 +113,14 @@ pub struct Request {
 impl Request {
     /// Resolves all options, without building or writing anything.
     pub fn new(
-        project: Project,
+        mut project: Project,
         resources: &ResourceOptions,
         options: &BuildOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
         require_full_recipe(&project)?;
         let lock = project.matching_lock()?;
+        lock.ids.apply(&mut project.recipe);
         let wanted = wanted(&project.recipe, &options.nodes)?;
         let image = &project.recipe.image;
         let formats = match &options.formats[..] {

@@ -1,7 +1,7 @@
 //! The public versions of the recipe and lock that are included in a release.
 
 use super::Request;
-use crate::lock::Lock;
+use crate::lock::{Lock, PinnedIds};
 use crate::plan::{Plan, PlanInput};
 use crate::project::ProjectError;
 use imgbuild_base::{AnyError, Failure};
@@ -23,6 +23,14 @@ impl Request {
         let (lock, lock_name) = project
             .lock_file()?
             .ok_or_else(|| ProjectError::NoLock(project.name().to_owned()))?;
+        let lock = if self.lock.ids.recipe.is_empty() {
+            lock
+        } else {
+            // The names of the recipe's users are private.
+            let mut public = self.lock.clone();
+            public.ids.recipe = PinnedIds::default();
+            public.to_text()?
+        };
         let public = PublicInputs {
             recipe: public_recipe(project.text(), &project.recipe)
                 .map_err(|error| Failure::Recipe.error(error))?,

@@ -175,6 +175,10 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "other-kernel")]
     pub(crate) allow_kernel_change: bool,
 
+    /// First pin in the lock the numbers that users and groups have on the nodes.
+    #[arg(long, conflicts_with = "rollback")]
+    pub(crate) keep_ids: bool,
+
     /// Restart nodes without running their `before_restart` commands.
     #[arg(long)]
     pub(crate) skip_before_restart: bool,

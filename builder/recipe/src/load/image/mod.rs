@@ -3,12 +3,11 @@
 mod own;
 mod secure_boot;
 
-use super::base::check_packages;
+use super::package_list::{PackageList, check_packages};
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::error::one_of;
 use crate::keys::image as keys;
 use crate::resolved::{ArchiveComponent, Board, DiskSize, Format, ImageSpec, NodeImage, Recipe};
-use crate::values::PackageName;
 use imgbuild_base::{Arch, ByteSize};
 use own::BoardAndArch;
 use std::collections::BTreeSet;
@@ -19,6 +18,7 @@ const WITH_ALL_MODULES: ByteSize = ByteSize::mib(512);
 /// The `[image]` settings, both those common to all nodes and those that nodes can override.
 pub(super) struct ClusterImage {
     pub(super) image: ImageSpec,
+    pub(super) packages: PackageList,
     own: own::ImageKeys,
     machine: BoardAndArch,
 }
@@ -31,7 +31,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let components = table.given(&keys::COMPONENTS);
     let packages = table
         .list(&keys::PACKAGES)
-        .and_then(|packages| check_packages(table, &keys::PACKAGES, packages));
+        .and_then(|packages| check_packages(table, &keys::PACKAGES, &packages));
     let mirrors = table.list(&keys::MIRRORS);
     let kernel_modules = table.get(&keys::KERNEL_MODULES);
     let own = own::ImageKeys::of(table);
@@ -71,7 +71,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         Some(given) => check_components(table, kind, &given),
         None => usual_components(table, kind),
     });
-    let packages: BTreeSet<PackageName> = packages?.into_iter().collect();
+    let packages = packages?;
     let machine = machine?;
     shared?;
     let image = ImageSpec {
@@ -81,13 +81,14 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         suite: suite?.value,
         components: components?.into_iter().collect(),
         mirrors: mirrors?.into_iter().map(|found| found.value).collect(),
-        packages: packages.into_iter().collect(),
+        packages: packages.names.iter().cloned().collect(),
         kernel_modules: kernel_modules?.value,
         zstd_level: zstd_level?.value,
         formats: formats?,
     };
     Ok(ClusterImage {
         image,
+        packages,
         own,
         machine,
     })

@@ -36,6 +36,7 @@ fn names(list: &str) -> Vec<&str> {
 /// Installs packages and [`own_files`] with imgbuild.
 fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
     let request = InstallRequest {
+        ids: &imgbuild_base::AccountIds::default(),
         packages,
         arch,
         now: Epoch::from_u32(NOW),

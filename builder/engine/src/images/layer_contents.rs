@@ -1,0 +1,42 @@
+//! Reads packages and accounts from a layer, to compare it with one that a node runs.
+
+use crate::resources::Resources;
+use bytes::Bytes;
+use imgbuild_base::{Digest, Tree, TreePath};
+use imgbuild_debian::control;
+use imgbuild_formats::squashfs::{self, ReadLimits};
+use imgbuild_store::ExpectedObject;
+use std::collections::BTreeMap;
+
+const DPKG_STATUS: &str = "var/lib/dpkg/status";
+
+/// Returns the layer with this digest, if it was built with this store and is still in it.
+pub fn stored(resources: &Resources, digest: Digest) -> Option<Bytes> {
+    let expected = ExpectedObject {
+        digest,
+        len: None,
+        what: "a layer that a node runs",
+    };
+    let object = resources.store.read(&expected).ok()??;
+    Some(object.bytes().clone())
+}
+
+/// Returns the `wanted` files of a layer, or `None` if it cannot be read.
+pub fn files(layer: &[u8], wanted: impl Fn(&TreePath) -> bool) -> Option<Tree> {
+    squashfs::read_where(&layer, &ReadLimits::GENEROUS, |path, _| wanted(path)).ok()
+}
+
+/// Returns the versions of a base layer's packages, by name.
+pub fn packages(layer: &[u8]) -> Option<BTreeMap<String, String>> {
+    let tree = files(layer, |path| path.as_str() == DPKG_STATUS)?;
+    let status = control::text(tree.file(DPKG_STATUS)?).ok()?;
+    control::stanzas(status)
+        .map(|stanza| {
+            let stanza = stanza.ok()?;
+            Some((
+                stanza.get("Package")?.to_owned(),
+                stanza.get("Version")?.to_owned(),
+            ))
+        })
+        .collect()
+}

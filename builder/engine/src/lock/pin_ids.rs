@@ -1,0 +1,189 @@
+//! Finds the numbers of the packages' accounts by installing the packages, and pins them.
+
+use super::format::Lock;
+use super::older_packages::packages_of;
+use crate::install_check::plan_systems;
+use crate::project::Project;
+use crate::project::request::Request;
+use crate::realise;
+use crate::resources::{ResourceOptions, Resources};
+use imgbuild_base::{AccountIds, AnyError, Events, IdTable, NodeName};
+use imgbuild_debian::lock::LockedPackage;
+use imgbuild_recipe::resolved::Node;
+use imgbuild_system::is_of_recipe;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+pub(super) struct IdPinner<'a> {
+    pub(super) project: &'a Project,
+    pub(super) resources: &'a Resources,
+    pub(super) events: &'a Events,
+}
+
+impl IdPinner<'_> {
+    /// Pins the accounts of a new lock's packages. It has inherited the pins of `old`, if any.
+    pub(super) fn pin(
+        &self,
+        lock: &mut Lock,
+        old: Option<&Lock>,
+        options: &ResourceOptions,
+    ) -> Result<(), AnyError> {
+        if let Some(old) = old.filter(|old| old.ids.packages.is_empty()) {
+            // The same packages get the same numbers, and their layers need not be rebuilt.
+            let has_no_sets = old.debian.sets.is_empty() && lock.debian.sets.is_empty();
+            if has_no_sets && old.debian.packages == lock.debian.packages {
+                return Ok(());
+            }
+            if old.inputs.get("image.arch") == lock.inputs.get("image.arch") {
+                self.pin_older(lock, old, options)?;
+            }
+        }
+        self.allocate(lock)
+    }
+
+    /// Pins the accounts that have no number yet, one base layer at a time, so that an account has
+    /// the same number on all nodes.
+    fn allocate(&self, lock: &mut Lock) -> Result<(), AnyError> {
+        let recipe = &self.project.recipe;
+        let nodes = Vec::from_iter(&recipe.nodes);
+        let (graph, systems) = plan_systems(self.project, lock, &nodes)?;
+        for system in &systems {
+            let Some(Node { name, .. }) = system.nodes.first() else {
+                continue;
+            };
+            let pinned = lock
+                .ids
+                .recipe
+                .of(name)
+                .overlaid(&lock.ids.packages.of(name));
+            let ids =
+                realise::account_ids(&graph, &system.base, pinned, self.resources, self.events)?;
+            let found = system
+                .nodes
+                .iter()
+                .map(|node| (node.name.clone(), ids.clone()));
+            lock.ids.packages.record(recipe, &found.collect());
+        }
+        Ok(())
+    }
+
+    /// Pins the numbers that `old`, a lock without pins, gives each node.
+    fn pin_older(
+        &self,
+        lock: &mut Lock,
+        old: &Lock,
+        options: &ResourceOptions,
+    ) -> Result<(), AnyError> {
+        let recipe = &self.project.recipe;
+        let old_resources = Resources::of_lock(options, recipe, old, self.events)?;
+        let mut known: Vec<(Vec<&LockedPackage>, AccountIds)> = Vec::new();
+        let mut found = BTreeMap::new();
+        for node in &recipe.nodes {
+            let packages = packages_of(old, &node.name);
+            if let Some((_, ids)) = known.iter().find(|(other, _)| *other == packages) {
+                found.insert(node.name.clone(), ids.clone());
+                continue;
+            }
+            let ids = self.unpinned(lock, node, &packages, &old_resources).or_else(|error| {
+                self.events.warn(format!(
+                    "cannot install the previous lock's packages to find the numbers of their users, so newer \
+                     versions are used ({error:#}). If a number differs, `imgbuild deploy` reports it"
+                ));
+                let newer = packages.iter().filter_map(|old| {
+                    lock.debian.packages.iter().find(|new| new.name == old.name)
+                });
+                self.unpinned(lock, node, &newer.collect::<Vec<_>>(), self.resources)
+            });
+            // An error in the new packages is reported when they are installed.
+            let ids = ids.unwrap_or_default();
+            found.insert(node.name.clone(), ids.clone());
+            known.push((packages, ids));
+        }
+        lock.ids.packages.record(recipe, &found);
+        Ok(())
+    }
+
+    /// Returns the numbers that `packages` get without any pins.
+    fn unpinned(
+        &self,
+        lock: &Lock,
+        node: &Node,
+        packages: &[&LockedPackage],
+        resources: &Resources,
+    ) -> Result<AccountIds, AnyError> {
+        let mut lock = lock.clone();
+        lock.debian.sets.clear();
+        lock.debian.packages = packages.iter().copied().cloned().collect();
+        let (graph, systems) = plan_systems(self.project, &lock, &[node])?;
+        let Some(system) = systems.first() else {
+            return Ok(AccountIds::default());
+        };
+        let none = AccountIds::default();
+        Ok(realise::account_ids(
+            &graph,
+            &system.base,
+            none,
+            resources,
+            self.events,
+        )?)
+    }
+}
+
+/// Returns the request's lock with the numbers that nodes already use. Accounts that lose their
+/// number get a free one.
+pub fn adopt_ids(
+    request: &Request,
+    running: &BTreeMap<NodeName, AccountIds>,
+) -> Result<Lock, AnyError> {
+    let pinner = IdPinner {
+        project: &request.project,
+        resources: &request.resources,
+        events: &request.events,
+    };
+    let recipe = &request.project.recipe;
+    let mut lock = request.lock.clone();
+    // Nodes that were not asked keep what an older lock gives them.
+    if lock.ids.packages.is_empty() {
+        let mut found = BTreeMap::new();
+        for node in &recipe.nodes {
+            let packages = lock.debian.of(&node.system.base, recipe.image.board)?;
+            let ids = pinner.unpinned(&lock, node, &packages, &request.resources)?;
+            found.insert(node.name.clone(), ids);
+        }
+        lock.ids.packages.record(recipe, &found);
+    }
+    let (mut of_packages, mut of_recipe) = (BTreeMap::new(), BTreeMap::new());
+    for (node, ids) in running {
+        let mut ids = ids.clone();
+        if ids.groups.is_empty() {
+            ids.groups = likely_groups(&ids.users, &lock.ids.packages.of(node));
+        }
+        let own = lock.ids.recipe.of(node);
+        let is_own = |name: &str, id| {
+            is_of_recipe(id) || own.users.get(name).or(own.groups.get(name)).is_some()
+        };
+        of_packages.insert(node.clone(), ids.filter(|name, id| !is_own(name, id)));
+        of_recipe.insert(node.clone(), ids.filter(is_own));
+    }
+    lock.ids.packages.record(recipe, &of_packages);
+    lock.ids.recipe.record(recipe, &of_recipe);
+    pinner.allocate(&mut lock)?;
+    lock.ids.pin_users(recipe);
+    Ok(lock)
+}
+
+/// Infers the groups of a node that reports only its users, from how the `pinned` accounts were
+/// allocated: a user's group has the user's number, and the other system groups fill the gaps
+/// between users, downwards.
+fn likely_groups(users: &IdTable, pinned: &AccountIds) -> IdTable {
+    const DOWNWARDS: Range<u32> = 700..1000;
+    let of_users = users.filter(|name, _| pinned.users.get(name) == pinned.groups.get(name));
+    let mut others: Vec<_> = (pinned.groups.iter())
+        .filter(|(name, id)| DOWNWARDS.contains(id) && pinned.users.get(name).is_none())
+        .collect();
+    others.sort_by_key(|(_, id)| Reverse(*id));
+    let gaps = DOWNWARDS.rev().filter(|id| !users.has_id(*id));
+    let others = others.into_iter().map(|(name, _)| name.to_owned());
+    of_users.overlaid(&others.zip(gaps).collect())
+}

@@ -1,0 +1,214 @@
+//! Lists the packages that a deploy adds, removes or changes on a node.
+
+use crate::node::{FileRole, Generation, NodeError, RemoteNode};
+use bytes::Bytes;
+use imgbuild_base::{Digest, EtcdNote, Events, Kind};
+use imgbuild_engine::images::layer_contents;
+use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::resources::Resources;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Versions by package name.
+type Versions = BTreeMap<String, String>;
+
+/// The directory with a list of files for each package.
+const FILE_LISTS: &str = "var/lib/dpkg/info/";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PackageChange {
+    pub name: String,
+    pub kind: PackageChangeKind,
+    /// `None` if the package is added, or the node cannot report its version.
+    pub old: Option<String>,
+    /// `None` if the package is removed.
+    pub new: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PackageChangeKind {
+    Added,
+    Removed,
+    Changed,
+}
+
+/// A shared layer, in this process's memory or on the node.
+pub(super) enum Layer<'a> {
+    Built(Digest, &'a Bytes),
+    OnNode(Digest, &'a str),
+}
+
+impl<'a> Layer<'a> {
+    pub(super) fn of_system(system: &'a NodeSystem) -> Vec<Self> {
+        let shared = system
+            .layers
+            .split_last()
+            .map_or(&[][..], |(_, shared)| shared);
+        shared
+            .iter()
+            .map(|layer| Self::Built(layer.body.digest(), layer.body.bytes()))
+            .collect()
+    }
+
+    pub(super) fn of_generation(generation: &'a Generation) -> Vec<Self> {
+        let (shared, _) = generation.split();
+        shared
+            .iter()
+            .filter(|(role, ..)| *role == FileRole::Layer)
+            .map(|(_, digest, path)| Self::OnNode(*digest, path))
+            .collect()
+    }
+
+    const fn digest(&self) -> Digest {
+        match self {
+            Self::Built(digest, _) | Self::OnNode(digest, _) => *digest,
+        }
+    }
+}
+
+pub(super) struct PackageComparison<'a> {
+    pub(super) node: &'a RemoteNode<'a>,
+    pub(super) resources: &'a Resources,
+    pub(super) events: &'a Events,
+    /// Whether an older node may hash its whole base layer, which takes minutes on a small board.
+    pub(super) may_hash: bool,
+}
+
+impl PackageComparison<'_> {
+    /// Compares two lists of shared layers, each beginning with the base layer.
+    pub(super) fn between(
+        &self,
+        old: &[Layer<'_>],
+        new: &[Layer<'_>],
+    ) -> Result<Vec<PackageChange>, NodeError> {
+        let (Some((old_base, old)), Some((new_base, new))) = (old.split_first(), new.split_first())
+        else {
+            return Ok(Vec::new());
+        };
+        let mut changes = differences(&self.etcd(old, new)?, &self.etcd(new, old)?);
+        if old_base.digest() != new_base.digest() {
+            changes.extend(match (self.versions(old_base)?, self.versions(new_base)?) {
+                (Some(old), Some(new)) => differences(&old, &new),
+                _ => self.without_versions(old_base, new_base)?,
+            });
+        }
+        changes.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(changes)
+    }
+
+    fn versions(&self, base: &Layer<'_>) -> Result<Option<Versions>, NodeError> {
+        Ok(match *base {
+            Layer::Built(_, bytes) => layer_contents::packages(bytes),
+            Layer::OnNode(digest, path) => self.node.packages(path)?.or_else(|| {
+                layer_contents::packages(&layer_contents::stored(self.resources, digest)?)
+            }),
+        })
+    }
+
+    /// Returns the version of the etcd in `layers`, unless its layer is also in `others`.
+    fn etcd(&self, layers: &[Layer<'_>], others: &[Layer<'_>]) -> Result<Versions, NodeError> {
+        for layer in layers {
+            if others.iter().any(|other| other.digest() == layer.digest()) {
+                continue;
+            }
+            let note = match *layer {
+                Layer::Built(_, bytes) => {
+                    layer_contents::files(bytes, |path| path.as_str() == EtcdNote::PATH)
+                        .and_then(|tree| tree.file(EtcdNote::PATH).cloned())
+                }
+                Layer::OnNode(_, path) => self.node.origin(path)?.map(Bytes::from),
+            };
+            let version = note.and_then(|note| {
+                let note: EtcdNote = serde_json::from_slice(&note).ok()?;
+                let upstream = note.upstream_version().map(|version| version.to_string());
+                upstream.or_else(|| note.debian_version().map(str::to_owned))
+            });
+            if let Some(version) = version {
+                return Ok([("etcd".to_owned(), version)].into());
+            }
+        }
+        Ok(Versions::new())
+    }
+
+    /// Compares with the base layer of an older agent, which reports only the checksums of files.
+    fn without_versions(
+        &self,
+        old: &Layer<'_>,
+        new: &Layer<'_>,
+    ) -> Result<Vec<PackageChange>, NodeError> {
+        let name = self.node.name;
+        let why = format!(
+            "{name} runs an older system that does not report versions, and the store lacks its base layer"
+        );
+        let (Layer::OnNode(_, path), Layer::Built(_, bytes), true) = (old, new, self.may_hash)
+        else {
+            self.events
+                .note(format!("{why}: its packages are not listed"));
+            return Ok(Vec::new());
+        };
+        self.events.note(format!("{why}: comparing files instead"));
+        Ok(by_files(&self.node.layer_digests(path)?, bytes).unwrap_or_default())
+    }
+}
+
+fn differences(old: &Versions, new: &Versions) -> Vec<PackageChange> {
+    let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+    names
+        .into_iter()
+        .filter_map(|name| {
+            let (old, new) = (old.get(name).cloned(), new.get(name).cloned());
+            let kind = match (&old, &new) {
+                _ if old == new => return None,
+                (None, _) => PackageChangeKind::Added,
+                (_, None) => PackageChangeKind::Removed,
+                _ => PackageChangeKind::Changed,
+            };
+            let name = name.clone();
+            Some(PackageChange {
+                name,
+                kind,
+                old,
+                new,
+            })
+        })
+        .collect()
+}
+
+/// Compares a base layer with the checksums of an old one. A package counts as changed if one of
+/// its files in /usr differs; scripts edit those elsewhere.
+fn by_files(old: &BTreeMap<String, String>, layer: &[u8]) -> Option<Vec<PackageChange>> {
+    let package_of = |path: &str| {
+        let file = path.strip_prefix(FILE_LISTS)?.strip_suffix(".list")?;
+        file.split(':').next().map(str::to_owned)
+    };
+    let new = layer_contents::packages(layer)?;
+    let tree = layer_contents::files(layer, |_| true)?;
+    let differs = |path: &str| match (old.get(path), tree.at(path).map(|entry| &entry.kind)) {
+        (Some(old), Some(Kind::File(body))) => *old != body.digest().to_string(),
+        _ => false,
+    };
+    let changed: BTreeSet<String> = tree
+        .iter()
+        .filter_map(|(path, _)| {
+            let name = package_of(path.as_str())?;
+            let list = String::from_utf8_lossy(tree.file(path.as_str())?);
+            let mut files = list.lines().filter_map(|line| line.strip_prefix('/'));
+            files
+                .any(|file| file.starts_with("usr/") && differs(file))
+                .then_some(name)
+        })
+        .collect();
+    // An empty version differs from every real one.
+    let assumed = old.keys().filter_map(|path| package_of(path)).map(|name| {
+        let same = new.get(&name).filter(|_| !changed.contains(&name));
+        (name, same.cloned().unwrap_or_default())
+    });
+    let changes = differences(&assumed.collect(), &new).into_iter();
+    Some(
+        changes
+            .map(|change| PackageChange {
+                old: None,
+                ..change
+            })
+            .collect(),
+    )
+}
