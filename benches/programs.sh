@@ -30,7 +30,7 @@ move_program() {
 
 measure_program() {
   need go golang-go
-  local at=$dir/program alone images
+  local at=$dir/program alone changed
   local plain=(env "GOCACHE=$at/cache" CGO_ENABLED=0 go build -C "$at/app" -trimpath -buildvcs=false
     "-ldflags=-s -w" -o "$at/binary")
   local build=("$imgbuild" --store "$store" build --quiet "$at/node.toml" --out "$at/out")
@@ -45,12 +45,12 @@ measure_program() {
 
   best edit_program "${plain[@]}"
   report "go build, warm cache"
-  alone=$wall
+  alone=("$wall" "$cpu")
   best edit_program "${build[@]}"
   report "a changed line, up to the image"
-  local changed=$wall
+  changed=("$wall" "$cpu")
   best move_program "${build[@]}"
   report "only its layer and the image"
-  images=$wall
-  ratio "(changed line - image) / go build" "$(awk "BEGIN { print $changed - $images }")" "$alone"
+  ratio "(changed line - image) / go build" "$(awk "BEGIN { print ${changed[0]} - $wall }")" "${alone[0]}"
+  ratio "the same in CPU time" "$(awk "BEGIN { print ${changed[1]} - $cpu }")" "${alone[1]}"
 }

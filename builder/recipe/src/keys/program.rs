@@ -31,7 +31,7 @@ pub(crate) static PROGRAM: Section = Section {
 
 pub(crate) static SOURCE_FORM: TextForm = TextForm {
     what: "`PATH@VERSION` or directory",
-    pattern: "^[^/].*$",
+    pattern: "^[^/\\u0000-\\u001f][^\\u0000-\\u001f]*$",
     example: "example.org/exporter@v1.2.0",
     mend: mend_source,
 };

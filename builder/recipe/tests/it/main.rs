@@ -9,6 +9,7 @@ mod draft;
 mod every_key;
 mod extends;
 mod find;
+mod go_programs;
 mod include;
 mod locked;
 mod mistakes;
