@@ -13,7 +13,7 @@
 //! ```
 //!
 //! Each download, program and container image adds a `content-layer:NAME`, which also depends on
-//! `base-layer`.
+//! `base-layer`. A program comes from `go-program:NAME`, which is compiled like etcd.
 //!
 //! etcd comes from one of three sources: Debian's packages, Go modules or upstream's archive. If
 //! nodes differ in packages, kernel arguments or etcd, each variant gets its own steps, and
