@@ -16,6 +16,8 @@ const BUFFER: usize = 64 << 10;
 const FIRST_PORT: u16 = 49152;
 /// Timeout after which an unresponsive node is considered gone.
 const NODE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Without these probes, [`NODE_TIMEOUT`] would also end connections that are merely idle.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A loopback listener and its open connections.
 pub(super) struct ForwardListener {
@@ -64,6 +66,7 @@ impl ForwardListener {
             let mut socket = tcp::Socket::new(buffer(), buffer());
             socket.set_nagle_enabled(false);
             socket.set_timeout(Some(NODE_TIMEOUT));
+            socket.set_keep_alive(Some(KEEP_ALIVE_INTERVAL));
             let from = IpListenEndpoint {
                 addr: self.forward.from.map(IpAddress::from),
                 port: self.next_port(),
