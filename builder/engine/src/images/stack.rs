@@ -244,7 +244,7 @@ fn remove_public(layer: &mut Tree, public: &Tree) {
         let is_same = layer
             .get(path)
             .is_some_and(|own| rights(own) == rights(entry));
-        if is_same && layer.below(path).next().is_none() {
+        if (is_same || entry.kind != Kind::Directory) && layer.below(path).next().is_none() {
             layer.remove(path);
         }
     }
