@@ -37,7 +37,7 @@ fn boot_with_downloads(name: &str, count: usize) -> usize {
         let url = server.url(&number.to_string());
         text += &format!("[[download]]\nurl = \"{url}\"\npath = \"/root/many/{number:032}\"\n");
     }
-    text += "[[file]]\npath = \"/root/many/public\"\ncontent = \"public\"\npublic = true\n";
+    text += "[[file]]\npath = \"/root/many/public\"\ncontent = \"public\\n\"\npublic = true\n";
     fs_err::write(&recipe, text).unwrap();
     let mut lock = imgbuild();
     lock.arg("lock")
@@ -50,12 +50,12 @@ fn boot_with_downloads(name: &str, count: usize) -> usize {
     let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &[]);
     cluster.wait_healthy(&["etcd-0"], 900);
     let mut console = Console::connect(&cluster.console_socket("etcd-0"), 300);
-    let files = console.run("cat /root/many/* | grep -c .");
+    let files = console.run("cat /root/many/* | wc -l");
     assert_eq!(files.trim(), (count + 1).to_string());
     assert_eq!(console.run("stat -c %a /root").trim(), "700");
-    let layers = console.run("grep -c ' squashfs ' /proc/mounts");
+    let layers = console.run("cat /proc/mounts");
     cluster.quit();
-    layers.trim().parse().unwrap()
+    layers.matches(" squashfs ").count()
 }
 
 /// The base, the kernel modules, etcd, the public files and the node layer.
