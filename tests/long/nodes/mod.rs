@@ -1,6 +1,7 @@
 //! Single-node tests: firmware, displays, ssh, packages and overlay archives.
 
 mod debian;
+mod engines;
 mod firmware;
 mod many_layers;
 mod network;

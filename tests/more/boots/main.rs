@@ -11,4 +11,5 @@ mod raspberry_pi;
 mod run;
 mod screen;
 mod secured;
+mod services;
 mod system;
