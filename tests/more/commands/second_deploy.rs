@@ -96,7 +96,7 @@ impl Case {
         let text = format!(
             "[cluster]\nname = 'second'\netcd = false\n\
              [image]\nboard = 'vm'\nessential = false\nkernel_modules = 'needed'\nzstd_level = 1\n\
-             firmware = 'uefi'\npackages = [{packages}]\n\
+             packages = [{packages}]\n\
              [network]\nsubnet = '10.40.0.0/24'\n[access]\ndeploy = true\n\
              [[repository]]\nname = 'acme'\nurl = '{}'\nsuite = 'stable'\nsigned_by = 'acme.asc'\n\
              [[node]]\nname = 'n0'\naddress = '10.40.0.10'\n{rest}",
