@@ -506,12 +506,6 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// Returns [`ComposeNodeError::Validity`] if a validity period extends beyond 2106.
     pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
-        let mut summary = ClusterSummary::of(self.recipe, &self.issuing())?;
-        let nodes = self.recipe.nodes.iter();
-        let mut servers = nodes.filter_map(|node| self.sshd(node).ok()?);
-        summary
-            .warnings
-            .extend(servers.find_map(|sshd| sshd.warning()));
-        Ok(summary)
+        ClusterSummary::of(self.recipe, &self.issuing())
     }
 }

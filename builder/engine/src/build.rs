@@ -62,6 +62,11 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         .with_passphrases(passphrases)
         .with_secret_files(secret_files);
     file.check_authority(&secret, record, composer.authority().certificate())?;
+    let nodes = request.project.recipe.nodes.iter();
+    let mut servers = nodes.filter_map(|node| composer.sshd(node).ok()?);
+    if let Some(warning) = servers.find_map(|sshd| sshd.warning()) {
+        request.events.warn(warning);
+    }
     if !composer.authority().has_root() {
         request.events.warn(
             "OpenSSL, and with it Python, accepts no certificate of this cluster: pki.ca_cert lacks the CA \

@@ -193,7 +193,7 @@ impl<'a> Sshd<'a> {
     }
 
     /// Returns a warning if the recipe turns root logins off, since deploys are exempt from that.
-    pub(crate) fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<String> {
         let setting = self.first("PermitRootLogin")?;
         (self.node.access.deploy && setting.value().eq_ignore_ascii_case("no")).then(|| {
             format!(

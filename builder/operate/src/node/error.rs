@@ -1,6 +1,6 @@
 //! Errors of requests to a node.
 
-use super::protocol::Refusal;
+use super::protocol::{NO_MESSAGE, Refusal};
 use super::state::StateError;
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, with_causes};
 use std::io;
@@ -112,13 +112,14 @@ impl NodeError {
 
     /// Whether the node rejected the login, and so ran nothing.
     pub(super) fn is_denied(&self) -> bool {
-        // `RefuseConnection` and a low `MaxAuthTries` end the connection instead of the attempt.
-        let signs = [
-            KEY_REJECTED,
-            "Connection closed by",
-            "Too many authentication",
-        ];
+        let signs = [KEY_REJECTED, "Too many authentication"];
         matches!(self, Self::Unreachable { message, .. } if signs.iter().any(|sign| message.contains(sign)))
+    }
+
+    /// Whether sshd hung up without a reason, as it does with `RefuseConnection`.
+    pub(super) fn is_hang_up(&self) -> bool {
+        matches!(self, Self::Unreachable { message, .. }
+            if message == NO_MESSAGE || message.starts_with("Connection closed by"))
     }
 
     pub(crate) fn is_unknown_host_key(&self) -> bool {

@@ -379,13 +379,16 @@ impl<'a> RemoteNode<'a> {
     fn ask(&self, words: &str) -> Result<String, NodeError> {
         let send = || self.send(words, &mut io::empty(), None);
         // The running generation may differ from the recipe in which user name it accepts.
+        // After a hang-up the action may have run, so only queries are repeated.
+        let is_query = matches!(words, "running" | "health" | "state");
+        let is_refusal = |error: &NodeError| error.is_denied() || is_query && error.is_hang_up();
         let denied = match send() {
-            Err(error) if error.is_denied() => error,
+            Err(error) if is_refusal(&error) => error,
             answer => return answer,
         };
         self.keys.logins.switch_user(self.name);
         match send() {
-            Err(error) if error.is_denied() => {
+            Err(error) if is_refusal(&error) => {
                 self.keys.logins.switch_user(self.name);
                 Err(denied)
             }

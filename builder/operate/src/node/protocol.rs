@@ -57,8 +57,11 @@ pub(super) fn error_message(stderr: &str) -> &str {
         .lines()
         .map(str::trim)
         .rfind(|line| !line.is_empty() && !is_version_line(line))
-        .unwrap_or("no error message")
+        .unwrap_or(NO_MESSAGE)
 }
+
+/// Stands in for the message of a call that printed none.
+pub(super) const NO_MESSAGE: &str = "no error message";
 
 #[cfg(test)]
 mod tests {
