@@ -67,8 +67,6 @@ const TOKEN: &str = "a-token-that-the-user-brings";
 fn recipe_with(dir: &Path, count: usize, sections: &str) -> PathBuf {
     let recipe = recipe_copy(dir, "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
-    // Files would otherwise select all modules, and thus another layer.
-    let text = text.replace("[image]\n", "[image]\nkernel_modules = \"needed\"\n");
     fs_err::write(
         &recipe,
         format!("{}\n{sections}", first_nodes(&text, count)),

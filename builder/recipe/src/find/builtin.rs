@@ -58,12 +58,31 @@ macro_rules! builtin {
 }
 
 /// All built-in recipes, sorted by name.
-pub static ALL: [Builtin; 13] = [
+pub static ALL: [Builtin; 14] = [
     builtin!("backup-4node"),
     builtin!("debian-3node"),
     builtin!("dns-2node"),
     builtin!("envfile-3node"),
     builtin!("kubeadm-3node"),
+    builtin!(
+        "kubernetes-3node",
+        "admin-kubeconfig.j2",
+        "containerd.conf",
+        "encryption.yaml.j2",
+        "kube-apiserver.service.j2",
+        "kube-controller-manager.service.j2",
+        "kube-proxy.service.j2",
+        "kube-scheduler.service.j2",
+        "kubeconfig.j2",
+        "kubelet.service.j2",
+        "kubelet.yaml.j2",
+        "pause/go.mod",
+        "pause/main.go",
+        "pods.conflist.j2",
+        "pods.nft.j2",
+        "routes.conf.j2",
+        "service-accounts.pub.j2"
+    ),
     builtin!("pi-2node"),
     builtin!("pi-3node"),
     builtin!("pi5-3node"),
