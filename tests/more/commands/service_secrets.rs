@@ -241,7 +241,7 @@ fn deploy_changes_secrets_and_renew_does_not() {
     let key = on_node("/etc/signing.key");
     edit(&|text| text.replace("generation = 1\n", "generation = 2\n"));
     let certificate = on_node("/etc/kubernetes/pki/etcd/server.crt");
-    must(&mut nodes.imgbuild("renew --keys --yes"));
+    must(&mut nodes.imgbuild("renew --keys"));
     assert_ne!(on_node("/etc/kubernetes/pki/etcd/server.crt"), certificate);
     assert_eq!(on_node("/etc/signing.key"), key);
 
@@ -251,7 +251,7 @@ fn deploy_changes_secrets_and_renew_does_not() {
 
     let users = on_node(USERS);
     edit(&|text| text.replace("generation = 10", "generation = 11"));
-    must(&mut nodes.imgbuild("renew --yes"));
+    must(&mut nodes.imgbuild("renew"));
     assert_eq!(on_node(USERS), users);
     assert!(!deploy().contains("JSON gateway"));
     let password = must(imgbuild().args(["secret", "show"]).arg(&recipe).arg("app"));
