@@ -29,7 +29,8 @@ impl Setting {
     pub(crate) fn error(self, problem: impl Into<String>, hint: impl Into<String>) -> AnyError {
         AnyError::from(ProgramError {
             setting: self,
-            problem: problem.into(),
+            // Go indents with tabs, which a report would show as escapes.
+            problem: problem.into().replace('\t', "  "),
             hint: hint.into(),
         })
     }

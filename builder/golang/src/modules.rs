@@ -32,7 +32,7 @@ pub fn acquire(
     let packages: Vec<&str> = lock.programs.values().map(String::as_str).collect();
     let total = Some(lock.modules().count() as u64);
     counted(events, "downloading Go modules", total, scratch, || {
-        if packages.is_empty() {
+        if lock.go_mod.is_empty() {
             return download_listed(&lock.go_sum, go, scratch);
         }
         let source = scratch.join("main");

@@ -164,7 +164,13 @@ impl Packages {
                 Some(package) => format!("did you mean \"{}.{name}\"?", linked_as(package)),
                 None => "write the package's full import path, or `main`".to_owned(),
             };
-            return fail(format!("the program does not import {path}"), &hint);
+            let problem = match meant {
+                Some(package) if package.import_path == path => {
+                    format!("{path} is a command, so its package is called main")
+                }
+                _ => format!("the program does not import {path}"),
+            };
+            return fail(problem, &hint);
         }
         let declared: BTreeMap<String, Declaration> = packages
             .iter()

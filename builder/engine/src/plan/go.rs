@@ -55,7 +55,7 @@ pub(super) fn compile(
         local = Some(module.clone());
     }
     let subject = unused_subject(graph, name);
-    let (toolchain, modules) = inputs(graph, &lock, subject.clone());
+    let (toolchain, modules) = inputs(graph, &locked.go, subject.clone());
     let step = CompileProgram {
         name: name.clone(),
         module: locked.module.clone(),
