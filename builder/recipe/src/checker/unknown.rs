@@ -120,7 +120,10 @@ impl UnknownKey<'_> {
         let place = match (shared.name, key.shape()) {
             ("", Shape::Table(_)) => format!("write [{}]", self.word),
             ("", _) => format!("write [[{}]]", self.word),
-            (name, _) => format!("set it in [{name}]"),
+            (name, shape) => match example(&shape).filter(|_| !fits(&shape, self.value)) {
+                Some(value) => format!("set it in [{name}], as in `{} = {value}`", self.word),
+                None => format!("set it in [{name}]"),
+            },
         };
         Some(format!("it applies to all nodes, so {place}: {why}"))
     }
