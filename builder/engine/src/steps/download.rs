@@ -246,6 +246,7 @@ fn suggestion(members: &Tree, wanted: &TreePath) -> String {
     similar.retain(|path| {
         is_near(wanted.name(), path.name()) || is_near(wanted.as_str(), path.as_str())
     });
+    similar.retain(|path| !wanted.is_within(path.as_str()));
     if similar.iter().any(|path| path.name() == wanted.name()) {
         similar.retain(|path| path.name() == wanted.name());
     }
