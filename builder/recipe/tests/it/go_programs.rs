@@ -118,7 +118,7 @@ fn errors_are_underlined() {
             "version",
             "main.version",
         ),
-        ("go = 'app'\nbin_dir = '/var/lib/x'", "'/var/lib/x'", ""),
+        ("go = 'app'\nbin_dir = '/bin'", "'/bin'", "/usr/bin"),
     ] {
         let text = with(section);
         let errors = load(&text, "home.toml").unwrap_err();
