@@ -64,6 +64,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/packages.toml",
     "base/prune.txt",
     "base/units.txt",
+    "base/usr/bin/kill",
     "base/usr/lib/imgbuild/agent",
     "base/usr/lib/imgbuild/agent.d/before-restart",
     "base/usr/lib/imgbuild/agent.d/common",

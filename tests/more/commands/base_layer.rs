@@ -298,8 +298,14 @@ fn overlay() -> BTreeSet<String> {
     paths
 }
 
-/// Programs that are missing on Debian too, because their callers are optional.
-const OPTIONAL_PROGRAMS: [&str; 3] = ["/etc/rc.local", "/usr/sbin/quotaon", "plymouth"];
+/// Programs that are missing on Debian too, and the shell of debug-shell.service, which comes with
+/// `image.essential`.
+const OPTIONAL_PROGRAMS: [&str; 4] = [
+    "/etc/rc.local",
+    "/usr/bin/bash",
+    "/usr/sbin/quotaon",
+    "plymouth",
+];
 
 /// Returns a message for each program that an unmasked unit or a udev rule of the layer `file` calls,
 /// but that is not among its `entries`.
