@@ -1,3 +1,4 @@
 //! Recipes that run services on the cluster.
 
 mod kubernetes;
+mod postgres;

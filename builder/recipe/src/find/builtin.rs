@@ -58,7 +58,7 @@ macro_rules! builtin {
 }
 
 /// All built-in recipes, sorted by name.
-pub static ALL: [Builtin; 14] = [
+pub static ALL: [Builtin; 15] = [
     builtin!("backup-4node"),
     builtin!("debian-3node"),
     builtin!("dns-2node"),
@@ -86,6 +86,14 @@ pub static ALL: [Builtin; 14] = [
     builtin!("pi-2node"),
     builtin!("pi-3node"),
     builtin!("pi5-3node"),
+    builtin!(
+        "postgres-3node",
+        "create-database.j2",
+        "haproxy.cfg.j2",
+        "patroni.yml.j2",
+        "pg_service.conf.j2",
+        "postgres-node.j2",
+    ),
     builtin!("secure-3node"),
     builtin!("static-pod"),
     builtin!("vm-1node"),

@@ -41,6 +41,7 @@ fn finds_recipes_by_path_by_name_and_built_in() {
             "pi-2node",
             "pi-3node",
             "pi5-3node",
+            "postgres-3node",
             "secure-3node",
             "static-pod",
             "vm-1node",
@@ -55,7 +56,7 @@ fn finds_recipes_by_path_by_name_and_built_in() {
     assert_eq!(
         help,
         "did you mean pi-2node? available: backup-4node, debian-3node, dns-2node, envfile-3node, \
-         home, kubeadm-3node, kubernetes-3node, pi-2node, pi-3node, pi5-3node, secure-3node, static-pod, vm-1node, vm-1node-arm64, vm-3node"
+         home, kubeadm-3node, kubernetes-3node, pi-2node, pi-3node, pi5-3node, postgres-3node, secure-3node, static-pod, vm-1node, vm-1node-arm64, vm-3node"
     );
     let missing = find("./none.toml", dir.path()).unwrap_err();
     assert_eq!(missing.to_string(), "there is no recipe \"./none.toml\"");

@@ -44,6 +44,7 @@ fn shipped_recipes_have_the_expected_settings() {
         ("vm-3node", Board::Vm, Arch::Amd64, 3),
         ("backup-4node", Board::Vm, Arch::Amd64, 4),
         ("dns-2node", Board::Vm, Arch::Amd64, 2),
+        ("postgres-3node", Board::Vm, Arch::Amd64, 3),
         ("kubernetes-3node", Board::Vm, Arch::Amd64, 3),
         ("secure-3node", Board::Vm, Arch::Amd64, 3),
         ("vm-1node", Board::Vm, Arch::Amd64, 1),
