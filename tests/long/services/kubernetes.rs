@@ -17,11 +17,12 @@ const TIMEOUT: Duration = Duration::from_secs(1800);
 const NO_FLAGS: &str =
     "flags = { apiserver = [], controller_manager = [], scheduler = [], kubelet = [], proxy = [] }";
 
-/// Emulated nodes miss the default deadlines.
+/// Emulated nodes miss the default deadlines, and take many minutes to start all controllers.
 const SLOW_FLAGS: &str = r#"
 flags.apiserver = ["--request-timeout=5m", "--etcd-healthcheck-timeout=1m", "--etcd-readycheck-timeout=1m"]
 flags.controller_manager = [
   "--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=8m", "--leader-elect-retry-period=30s",
+  "--controllers=daemonset,nodelifecycle,root-ca-cert-publisher,serviceaccount,serviceaccount-token",
   "--node-monitor-grace-period=10m", "--node-startup-grace-period=10m",
 ]
 flags.scheduler = ["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=8m", "--leader-elect-retry-period=30s"]
